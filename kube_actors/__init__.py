@@ -37,6 +37,8 @@ __all__ = [
 
 _compat_finder.install()
 
+_compat_finder.install()
+
 
 def __getattr__(name: str) -> Any:
     # Lazily: kube_actors.raft must be importable without an event loop or the other packages.

@@ -1,46 +1,31 @@
-"""How actors live and talk.
+"""Actor runtime: mailboxes, messaging and supervision.
 
-An actor is one async function with one mailbox, run by a ``Supervisor`` inside an
-``ActorSystem``; it says ``message`` classes to addresses by ``tell``, ``call`` and ``stream``.
-Every message crosses as msgpack bytes over a ``Network`` that can be broken on purpose. Runs on
-asyncio and trio, and imports nothing else of this package.
+An actor is one async function with one mailbox, run by a ``Supervisor`` inside an ``ActorSystem``.
+It sends instances of ``message`` classes to addresses with ``tell``, ``call`` and ``stream``. Every
+message is serialized as msgpack and crosses a ``Network`` that supports fault injection. Runs on
+asyncio and trio.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.actor.address import Address, covering
 from kube_actors.actor.errors import (
     ActorCrashed,
     ActorEnded,
     ActorError,
     DeadlineExceeded,
+    ExternalError,
     MalformedMessage,
-    OutsideTrouble,
     Overloaded,
     Unreachable,
 )
-from kube_actors.actor.event_log import event_of, log_event, spell
-from kube_actors.actor.life import (
-    Actor,
-    ActorSystem,
-    Answering,
-    Child,
-    ChildStatistics,
-    Escalated,
-    InjectedCrash,
-    Restart,
-    State,
-    Strategy,
-    Supervisor,
-    SupervisorStatistics,
-    Tasks,
-    Workers,
-    tell_metrics,
-)
+from kube_actors.actor.event_log import event_of, format_field, log_event
 from kube_actors.actor.link_rules import Fault as LinkQuality
-from kube_actors.actor.loop import Clock, Parking
+from kube_actors.actor.loop import Clock, WaitQueue
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.message import Blob, message, register
-from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_meanings
-from kube_actors.actor.talk import (
+from kube_actors.actor.messaging import (
     Delivery,
     Frame,
     Network,
@@ -49,6 +34,24 @@ from kube_actors.actor.talk import (
     StreamWriter,
     decode,
     encode,
+)
+from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_help_texts
+from kube_actors.actor.supervision import (
+    Actor,
+    ActorSystem,
+    Child,
+    ChildStatistics,
+    Escalated,
+    InjectedCrash,
+    OnDemandHandler,
+    Restart,
+    State,
+    Strategy,
+    Supervisor,
+    SupervisorStatistics,
+    Tasks,
+    Workers,
+    serve_metrics,
 )
 from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls
 
@@ -64,7 +67,7 @@ __all__ = [
     "ActorError",
     "ActorSystem",
     "Address",
-    "Answering",
+    "OnDemandHandler",
     "Blob",
     "Child",
     "ChildStatistics",
@@ -83,10 +86,10 @@ __all__ = [
     "Network",
     "ONE_FOR_ALL",
     "ONE_FOR_ONE",
-    "OutsideTrouble",
+    "ExternalError",
     "Overflow",
     "Overloaded",
-    "Parking",
+    "WaitQueue",
     "ReadMetrics",
     "REST_FOR_ONE",
     "Restart",
@@ -108,8 +111,11 @@ __all__ = [
     "log_event",
     "message",
     "mutual_tls",
-    "read_meanings",
+    "read_help_texts",
     "register",
-    "spell",
-    "tell_metrics",
+    "format_field",
+    "serve_metrics",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -1,8 +1,8 @@
-"""The apiserver as an actor: ``apiserver/N`` answers ``ApiRequest`` calls and watch streams.
+"""The apiserver actor: ``apiserver/N`` serves ``ApiRequest`` calls and watch streams.
 
-Requests run as children of the actor, at most ``in_flight_max`` at once; more are told to come
-back later. The channel vouches for who asks. The same ``Server`` is what an HTTP door is made
-of; a caller that wants one waits for it through ``serving``.
+Requests run as child tasks, at most ``in_flight_max`` at once; further ones get a 429. The actor
+channel vouches for the caller's identity. The HTTP endpoint is built on the same ``Server``, which
+a caller obtains through ``serving``.
 """
 
 import ssl
@@ -15,6 +15,14 @@ from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.api import Kind, errors
 from kube_actors.apiserver.aggregation import ApiServices, Forwarder
 from kube_actors.apiserver.audit import AuditWriter
+from kube_actors.apiserver.auth import (
+    NodeAuthorizer,
+    Signer,
+    Tokens,
+    front_proxy_client,
+    load_chain,
+    load_key,
+)
 from kube_actors.apiserver.bootstrap import (
     is_bootstrapped,
     relocate,
@@ -26,21 +34,13 @@ from kube_actors.apiserver.bootstrap import (
 from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import ServedKinds
-from kube_actors.apiserver.doors import Door
+from kube_actors.apiserver.endpoints import ChannelServer
 from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
 from kube_actors.apiserver.metrics import MEANINGS, MeasuredStore, RequestCounts
 from kube_actors.apiserver.oidc import id_tokens
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.simulated_addresses import SimulatedAddresses
 from kube_actors.apiserver.webhooks import WebhookClient
-from kube_actors.apiserver.who import (
-    NodeAuthorizer,
-    Signer,
-    Tokens,
-    front_proxy_client,
-    load_chain,
-    load_key,
-)
 from kube_actors.network import guard_addresses
 from kube_actors.store import Store, StoreClient
 
@@ -52,9 +52,10 @@ async def run_apiserver(
     store: Callable[[Actor], Store] | None = None,
     serving: Callable[[Server], None] | None = None,
 ) -> None:
-    """Serve for ever. ``store`` makes the engine's client; by default a Raft group's.
+    """Run the apiserver until cancelled.
 
-    ``serving`` is called once with the server, when its cache is filled.
+    ``store`` creates the store client, by default for a Raft group. ``serving`` is called once with
+    the server, when its watch cache is filled.
     """
     server = build_server(actor, config, store(actor) if store else None)
     filled = anyio.Event()
@@ -69,7 +70,7 @@ async def run_apiserver(
     await filled.wait()
     moved = config.relocates and await relocate(server)
     if config.bootstrap and is_bootstrapped(server) and not moved:
-        # Reads need no quorum: they are not kept waiting for one by what may be missing.
+        # Reads need no quorum, so do not delay them for bootstrap writes that do.
         actor.spawn(run_bootstrap, server, name="bootstrap")
     elif config.bootstrap:
         await run_bootstrap(server)
@@ -79,7 +80,7 @@ async def run_apiserver(
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:
         serving(server)
-    door = Door(actor, server)
+    door = ChannelServer(actor, server)
     actor.spawn(door.run_sweep, name="sweep")
     with guard_addresses(SimulatedAddresses(server.cache).owner):
         while True:
@@ -87,7 +88,7 @@ async def run_apiserver(
 
 
 def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -> None:
-    """Let a TLS context show that it is the front proxy who asks."""
+    """Load the front-proxy client certificate into a TLS context."""
     pair = front_proxy_client(config, clock.certificate_time())
     if pair is not None:
         load_chain(context, pair)

@@ -1,7 +1,7 @@
-"""What the pipeline tells the audit log of one request: who, what, whether it may, what came of it.
+"""Audit filter: records a request's user, authorization decision and response.
 
-One ``Audit`` goes with a request when auditing is on; otherwise nothing here is made. What ends
-without an answer, because its client left or its master died, ends on record as well.
+Each request gets one ``Audit`` if auditing is on; otherwise nothing is allocated. A request that
+ends without a response, because its client left or its master died, is logged too.
 """
 
 import re
@@ -18,40 +18,40 @@ from kube_actors.api import errors
 from kube_actors.api.manifest import decode_json_body, decode_yaml
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.audit import (
-    Asked,
+    AuditAttributes,
+    AuditEventBuilder,
     AuditWriter,
     Decision,
     Stage,
-    Trail,
     decide,
     holds_secrets,
 )
+from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.request import (
-    Answer,
     AnyAnswer,
-    PiecesAnswer,
-    ProxyAnswer,
+    ApiServerResponse,
+    ChunkedResponse,
+    ProxyResponse,
     Request,
-    StreamAnswer,
-    TalkAnswer,
+    SessionResponse,
+    StreamResponse,
     User,
-    WatchAnswer,
+    WatchResponse,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.side_thread import LIGHT_BYTES
 from kube_actors.apiserver.target import Target
-from kube_actors.apiserver.who import Attributes
+from kube_actors.apiserver.worker_thread import LIGHT_BYTES
 
 T = TypeVar("T")
 _DECISION = "authorization.k8s.io/decision"
 _REASON = "authorization.k8s.io/reason"
 _TRUNCATED = "audit.k8s.io/truncated"
 _LIST_BYTES_MAX = 64 * 1024
-"""A longer list is left out, as by kube-apiserver's ``--audit-log-truncate-enabled`` (100 kB)."""
+"""Longer lists are omitted, as with ``--audit-log-truncate-enabled`` (100 kB)."""
 _PATCH = "patch.webhook.admission.k8s.io/"
 _STATUS = re.compile(rb'"Status"|\x12\x06Status|kind: Status\n')
-"""How a Status begins, in JSON, in protobuf's envelope and in YAML."""
+"""Matches the start of a Status in JSON, protobuf or YAML."""
 _AGENT_CHARS_MAX = 1024
 _ASTRAY = ("Secret", "SecretList", "ConfigMap", "ConfigMapList", "TokenReview", "List")
 _URI_SAFE = "/:@!$&'()*+,;=~"
@@ -59,15 +59,15 @@ _CLOSED_EARLY = {"kind": "Status", "status": "Success", "message": "Connection c
 
 
 def is_secret(target: Target) -> bool:
-    """Say whether what is asked for, or the body of the request, may be secret."""
+    """Check whether the request or response body may contain secrets."""
     return holds_secrets(target.group, target.resource, target.subresource)
 
 
 class Audit:
-    """A request's way into the log; entered around its handling, it notices when that breaks off.
+    """The audit context of one request; as a context manager it also logs aborted requests.
 
-    ``answered`` must be given what is answered: it returns the answer that tells the log how it
-    ends, with the request's ``Audit-ID``.
+    Pass the response to ``answered``, which returns it with the ``Audit-ID`` header and wrapped to
+    log its completion.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class Audit:
         self._target = target
         self._id = request.audit_id or server.uid()
         self._received_at = server.clock.micro_timestamp()
-        self._trail: Trail | None = None
+        self._trail: AuditEventBuilder | None = None
         self._user: User | None = None
         self._panicked = False
         self._finished = False
@@ -92,39 +92,39 @@ class Audit:
             self._finish()
 
     async def received(self, user: User) -> None:
-        """Note who asks, as the policy sees it, before anything is done."""
+        """Record the authenticated user and log the RequestReceived stage."""
         self._user = user
         self._trail = self._begin(user)
         await self._log("RequestReceived", self._received_at)
 
     def acts_as(self, user: User) -> None:
-        """Note as whom the user acts."""
+        """Record the impersonated user."""
         if self._trail is not None:
             self._trail.impersonates(_info(user))
 
     def authorized(self, user: User, asked: Attributes, *, allowed: bool) -> None:
-        """Note whether it may, and by which binding."""
+        """Record the authorization decision and the binding that allowed it."""
         if self._trail is not None:
             reason = self._server.authorizer.reason(user, asked) if allowed else ""
             self._trail.annotate(_DECISION, "allow" if allowed else "forbid")
             self._trail.annotate(_REASON, reason)
 
     def brought(self, request: Request) -> None:
-        """Note the request once its body has come."""
+        """Record the request again, now that its body has been read."""
         self._request = request
 
     def annotate(self, name: str, value: str) -> None:
-        """Note what admission says for the log; a patch is logged where bodies are."""
+        """Add an admission annotation; a webhook's patch is logged only if bodies are."""
         if self._trail is None or (name.startswith(_PATCH) and not self._trail.wants_request):
             return
         self._trail.annotate(name, value)
 
     def panicked(self) -> None:
-        """Note that a bug, not the request, is to blame for the answer."""
+        """Record that the response was caused by a bug, not by the request."""
         self._panicked = True
 
     async def answered(self, answer: AnyAnswer) -> AnyAnswer:
-        """Log the answer, or let what is streamed log its own end."""
+        """Log the response, or wrap a streamed response so that it logs its own end."""
         header = (("audit-id", self._id),)
         answer = attrs.evolve(answer, headers=(*answer.headers, *header))
         if self._user is None:
@@ -135,7 +135,7 @@ class Audit:
         if self._trail.wants_request or self._target.verb == "create":
             await self._note_request(self._trail)
         await self._note_answer(self._trail, answer)
-        if isinstance(answer, Answer | PiecesAnswer):
+        if isinstance(answer, ApiServerResponse | ChunkedResponse):
             if self._target.is_long_running:
                 await self._log("ResponseStarted")
             await self._complete()
@@ -143,22 +143,22 @@ class Audit:
         return await self._streamed(answer)
 
     async def _streamed(
-        self, answer: WatchAnswer | StreamAnswer | TalkAnswer | ProxyAnswer
+        self, answer: WatchResponse | StreamResponse | SessionResponse | ProxyResponse
     ) -> AnyAnswer:
-        if isinstance(answer, StreamAnswer):
+        if isinstance(answer, StreamResponse):
             await self._log("ResponseStarted")
             return attrs.evolve(answer, chunks=self._followed(answer.chunks))
-        if isinstance(answer, TalkAnswer):
+        if isinstance(answer, SessionResponse):
             await self._log("ResponseStarted")
             return attrs.evolve(answer, talk=self._followed(answer.talk))
-        if isinstance(answer, ProxyAnswer):
+        if isinstance(answer, ProxyResponse):
             await self._log("ResponseStarted")
             return attrs.evolve(answer, relayed=self._followed(answer.relayed))
         answer = attrs.evolve(answer, ended=self._finish)
         try:
             await self._log("ResponseStarted")
         except BaseException:
-            # No door will ever see this watch, nor end it.
+            # No transport will receive this watch, so it must be ended here.
             answer.end()
             raise
         return answer
@@ -176,17 +176,17 @@ class Audit:
             self._finish()
 
     async def _unauthenticated(self, answer: AnyAnswer) -> None:
-        """Log a credential that was shown and refused, as kube-apiserver does: in one stage."""
+        """Log a rejected credential in a single stage, as kube-apiserver does."""
         self._trail = self._begin(None)
-        if self._trail is None or not isinstance(answer, Answer):
+        if self._trail is None or not isinstance(answer, ApiServerResponse):
             return
         self._finished = True
         await self._note_answer(self._trail, answer)
         await self._log("ResponseStarted")
 
-    def _begin(self, user: User | None) -> Trail | None:
+    def _begin(self, user: User | None) -> AuditEventBuilder | None:
         target = self._target
-        asked = Asked(
+        asked = AuditAttributes(
             verb=target.verb,
             path=target.path,
             user=user.name if user else "",
@@ -200,7 +200,7 @@ class Audit:
         decision: Decision = decide(self._writer.policy, asked)
         if decision.level == "None":
             return None
-        return Trail(decision, self._event(user), secretive=is_secret(target))
+        return AuditEventBuilder(decision, self._event(user), secretive=is_secret(target))
 
     def _event(self, user: User | None) -> dict[str, Any]:
         request, target = self._request, self._target
@@ -230,18 +230,18 @@ class Audit:
         return event
 
     async def _read(self, decode: Callable[[], Any], *, heavy: bool) -> Any:
-        """Read a body once more, a large one beside the loop again; None if it cannot be read."""
+        """Decode a body again, off the event loop if ``heavy``; None if it is malformed."""
         try:
             return await self._server.side_thread.run(decode) if heavy else decode()
         except (ValueError, MemoryError, errors.StatusError):
             return None
 
-    async def _note_request(self, trail: Trail) -> None:
+    async def _note_request(self, trail: AuditEventBuilder) -> None:
         if not self._request.body or not self._target.is_resource:
             return
         body = await self._read(partial(_asked, self._request), heavy=is_heavy_body(self._request))
         if body is None:
-            # What it is cannot be told; that it was refused, and why, is in the answer.
+            # The body cannot be decoded; the response shows why it was rejected.
             return
         if isinstance(body, dict) and self._target.verb == "create":
             found = body.get("metadata")
@@ -251,13 +251,13 @@ class Audit:
         if trail.wants_request and not _is_astray(body):
             trail.asked_for(body)
 
-    async def _note_answer(self, trail: Trail, answer: AnyAnswer) -> None:
+    async def _note_answer(self, trail: AuditEventBuilder, answer: AnyAnswer) -> None:
         if trail.wants_response and _is_long_list(self._target, answer):
             trail.annotate(_TRUNCATED, "true")
             trail.answered(200)
             return
-        if not isinstance(answer, Answer):
-            trail.answered(101 if isinstance(answer, TalkAnswer) else 200)
+        if not isinstance(answer, ApiServerResponse):
+            trail.answered(101 if isinstance(answer, SessionResponse) else 200)
             return
         body: Any = None
         if self._target.is_resource or answer.status >= 400:
@@ -272,7 +272,7 @@ class Audit:
         await self._log("Panic" if self._panicked else "ResponseComplete")
 
     def _finish(self) -> None:
-        """Log the end of what cannot wait: a stream's, or a cancelled request's."""
+        """Log completion without waiting, for an ended stream or a cancelled request."""
         if self._trail is None or self._finished:
             return
         self._finished = True
@@ -291,7 +291,7 @@ class Audit:
 
 
 def begin_audit(server: Server, request: Request, target: Target) -> Audit | None:
-    """Return the request's way into the log, None when auditing is off."""
+    """Return the request's audit context, or None if auditing is off."""
     return None if server.audit is None else Audit(server, server.audit, request, target)
 
 
@@ -303,19 +303,19 @@ def _info(user: User) -> dict[str, Any]:
 
 
 def _is_long_list(target: Target, answer: AnyAnswer) -> bool:
-    """Say whether an answer is too long for the log. One object never is: padding hides nothing."""
-    if isinstance(answer, Answer) and target.verb in ("list", "deletecollection"):
+    """Check whether a list is too long to log. Single objects are logged at any size."""
+    if isinstance(answer, ApiServerResponse) and target.verb in ("list", "deletecollection"):
         return answer.status == 200 and len(answer.body) > _LIST_BYTES_MAX
-    return isinstance(answer, PiecesAnswer)
+    return isinstance(answer, ChunkedResponse)
 
 
 def _is_astray(body: Any) -> bool:
-    """Say whether what may be secret was sent to another resource's path."""
+    """Check whether a body of a secret kind was sent to another resource's path."""
     return isinstance(body, dict) and body.get("kind") in _ASTRAY
 
 
 def _asked(request: Request) -> Any:
-    """Read a request's body; a patch is no object, and has media types of its own."""
+    """Decode a request body; patches have their own media types."""
     if request.method != "PATCH":
         return decode_body(request).value
     if "yaml" in request.content_type:
@@ -323,7 +323,7 @@ def _asked(request: Request) -> Any:
     return decode_json_body(request.body, find_duplicates=False).value
 
 
-def _tree(answer: Answer) -> Any:
+def _tree(answer: ApiServerResponse) -> Any:
     if answer.content_type == protobuf.MEDIA_TYPE:
         return protobuf.decode(answer.body)
     if "yaml" in answer.content_type:

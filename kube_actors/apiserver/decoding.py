@@ -1,7 +1,7 @@
-"""Request bodies into objects of their kind: media type, size, syntax, structure.
+"""Decode request bodies into objects, checking media type, size, syntax and structure.
 
-Field validation is the request's: Strict refuses unknown and duplicate fields, Warn tells of
-them, Ignore drops them silently. Wrong types are always refused. Nothing here waits.
+The request's ``fieldValidation`` handles unknown and duplicate fields: Strict rejects them, Warn
+reports them, Ignore drops them silently. Wrong types are always rejected. Nothing here waits.
 """
 
 from collections import Counter
@@ -20,7 +20,7 @@ from kube_actors.api.schema import (
 )
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.request import JSON, YAML, Request
-from kube_actors.apiserver.side_thread import HEAVY_BYTES, is_heavy
+from kube_actors.apiserver.worker_thread import HEAVY_BYTES, is_heavy
 
 ACCEPTED = (JSON, YAML, protobuf.MEDIA_TYPE)
 _YAML_TYPES = frozenset((YAML, "text/yaml", "application/x-yaml"))
@@ -30,7 +30,7 @@ _VALIDATIONS = ("Ignore", "Strict", "Warn")
 
 
 def media_type(content_type: str) -> str:
-    """Cut a Content-Type's parameters off; lower case, for media types are compared without it."""
+    """Return a Content-Type's media type in lower case, without parameters."""
     return content_type.partition(";")[0].strip().lower()
 
 
@@ -41,16 +41,16 @@ def check_size(request: Request, limit: int) -> None:
 
 
 def check_small(request: Request, name: str) -> None:
-    """Raise ``StatusError`` 413 when the body is too large for a small thing called ``name``."""
+    """Raise ``StatusError`` 413 if the body exceeds the limit for small types like ``name``."""
     if len(request.body) > HEAVY_BYTES:
         raise errors.too_large(f"limit is {HEAVY_BYTES} for a {name}")
 
 
 def is_heavy_body(request: Request) -> bool:
-    """Whether the body makes so much work that it is done beside the loop.
+    """Check whether the body is expensive enough to decode off the event loop.
 
-    Only JSON shows it by its bytes: a short text may unfold to many values in YAML, and two bytes
-    are an object in protobuf.
+    Size predicts the cost only for JSON: short YAML can expand to many values, and in protobuf two
+    bytes make an object.
     """
     body = request.body
     if media_type(request.content_type) in _OPAQUE:
@@ -59,7 +59,7 @@ def is_heavy_body(request: Request) -> bool:
 
 
 def options_of(request: Request) -> errors.Resource:
-    """Return what the query's options are called in an error."""
+    """Return the request's options kind, such as ``UpdateOptions``, for error messages."""
     kinds = {"PUT": "UpdateOptions", "PATCH": "PatchOptions", "DELETE": "DeleteOptions"}
     return errors.Resource("meta.k8s.io", "", kinds.get(request.method, "CreateOptions"))
 
@@ -76,10 +76,10 @@ def field_validation(request: Request) -> str:
 
 
 def decode_body(request: Request) -> Decoded:
-    """Return the body's tree; raises ``StatusError`` 400 or 415."""
+    """Decode the request body by its media type; raises ``StatusError`` 400 or 415."""
     kind = media_type(request.content_type) or JSON
     if kind == JSON:
-        # Finding duplicates costs a second parse: it is done for those who asked.
+        # Finding duplicate fields costs a second parse, so it is done only on request.
         wanted = request.query.get("fieldValidation") in ("Warn", "Strict")
         return decode_json_body(request.body, find_duplicates=wanted)
     if kind in _YAML_TYPES:
@@ -97,7 +97,7 @@ def _decode_protobuf(body: bytes) -> Decoded:
 
 
 def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
-    """Return the body as a clean object of ``kind``; adds field ``warnings``.
+    """Decode the body as a pruned and defaulted object of ``kind``; append to ``warnings``.
 
     Raises ``StatusError`` 400 or 415.
     """
@@ -109,7 +109,7 @@ def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
 def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
     """Return the body of a subresource with a ``kind`` of its own, such as Scale.
 
-    Raises as ``decode_definition``; unknown fields are treated as those of any object.
+    Raises like ``decode_definition``. Unknown fields are handled according to ``fieldValidation``.
     """
     found = _small(request, kind.schema, validation := field_validation(request))
     if validation == "Strict" and (error := strict_error(kind, found.unknown, ())):
@@ -120,10 +120,10 @@ def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
 
 
 def decode_definition(request: Request, definition: str) -> Object:
-    """Return the body as a clean object of a schema that is no kind, such as ``DeleteOptions``.
+    """Decode and prune a body whose schema is not a resource, such as ``DeleteOptions``.
 
-    An empty body is an empty object; no body of use is large. Raises ``StatusError`` 400, 413 or
-    415.
+    An empty body gives an empty object, and a large one is rejected. Raises ``StatusError`` 400,
+    413 or 415.
     """
     obj: Object = _small(request, definition, "Ignore").obj
     return obj
@@ -137,7 +137,7 @@ def _small(request: Request, definition: str, validation: str) -> Structure:
     kind = value.get("kind") if isinstance(value, dict) else None
     found = validate_definition(definition, value, strict=validation)
     if found.errors or not isinstance(found.obj, dict):
-        why = found.errors[0] if found.errors else f"json: {_go_type(value)} is no object"
+        why = found.errors[0] if found.errors else f"json: {_go_type(value)} is not an object"
         raise errors.bad_request(f'{name} in version "v1" cannot be handled as a {name}: {why}')
     if kind not in (None, "", name):
         raise errors.bad_request(
@@ -182,7 +182,7 @@ def _owned_twice(owners: Iterable[Object]) -> list[str]:
 
 
 def typed(obj: Any, kind: Kind) -> Object:
-    """Return the object with apiVersion and kind, which only built-in ones may lack.
+    """Check an object's apiVersion and kind; for built-in kinds, fill them in if missing.
 
     Raises ``StatusError`` 400.
     """

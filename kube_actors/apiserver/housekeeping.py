@@ -1,4 +1,4 @@
-"""What an apiserver does by itself now and then: bookmarks for watchers, compaction of history."""
+"""The apiserver's periodic tasks: watch bookmarks and store compaction."""
 
 import logging
 
@@ -12,14 +12,14 @@ _log = logging.getLogger(__name__)
 
 
 async def run_bookmarks(server: Server) -> None:
-    """Tell watchers how far they are, so that they can resume after a quiet time."""
+    """Send periodic bookmarks, so that watchers can resume after a quiet period."""
     while True:
         await anyio.sleep(server.config.bookmark_interval_s)
         server.cache.bookmark_all()
 
 
 async def run_compaction(server: Server) -> None:
-    """Let the store forget what is older than one interval."""
+    """Periodically compact the store, dropping revisions older than one interval."""
     before, warned = 0, False
     while True:
         await anyio.sleep(server.config.compact_interval_s)

@@ -1,8 +1,8 @@
-"""The way of every request, from both doors, in one readable function.
+"""The request pipeline (handler chain) that both transports use.
 
-Decode the target, authenticate, authorize, only then bring the body in, then the verb: it admits,
-defaults, validates, runs the store transaction and answers. Every failure becomes a ``Status``. A
-bug answers 500 and is logged; it never takes the apiserver down.
+It parses the target, authenticates, authorizes, and only then reads the body. The verb handler then
+admits, defaults, validates, runs the store transaction and responds. Every failure becomes a
+``Status``. A bug is logged and returns 500; it never crashes the apiserver.
 """
 
 import contextlib
@@ -21,23 +21,23 @@ from kube_actors.api import errors, names
 from kube_actors.api.selectors import FieldSelector, parse_field_selector
 from kube_actors.apiserver.admission import restrict_subresource
 from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
+from kube_actors.apiserver.auth import Attributes, authenticate, impersonate
 from kube_actors.apiserver.call import Call, unheard
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
-from kube_actors.apiserver.metrics import Waited
+from kube_actors.apiserver.metrics import WaitTimer
+from kube_actors.apiserver.non_resource import routes
 from kube_actors.apiserver.output import encode, negotiate, plain_type, recorded
-from kube_actors.apiserver.pages import pages
 from kube_actors.apiserver.request import (
     JSON,
-    Answer,
     AnyAnswer,
-    PiecesAnswer,
+    ApiServerResponse,
+    ChunkedResponse,
     Query,
     Request,
     User,
-    answer_error,
+    error_response,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.side_thread import is_heavy
 from kube_actors.apiserver.subresources import bind, find_review, find_subresource
 from kube_actors.apiserver.target import Target, check_served, parse_target
 from kube_actors.apiserver.transaction import KindChanged, is_too_large, unchanged
@@ -59,7 +59,7 @@ from kube_actors.apiserver.verbs import (
     update,
     watch,
 )
-from kube_actors.apiserver.who import Attributes, authenticate, impersonate
+from kube_actors.apiserver.worker_thread import is_heavy
 from kube_actors.store.messages import (
     Compacted,
     Corrupt,
@@ -76,7 +76,7 @@ _NO_FIELDS = FieldSelector()
 _log = logging.getLogger(__name__)
 Handler = Callable[[Call], Awaitable[AnyAnswer]]
 Bring = Callable[[Request, User, Target], Awaitable[Request]]
-"""Returns a request that is known to be allowed with its body; raises ``StatusError``."""
+"""Reads the body of an authorized request and returns the request; raises ``StatusError``."""
 _VERBS: dict[str, Handler] = {
     "get": get,
     "list": list_objects,
@@ -87,7 +87,7 @@ _VERBS: dict[str, Handler] = {
     "delete": delete,
     "deletecollection": delete_collection,
 }
-# Kinds of which nothing is stored.
+# Handlers of virtual resources, which are not stored.
 _MADE_UP: dict[tuple[str, str, str], Handler] = {
     ("", "bindings", "create"): bind,
     ("", "componentstatuses", "get"): get_component,
@@ -97,14 +97,14 @@ _MADE_UP: dict[tuple[str, str, str], Handler] = {
     ("metrics.k8s.io", "pods", "get"): get_usage,
     ("metrics.k8s.io", "pods", "list"): list_usage,
 }
-# Subresources that take and answer the whole object; the strategy says which part may change.
+# Subresources that accept and return the whole object; the strategy limits which part may change.
 _OWN_OBJECT = frozenset(("status", "approval", "ephemeralcontainers", "resize"))
 
 
 async def handle(server: Server, request: Request, bring: Bring | None = None) -> AnyAnswer:
-    """Answer one request; never raises but for cancellation.
+    """Serve one request; never raises, except on cancellation.
 
-    With ``bring`` only the head of ``request`` has come yet.
+    With ``bring``, the body of ``request`` has not been read yet.
     """
     target = _target(server, request)
     audit = begin_audit(server, request, target)
@@ -117,7 +117,7 @@ async def handle(server: Server, request: Request, bring: Bring | None = None) -
 async def _answer(
     server: Server, request: Request, target: Target, audit: Audit | None, bring: Bring | None
 ) -> AnyAnswer:
-    started_s, waited = server.clock.monotonic(), Waited()
+    started_s, waited = server.clock.monotonic(), WaitTimer()
     server.requests.begin(target)
     try:
         answer = await _serve(server, request, target, audit, bring, waited)
@@ -130,15 +130,15 @@ async def _answer(
         fault = _fault(request, target, error)
         if audit is not None:
             audit.panicked()
-        answer = answer_error(fault)
+        answer = error_response(fault)
     finally:
         server.requests.end(target)
     dry_run, code = request.query.has("dryRun"), getattr(answer, "status", 200)
     elapsed_s = server.clock.monotonic() - started_s
     sizes = server.requests.answered(target, code, elapsed_s, waited, dry_run=dry_run)
-    if sizes is not None and isinstance(answer, Answer):
+    if sizes is not None and isinstance(answer, ApiServerResponse):
         sizes.observe(len(answer.body))
-    elif sizes is not None and isinstance(answer, PiecesAnswer):
+    elif sizes is not None and isinstance(answer, ChunkedResponse):
         return attrs.evolve(answer, pieces=_measured(answer.pieces, sizes))
     return answer
 
@@ -152,7 +152,7 @@ def _measured(pieces: Iterator[bytes], sizes: Histogram) -> Iterator[bytes]:
 
 
 def _fault(request: Request, target: Target, error: Exception) -> errors.StatusError:
-    """Log what should not have happened, and return what the client is told."""
+    """Log an unexpected exception and return the error for the client."""
     missing = shortage(error)
     if missing:
         text = f"this apiserver has no more {missing}"
@@ -166,15 +166,15 @@ def _tell(request: Request, target: Target, error: Exception) -> None:
     if not is_secret(target):
         _log.exception("%s %s failed", request.method, request.path)
         return
-    # The error's text may quote what was secret: where it happened must do.
+    # The error message may contain secrets, so log only the traceback.
     where = "".join(traceback.format_tb(error.__traceback__))
     name = type(error).__name__
     _log.error("%s %s failed: %s\n%s", request.method, request.path, name, where)
 
 
-def _refusal(request: Request, error: errors.StatusError) -> Answer:
-    """Return the Status, in JSON for those who understand nothing else."""
-    answer = answer_error(error)
+def _refusal(request: Request, error: errors.StatusError) -> ApiServerResponse:
+    """Return an error response in a media type that the client accepts, by default JSON."""
+    answer = error_response(error)
     body, written = encode(plain_type(request.accept), answer.body)
     return attrs.evolve(answer, body=body, content_type=written)
 
@@ -190,7 +190,7 @@ async def _serve(
     target: Target,
     audit: Audit | None,
     bring: Bring | None,
-    waited: Waited,
+    waited: WaitTimer,
 ) -> AnyAnswer:
     user = await authenticate(
         request.credentials, server.tokens, server.clock.now(), server.read_index.wait
@@ -213,13 +213,13 @@ async def _serve(
     remote = server.api_services.find(target.path)
     if remote is not None:
         if not remote.available:
-            # Only who checks it waits for it to answer again.
+            # Fail at once: only the availability check waits for an unavailable API service.
             raise errors.service_unavailable("service unavailable")
         return await server.forwarder.forward(remote, request, target, user)
     if not target.is_resource:
-        return await pages.answer(server, request, target, user)
+        return await routes.answer(server, request, target, user)
     if target.kind is None:
-        # Another master may have acknowledged the kind a moment ago.
+        # The CRD may have just been created through another master.
         await server.read_index.wait()
         target = _target(server, request)
     for _ in range(_KIND_ATTEMPTS):
@@ -238,15 +238,15 @@ async def _act(
     target: Target,
     user: User,
     audit: Audit | None,
-    waited: Waited,
+    waited: WaitTimer,
 ) -> AnyAnswer:
-    """Do what an allowed request asks; raises ``KindChanged`` if it has to be done again."""
+    """Run an authorized request's handler; raises ``KindChanged`` if it must be retried."""
     kind = check_served(target, request.method)
     restrict_subresource(user, kind, target.name, target.subresource, target.verb)
-    # What a proxied request accepts and asks is for who is behind the proxy.
+    # A proxied request's Accept header and query are meant for the backend.
     proxied = target.subresource == "proxy"
     asked = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request
-    # What it means is remembered by it.
+    # Truncated because it becomes part of a cache key.
     include = asked.query.get("includeObject")[:_INCLUDE_CHARS_MAX]
     custom = kind.custom
     warnings = list(custom.warnings) if custom else []
@@ -282,7 +282,7 @@ async def _act(
 
 
 async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
-    """What is streamed has begun by then, or not at all."""
+    """Run a handler with a timeout; for a stream, the timeout covers only its start."""
     if limit_s == math.inf:
         return await handler(call)
     with anyio.move_on_after(limit_s):
@@ -291,10 +291,10 @@ async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
 
 
 async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
-    """Return an answer that is JSON as YAML or protobuf, as the caller wants it."""
-    if isinstance(answer, PiecesAnswer) and answer.content_type == JSON:
+    """Convert a JSON response to YAML or protobuf, as the client requested."""
+    if isinstance(answer, ChunkedResponse) and answer.content_type == JSON:
         answer = await answer.whole()
-    if not isinstance(answer, Answer) or answer.content_type != JSON:
+    if not isinstance(answer, ApiServerResponse) or answer.content_type != JSON:
         return answer
     work = partial(encode, call.output.media, answer.body)
     heavy = is_heavy(answer.body)
@@ -317,15 +317,15 @@ def _handler(target: Target, call: Call) -> Handler:
 
 
 def attributes(target: Target, query: Query) -> Attributes:
-    """Return what authorization is asked; a collection of one name is asked for by that name."""
+    """Return the authorization attributes; a list or watch of one name is checked for that name."""
     if not target.is_resource:
         return Attributes(target.verb, path=target.path)
     fields = _NO_FIELDS
     if target.verb in _COLLECTIVE and query.has("fieldSelector"):
-        # What cannot be read selects nothing, and is refused by the verb.
+        # An invalid selector is ignored here; the verb handler rejects it.
         with contextlib.suppress(errors.StatusError):
             fields = parse_field_selector(query.get("fieldSelector"))
-    # A right to delete the collection is not had by way of one name.
+    # Permission for a single name must not authorize deletecollection.
     named = "" if target.verb == "deletecollection" else fields.required("metadata.name")
     name = target.name or named or ""
     return Attributes(

@@ -1,4 +1,4 @@
-"""What comes in and what goes out of the pipeline, the same for both doors."""
+"""The pipeline's request and response types, shared by both transports."""
 
 from collections import deque
 from collections.abc import (
@@ -19,36 +19,36 @@ import attrs
 import orjson
 
 from kube_actors.api import Object, errors, quote, readonly
-from kube_actors.apiserver.cache import Refusal, Watcher
+from kube_actors.apiserver.cache import ErrorWatcher, Watcher
 
 JSON = "application/json"
 YAML = "application/yaml"
 PARAMETERS_MAX = 1000
 _ACCEPT_CHARS_MAX, _CHOICES_MAX = 1024, 32
 PIECES_PER_STEP = 16
-"""Pieces of a long answer that are made in one step: a megabyte."""
+"""Chunks of a long response generated between yields to the event loop: a megabyte."""
 
 
 Extra = tuple[tuple[str, tuple[str, ...]], ...]
-"""What else is known of a user: keys in order, each with its values."""
+"""A user's extra attributes: ordered pairs of a key and its values."""
 
 _NODE_PREFIX, _NODES = "system:node:", "system:nodes"
 
 
 @readonly
 class User:
-    """Who asks, as far as authentication has established it."""
+    """An authenticated user: name, groups, uid and extra attributes."""
 
     name: str
     groups: tuple[str, ...] = ()
     uid: str = ""
-    # No rule asks for it, and a token's number is in it: what is kept per user must not be kept
-    # per token.
+    # Excluded from equality: no rule uses it, and it contains the token's ID, which would turn
+    # per-user caches into per-token caches.
     extra: Extra = attrs.field(default=(), eq=False)
 
     @property
     def node(self) -> str | None:
-        """The node whose kubelet this is, None for anybody else; "" is one that has no name."""
+        """The node name if this user is a kubelet (possibly ""), otherwise None."""
         if _NODES not in self.groups or not self.name.startswith(_NODE_PREFIX):
             return None
         return self.name.removeprefix(_NODE_PREFIX)
@@ -59,9 +59,9 @@ ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 @readonly
 class Credentials:
-    """What a request shows: a user vouched for by its channel or certificate, or a token.
+    """A request's credentials: a user vouched for by channel or certificate, or a bearer token.
 
-    ``bearer`` is None without a token; "" is one that was shown and is empty.
+    ``bearer`` is None without a token, and "" for an empty one.
     """
 
     user: User | None = None
@@ -81,7 +81,7 @@ class Query:
 
     @classmethod
     def parse(cls, text: str) -> "Query":
-        """Read a query string; a parameter without a value is an empty one.
+        """Parse a query string; a parameter without a value gets an empty one.
 
         Raises ``StatusError`` 400 for more than ``PARAMETERS_MAX`` parameters.
         """
@@ -105,15 +105,15 @@ class Query:
         return tuple(self._values.get(name, ()))
 
     def text(self) -> str:
-        """Write the parameters as a query string."""
+        """Encode the parameters as a query string."""
         return urlencode(self._values, doseq=True)
 
     def has(self, name: str) -> bool:
-        """Say whether a parameter is there, with a value or without."""
+        """Check whether a parameter is present, with or without a value."""
         return name in self._values
 
     def flag(self, name: str) -> bool | None:
-        """Return a boolean, None when absent; only ``0`` and ``false`` mean no."""
+        """Return a boolean parameter, or None if absent; only ``0`` and ``false`` are false."""
         if name not in self._values:
             return None
         return self.get(name).lower() not in ("0", "false")
@@ -135,12 +135,12 @@ class Query:
 
 def _plain(text: str) -> str:
     text = text.replace("+", " ")
-    # As bytes: the library's way for texts takes twenty times as long for each escape.
+    # Unquote as bytes: the string version is twenty times slower per escape.
     return unquote_to_bytes(text).decode("utf-8", "replace") if "%" in text else text
 
 
 def _first_choices(accept: str) -> str:
-    """What they mean is remembered, for strangers too, and takes a hundred times their room."""
+    """Truncate an Accept header: even an anonymous client's is cached, at 100 times its size."""
     if len(accept) <= _ACCEPT_CHARS_MAX and accept.count(",") < _CHOICES_MAX:
         return accept
     return ",".join(accept[:_ACCEPT_CHARS_MAX].split(",")[:_CHOICES_MAX])
@@ -148,12 +148,11 @@ def _first_choices(accept: str) -> str:
 
 @attrs.define(kw_only=True)
 class Request:
-    """``path`` has no query; ``body`` is whole, once the door has brought it.
+    """An API request. ``path`` has no query; ``body`` is complete once the transport has read it.
 
-    ``headers`` are as they came, names in lower case.
-    ``source_ips`` are the client's and its proxies', as far as they say; ``audit_id`` is what the
-    client calls this request in the audit log. ``as_of`` is the revision of which a read is
-    answered because of a fault on purpose; 0: it is as new as it must be.
+    ``headers`` are raw, with lower-case names. ``source_ips`` are the addresses of the client and
+    its proxies, as they report them; ``audit_id`` is the client's ID for the audit log. ``as_of``
+    is the revision of an injected stale read, or 0.
     """
 
     method: str
@@ -171,8 +170,8 @@ class Request:
 
 
 @readonly
-class Answer:
-    """A whole response."""
+class ApiServerResponse:
+    """A response with a complete body."""
 
     status: int
     body: bytes = attrs.field(repr=False)
@@ -182,11 +181,11 @@ class Answer:
 
 
 @attrs.frozen
-class PiecesAnswer:
-    """A long response with status 200, whose pieces are made when they are asked for, once.
+class ChunkedResponse:
+    """A long 200 response whose chunks are generated lazily, once.
 
-    ``held_bytes`` is about what it keeps in memory until then, beside what others keep anyway.
-    With ``rewrite`` a piece is sent as that gives it back: what takes long is done beside the loop.
+    ``held_bytes`` estimates the memory that it alone holds until then. ``rewrite`` transforms each
+    chunk before it is sent, so that slow work can run off the event loop.
     """
 
     pieces: Iterator[bytes] = attrs.field(repr=False)
@@ -196,29 +195,31 @@ class PiecesAnswer:
     headers: tuple[tuple[str, str], ...] = ()
     rewrite: Callable[[bytes], Awaitable[bytes]] | None = None
 
-    async def whole(self) -> Answer:
-        """Return it in one piece, for who takes nothing else; others run while it is made."""
+    async def whole(self) -> ApiServerResponse:
+        """Join all chunks into one response, yielding to the event loop in between."""
         pieces = []
         for piece in self.pieces:
             pieces.append(await self.rewrite(piece) if self.rewrite else piece)
             if len(pieces) % PIECES_PER_STEP == 0:
                 await anyio.lowlevel.checkpoint()
-        return Answer(200, b"".join(pieces), self.content_type, self.warnings, self.headers)
+        return ApiServerResponse(
+            200, b"".join(pieces), self.content_type, self.warnings, self.headers
+        )
 
 
 @attrs.define(eq=False)
-class KeptPieces:
-    """Pieces that were made before they are asked for, and the bytes that they had together."""
+class BufferedChunks:
+    """Chunks that were encoded in advance, and their total size."""
 
     pieces: deque[bytes] = attrs.field(factory=deque, repr=False)
     size: int = 0
 
 
 @attrs.frozen
-class WatchAnswer:
-    """A watch that was opened; the door must call ``end`` when it is done."""
+class WatchResponse:
+    """An open watch; the transport must call ``end`` when it is done."""
 
-    watcher: Watcher | Refusal
+    watcher: Watcher | ErrorWatcher
     timeout_s: float
     content_type: str = JSON
     warnings: tuple[str, ...] = ()
@@ -226,56 +227,54 @@ class WatchAnswer:
     ended: Callable[[], None] | None = None
 
     def end(self) -> None:
-        """Let go of the watch and tell whoever wants to know."""
+        """Close the watcher and call ``ended``."""
         self.watcher.end()
         if self.ended is not None:
             self.ended()
 
 
 @attrs.frozen
-class StreamAnswer:
-    """Bytes as they come, from a stream that is opened by entering ``chunks``."""
+class StreamResponse:
+    """A streamed response, such as a log; entering ``chunks`` opens the stream."""
 
     chunks: AbstractAsyncContextManager[AsyncIterator[bytes]]
     content_type: str = "text/plain"
     headers: tuple[tuple[str, str], ...] = ()
 
 
-class Talk(Protocol):
-    """What somebody says to a program in a pod, and what it says."""
+class StreamingSession(Protocol):
+    """An exec, attach or port-forward session with a process in a pod."""
 
     def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give ``stdout`` or ``stderr`` with bytes of it until the program ends; raises
-        ``StatusError``.
-        """
+        """Yield ``(stream name, bytes)`` until the process exits; raises ``StatusError``."""
 
     @property
     def result(self) -> Object:
-        """The ``Status`` that tells how it ended, once ``output`` has."""
+        """The final ``Status``, available once ``output`` has ended."""
 
     async def write(self, data: bytes) -> None:
-        """Wait until the program has taken it, or is gone."""
+        """Write to stdin, waiting until the process accepts the data or exits."""
 
     async def end_input(self) -> None:
-        """Say that nothing more will come."""
+        """Close the process's stdin."""
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Tell the program's terminal its size."""
+        """Resize the process's terminal."""
 
 
 @attrs.frozen
-class TalkAnswer:
-    """A conversation that begins when ``talk`` is entered, which raises ``StatusError``.
+class SessionResponse:
+    """A streaming session that starts when ``talk`` is entered, which may raise ``StatusError``.
 
-    It needs an upgrade. Who comes without one can still be told, by entering ``look``, what else
-    there would be to refuse; nothing begins then. ``streams`` are those that the client asked for.
-    With ``dial`` it is about a pod's ports, a conversation each; ``ports`` are the query's.
+    It needs a connection upgrade. For a client without one, entering ``look`` reports any other
+    error without starting a session. ``streams`` are those that the client requested. For
+    port-forward, ``dial`` opens one session per connection, and ``ports`` come from the query.
     """
 
-    talk: AbstractAsyncContextManager[Talk]
-    look: AbstractAsyncContextManager[Talk]
+    talk: AbstractAsyncContextManager[StreamingSession]
+    look: AbstractAsyncContextManager[StreamingSession]
     streams: tuple[str, ...] = ()
-    dial: Callable[[str], AbstractAsyncContextManager[Talk]] | None = None
+    dial: Callable[[str], AbstractAsyncContextManager[StreamingSession]] | None = None
     ports: tuple[int, ...] = ()
     content_type: str = JSON
     warnings: tuple[str, ...] = ()
@@ -284,9 +283,9 @@ class TalkAnswer:
 
 @attrs.frozen
 class Relayed:
-    """Another server's answer; ``pieces`` is None where there can be no body.
+    """A proxied response; ``pieces`` is None if it cannot have a body.
 
-    After a 101 they are the other protocol's bytes, and ``say`` sends such.
+    After a 101, ``pieces`` are the upgraded protocol's bytes, and ``say`` sends bytes back.
     """
 
     status: int
@@ -296,8 +295,8 @@ class Relayed:
 
 
 @attrs.frozen
-class ProxyAnswer:
-    """What another server answers, once ``relayed`` is entered; that raises ``StatusError``."""
+class ProxyResponse:
+    """A backend's response; entering ``relayed`` fetches it and may raise ``StatusError``."""
 
     relayed: AbstractAsyncContextManager[Relayed]
     content_type: str = JSON
@@ -305,24 +304,31 @@ class ProxyAnswer:
     headers: tuple[tuple[str, str], ...] = ()
 
 
-AnyAnswer = Answer | PiecesAnswer | WatchAnswer | StreamAnswer | TalkAnswer | ProxyAnswer
+AnyAnswer = (
+    ApiServerResponse
+    | ChunkedResponse
+    | WatchResponse
+    | StreamResponse
+    | SessionResponse
+    | ProxyResponse
+)
 
 
-def answer_object(obj: Any, status: int = 200) -> Answer:
-    """Answer with a JSON tree."""
-    return Answer(status, orjson.dumps(obj))
+def object_response(obj: Any, status: int = 200) -> ApiServerResponse:
+    """Return a response with ``obj`` encoded as JSON."""
+    return ApiServerResponse(status, orjson.dumps(obj))
 
 
-def answer_error(error: errors.StatusError) -> Answer:
-    """Answer with an error's Status, and Retry-After where it says when to come again."""
+def error_response(error: errors.StatusError) -> ApiServerResponse:
+    """Return an error's Status as a response, with Retry-After if the error has one."""
     headers: tuple[tuple[str, str], ...] = ()
     if error.retry_after_s:
         headers = (("retry-after", str(error.retry_after_s)),)
-    return Answer(error.code, orjson.dumps(error.status()), headers=headers)
+    return ApiServerResponse(error.code, orjson.dumps(error.status()), headers=headers)
 
 
-def answer_success(details: dict[str, Any] | None = None, *, code: int = 0) -> Answer:
-    """Answer with a Status that says Success, and ``details`` or a ``code``."""
+def success_response(details: dict[str, Any] | None = None, *, code: int = 0) -> ApiServerResponse:
+    """Return a response with a Success ``Status`` and optional ``details`` or ``code``."""
     status: dict[str, Any] = {
         "kind": "Status",
         "apiVersion": "v1",
@@ -333,4 +339,4 @@ def answer_success(details: dict[str, Any] | None = None, *, code: int = 0) -> A
         status["details"] = details
     if code:
         status["code"] = code
-    return answer_object(status)
+    return object_response(status)

@@ -1,4 +1,4 @@
-"""Everything the pipeline's steps reach for, gathered once per apiserver."""
+"""The apiserver's shared state and dependencies, which all pipeline steps use."""
 
 from collections.abc import Awaitable, Callable
 from random import Random
@@ -9,20 +9,20 @@ import attrs
 
 from kube_actors.actor import Clock, Metrics, StreamReader
 from kube_actors.api import Kind, Kinds
-from kube_actors.apiserver.admission import Turns
+from kube_actors.apiserver.admission import KeyedLock
 from kube_actors.apiserver.admission.policies import Policies
 from kube_actors.apiserver.admission.webhooks import AdmissionWebhooks
 from kube_actors.apiserver.aggregation import ApiServices, Forwarder
+from kube_actors.apiserver.apply_cache import NoOpApplyCache
 from kube_actors.apiserver.audit import AuditWriter
+from kube_actors.apiserver.auth import NodeAuthorizer, Tokens
 from kube_actors.apiserver.cache import ReadIndex, ResourceCache, WatchCache
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import Conversion, ServedKinds
-from kube_actors.apiserver.intents import Intents
 from kube_actors.apiserver.metrics import RequestCounts
-from kube_actors.apiserver.request import KeptPieces
-from kube_actors.apiserver.side_thread import SideThread
+from kube_actors.apiserver.request import BufferedChunks
 from kube_actors.apiserver.webhooks import WebhookClient
-from kube_actors.apiserver.who import NodeAuthorizer, Tokens
+from kube_actors.apiserver.worker_thread import WorkerThread
 from kube_actors.store import Store
 
 OpenStream = Callable[[str, Any], StreamReader]
@@ -35,17 +35,17 @@ class Ask(Protocol):
 
 
 class Identity(Protocol):
-    """Where uids come from."""
+    """Generates uids."""
 
     def __call__(self) -> str: ...
 
 
 @attrs.frozen(kw_only=True, eq=False)
 class Server:
-    """``open_stream`` opens a stream to another actor (a kubelet) by its address.
+    """One apiserver's state. ``open_stream`` opens a stream to another actor, such as a kubelet.
 
-    In ``turns`` those wait who are charged to the quotas of one namespace, or vie for one object.
-    ``kept_lists`` are those of protobuf lists that are being made or sent, however these end.
+    ``turns`` serializes writers that contend for one object or for one namespace's quotas.
+    ``kept_lists`` tracks the buffers of protobuf lists that are being built or sent.
     """
 
     name: str
@@ -66,22 +66,22 @@ class Server:
     open_stream: OpenStream
     ask: Ask
     webhooks: WebhookClient
-    side_thread: SideThread = attrs.field(factory=SideThread)
+    side_thread: WorkerThread = attrs.field(factory=WorkerThread)
     policies: Policies = attrs.field(factory=Policies)
     admission_webhooks: AdmissionWebhooks = attrs.field(factory=AdmissionWebhooks)
     audit: AuditWriter | None = None
-    turns: Turns = attrs.field(factory=Turns)
-    intents: Intents = attrs.field(factory=Intents)
-    kept_lists: WeakSet[KeptPieces] = attrs.field(factory=WeakSet)
+    turns: KeyedLock = attrs.field(factory=KeyedLock)
+    intents: NoOpApplyCache = attrs.field(factory=NoOpApplyCache)
+    kept_lists: WeakSet[BufferedChunks] = attrs.field(factory=WeakSet)
 
     @property
     def kinds(self) -> Kinds:
-        """Every kind that is served now; take it once and keep to it."""
+        """The kinds that are served now; read it once and use that snapshot."""
         return self.served.kinds
 
     @property
     def discovered(self) -> Kinds:
-        """What clients are told of: the served kinds, and those of other API servers."""
+        """The kinds for discovery: those served here and by extension API servers."""
         return self.api_services.discovered(self.kinds)
 
     def storage_kind(self, kind: Kind) -> Kind:
@@ -89,12 +89,12 @@ class Server:
         return self.kinds.storage(kind)
 
     def conversion(self, kind: Kind, warnings: list[str] | None = None) -> Conversion:
-        """Return how one request, or one watch, sees the stored objects of a custom kind."""
+        """Return a converter of a custom kind's stored objects, for one request or watch."""
         since = self.served.clean_since(kind)
         warnings = [] if warnings is None else warnings
         return Conversion(kind, self.storage_kind(kind), since, self.webhooks, self.uid, warnings)
 
     def cached(self, kind: Kind) -> ResourceCache:
-        """Return the watch cache of a kind, whichever version of it is meant."""
+        """Return the watch cache of a kind; all its versions share one."""
         stored = self.storage_kind(kind)
         return self.cache.resource(stored.group, stored.plural)

@@ -1,9 +1,8 @@
-"""Read-modify-write on one object: guarded transactions, decided again when a guard fails.
+"""GuaranteedUpdate: optimistic read-modify-write of one object, retried when a guard fails.
 
-A decision leads from the stored state to a ``Plan`` and changes nothing; it may wait for the thread
-that works on large objects. It may be made on the cache's state, which can be behind; then every
-refusal, no-op and dry run is confirmed on a fresh read before it is believed, as Kubernetes'
-GuaranteedUpdate does.
+A decision function maps the stored state to a ``Plan`` without side effects; it may wait for the
+worker thread. It may start from the cache, which can be stale, so every rejection, no-op and dry
+run is confirmed by a fresh read, as in Kubernetes.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
@@ -33,9 +32,9 @@ from kube_actors.store.messages import (
 )
 
 _ATTEMPTS, _ATTEMPTS_IN_TURN = 3, 256
-"""The first are out of turn: a webhook that is asked by one writer may write the same object."""
+"""Attempts without and with the per-object lock; a webhook may write the same object."""
 GUARDS_MAX = 8
-"""The most guards of one sort in a transaction. Unlike operations, guards cannot be nested."""
+"""The most guards of one type per transaction. Unlike operations, guards cannot be nested."""
 TOO_MANY_OPERATIONS = "too many operations in txn request"
 _FAN_OUT = 4
 """The store adds up the widths along a path of nested transactions; narrow trees cost least."""
@@ -50,15 +49,12 @@ class Stored:
     revision: int
 
     def decode(self) -> Object:
-        """Return a fresh tree with its resourceVersion."""
+        """Decode the bytes into a new object, with its resourceVersion."""
         return decode_value(self.value, self.revision)
 
 
 class KindChanged(Exception):
-    """A custom kind's definition changed under a request, which has to begin anew.
-
-    It had at ``revision``.
-    """
+    """A CRD changed during a request, at or before ``revision``; the request must restart."""
 
     def __init__(self, revision: int) -> None:
         super().__init__(f"the definition changed by revision {revision}")
@@ -67,10 +63,10 @@ class KindChanged(Exception):
 
 @readonly(kw_only=True)
 class Plan:
-    """What to do: put ``value``, or delete, with other operations and guards of the same txn.
+    """A planned write: put ``value`` or delete, with further operations and guards in one txn.
 
-    With a deletion ``value`` is what the caller is shown, if not what was stored. ``pins`` are
-    guards that no new decision can mend. An ``applied`` value must keep its ``managedFields``.
+    For a deletion, ``value`` is returned to the caller in place of the stored one. ``pins`` are
+    guards that a retry cannot fix. An ``applied`` value must keep its ``managedFields``.
     """
 
     value: bytes = attrs.field(default=b"", repr=False)
@@ -82,17 +78,17 @@ class Plan:
 
 
 def unchanged(key: bytes, revision: int) -> Compare:
-    """Guard: ``key`` was last written at ``revision`` (0: it does not exist)."""
+    """Return a guard that ``key`` was last written at ``revision`` (0: it does not exist)."""
     return Compare(key, CompareTarget.MOD, CompareResult.EQUAL, revision)
 
 
 def absent(key: bytes) -> Compare:
-    """Return the guard of a creation: nothing lies at the key."""
+    """Return a guard that ``key`` does not exist, for a creation."""
     return Compare(key, CompareTarget.CREATE, CompareResult.EQUAL, 0)
 
 
 def none_since(first: bytes, end: bytes, revision: int) -> Compare:
-    """Guard: no key from ``first`` up to ``end`` that exists was written after ``revision``."""
+    """Return a guard that no existing key in [first, end) was written after ``revision``."""
     return Compare(first, CompareTarget.MOD, CompareResult.LESS, revision + 1, range_end=end)
 
 
@@ -102,7 +98,7 @@ def is_too_large(error: InvalidRequest) -> bool:
 
 
 def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
-    """Return a smaller value to try after ``error``, as kube-apiserver does; or raise it again."""
+    """Drop ``managedFields`` if ``error`` is a size error, as kube-apiserver does; else raise."""
     if is_too_large(error):
         obj = decode_value(value, 0)
         if obj["metadata"].pop("managedFields", None):
@@ -111,12 +107,12 @@ def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
 
 
 def pinned(pins: tuple[Compare, ...]) -> tuple[Range, ...]:
-    """Return what to read when a transaction fails, to know whether a pin did."""
+    """Return the reads that show whether a failed transaction failed on one of ``pins``."""
     return tuple(Range(pin.key, keys_only=True) for pin in pins)
 
 
 def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
-    """Raise ``KindChanged`` if a failed transaction's last answers say that a pin failed."""
+    """Raise ``KindChanged`` if a failed transaction's last responses show that a pin failed."""
     for pin, found in zip(pins, done.responses[len(done.responses) - len(pins) :], strict=True):
         assert isinstance(found, Ranged)
         if not found.kvs or unchanged(pin.key, found.kvs[0].mod_revision) != pin:
@@ -124,10 +120,11 @@ def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
 
 
 async def transact(server: Server, txn: Txn) -> TxnDone:
-    """Apply a transaction that nests none, however many operations it has.
+    """Run a flat transaction with any number of operations.
 
-    The store limits the length of each list (etcd's ``--max-txn-ops``), not their total. One that
-    is rejected for that is sent again as a tree, and stays one atomic revision.
+    The store limits the length of each operation list (etcd's ``--max-txn-ops``), not their total.
+    A transaction rejected for that is resent as nested ones, and still commits as one atomic
+    revision.
     """
     try:
         return await server.store.txn(txn)
@@ -176,18 +173,18 @@ async def change(
     dry_run: bool = False,
     known: Stored | None = None,
 ) -> Stored:
-    """Apply ``decide`` (None: leave it) until it sticks; returns the state it led to.
+    """Run ``decide`` and commit its plan (None: no change), retrying; return the new state.
 
-    For a deletion that is the last state with the deletion's revision. ``decide`` must not keep
-    or change what it is given; that is first ``known``, else what the cache has. Raises
-    ``StatusError`` (404, or what ``decide`` raises).
+    For a deletion that is the last state, with the deletion's revision. ``decide`` must not keep or
+    modify its argument, which is first ``known`` or the cached state. Raises ``StatusError`` (404,
+    or what ``decide`` raises).
     """
     entry = server.cached(kind).get(namespace, name)
     cached = Stored(entry.value, entry.revision) if entry is not None else None
     attempt = partial(_attempt, server, kind, namespace, name, decide, dry_run)
     done = await attempt(known or cached, _ATTEMPTS)
     if done is None:
-        # Of many at once only one wins each round: in a row they need one attempt each.
+        # Only one concurrent writer wins each round; serialized, each needs just one attempt.
         async with server.turns.of(f"{kind.plural}.{kind.group}/{namespace}/{name}"):
             done = await attempt(None, _ATTEMPTS_IN_TURN)
     if done is None:
@@ -243,7 +240,7 @@ async def _attempt(
 async def _commit(
     server: Server, key: bytes, current: Stored, plan: Plan
 ) -> tuple[Stored | None, Stored | None, bool]:
-    """Return (the new state, None, _) or (None, the state that was found, True)."""
+    """Commit a plan; return (new state, None, True), or (None, current state, True) on conflict."""
     write = DeleteRange(key) if plan.delete else Put(key, Blob(plan.value))
     done = await transact(
         server,
@@ -257,7 +254,7 @@ async def _commit(
         return Stored(plan.value or current.value, done.revision), None, True
     check_pins(plan.pins, done)
     if plan.guards:
-        # Whatever else was read for the decision came from the cache, which may be behind.
+        # The decision's other inputs came from the cache, so let it catch up before retrying.
         with anyio.move_on_after(server.config.read_timeout_s):
             await server.cache.wait_revision(done.revision)
     found = done.responses[0]

@@ -1,22 +1,21 @@
-"""Commands that stay until they are told to go: signals, and failures in one line."""
+"""Run a foreground command until a signal arrives, and report failures in one line."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any
 
 import anyio
 import click
 
 from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
-from kube_actors.cli.memory_guard import end_without_memory
-from kube_actors.cli.output import echo
+from kube_actors.cli.memory_guard import exit_when_out_of_memory
+from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.signals import until_signal
-from kube_actors.cluster import DirectoryRefused, InvalidConfig
-from kube_actors.cluster.processes import PkiRefused
+from kube_actors.cluster import DataDirectoryError, InvalidConfig
+from kube_actors.cluster.processes import PkiError
 
 NOTICE_S = 5.0
-"""After how long somebody who waits is told what is missing."""
+"""Interval between the checks that report what startup is waiting for."""
 
 
 def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: str) -> None:
@@ -27,7 +26,7 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
 
     async def main() -> None:
         async with until_signal() as tasks:
-            tasks.start_soon(end_without_memory)
+            tasks.start_soon(exit_when_out_of_memory)
             await run()
         echo("stopped")
 
@@ -37,21 +36,23 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
             options = {"loop_factory": asyncio.SelectorEventLoop} if backend == "asyncio" else {}
             anyio.run(main, backend=backend, backend_options=options)
     except* InvalidConfig as refused:
-        raise click.UsageError(_first(refused)) from None
+        raise click.UsageError(first_error(refused)) from None
     except* click.ClickException as failed:
-        raise click.ClickException(_first(failed)) from None
-    except* (PkiRefused, DirectoryRefused) as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
+    except* (PkiError, DataDirectoryError) as failed:
+        raise click.ClickException(first_error(failed)) from None
     except* Escalated as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* MemoryError:
         raise click.ClickException("there is no more memory") from None
     except* OSError as failed:
-        raise click.ClickException(f"{_first(failed)} ({hint})") from None
+        raise click.ClickException(f"{first_error(failed)} ({hint})") from None
 
 
-async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], str]) -> None:
-    """Wait for ``ready``; say what is missing when it takes long, and again when that changes."""
+async def wait_with_notices(
+    ready: Callable[[], Awaitable[None]], missing: Callable[[], str]
+) -> None:
+    """Wait for ``ready``; if it is slow, print what is missing, and again when that changes."""
     async with anyio.create_task_group() as tasks:
 
         async def notice() -> None:
@@ -66,10 +67,3 @@ async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], 
         tasks.start_soon(notice)
         await ready()
         tasks.cancel_scope.cancel()
-
-
-def _first(group: BaseExceptionGroup[Any]) -> str:
-    error: BaseException = group
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return str(error)

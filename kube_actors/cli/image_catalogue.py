@@ -1,4 +1,4 @@
-"""``--images``: a file with what ``Cluster(images=...)`` takes."""
+"""Parser of the image catalogue file (``--images``), the equivalent of ``Cluster(images=...)``."""
 
 import os
 import signal
@@ -10,8 +10,8 @@ from typing import Any
 import click
 from attrs import field, frozen
 
-from kube_actors.boundary import Boundary, InputError, Malformed, read_document, shown
 from kube_actors.node.images import Image
+from kube_actors.serialization import InputError, Malformed, StrictConverter, read_document, shown
 
 
 @frozen
@@ -24,7 +24,7 @@ class _Entry:
     stop_signal: int | str = "SIGTERM"
 
 
-_ENTRIES = Boundary(camel=True)
+_ENTRIES = StrictConverter(camel=True)
 
 
 def read_images(path: Path | None) -> dict[str, Image]:

@@ -1,8 +1,8 @@
-"""The event log on stderr: a line an event, as columns for people or as JSON.
+"""Log formatters for the event log on stderr: one line per event, as text or JSON.
 
-Columns are time, level, component, event and ``name=value`` fields; what was logged without an
-event is the field ``text`` of the event ``message``. A bug's traceback follows its line, in JSON it
-is the field ``trace``.
+The columns are time, level, component, event and ``name=value`` fields. A plain log record becomes
+the event ``message`` with the field ``text``. A traceback follows its line, or in JSON is the field
+``trace``.
 """
 
 import json
@@ -10,14 +10,14 @@ import logging
 from datetime import UTC, datetime
 from typing import Any
 
-from kube_actors.actor import spell
-from kube_actors.boundary import printable
+from kube_actors.actor import format_field
+from kube_actors.serialization import printable
 
 
 def begin_log(options: dict[str, Any]) -> None:
     """Write the log to stderr from now on, as ``--log-format`` and ``--log-level`` say."""
     handler = logging.StreamHandler()
-    handler.setFormatter(JsonLines() if options["log_format"] == "json" else TextLines())
+    handler.setFormatter(JsonFormatter() if options["log_format"] == "json" else TextFormatter())
     # What libraries say is of use only when something is wrong.
     logging.basicConfig(level="WARNING", handlers=[handler])
     logging.getLogger("kube_actors").setLevel(options["log_level"].upper())
@@ -36,22 +36,22 @@ def _time(record: logging.LogRecord) -> str:
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
-class TextLines(logging.Formatter):
-    """``2026-12-19T21:33:07.123Z INFO store/1 leader-elected term=3``."""
+class TextFormatter(logging.Formatter):
+    """Text formatter: ``2026-12-19T21:33:07.123Z INFO store/1 leader-elected term=3``."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Write one record."""
         component, event, fields = _event(record)
         line = " ".join(
-            (_time(record), record.levelname, component, event, *map(spell, fields.items()))
+            (_time(record), record.levelname, component, event, *map(format_field, fields.items()))
         )
         # Indented, so that an exception's message cannot pass for an event.
         trace = self.formatException(record.exc_info).split("\n") if record.exc_info else []
         return "\n  ".join(map(printable, (line, *trace)))
 
 
-class JsonLines(logging.Formatter):
-    """An object with ``time``, ``level``, ``component``, ``event`` and the event's fields."""
+class JsonFormatter(logging.Formatter):
+    """JSON formatter: ``time``, ``level``, ``component``, ``event`` and the event's fields."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Write one record."""

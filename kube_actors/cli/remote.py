@@ -1,4 +1,4 @@
-"""Requests of commands to the running cluster that their kubeconfig and context select."""
+"""The CLI's HTTP client for the running cluster that the kubeconfig and context select."""
 
 import http.client
 import json
@@ -27,36 +27,38 @@ _ERROR_BYTES_MAX = 1 << 16
 
 
 class CannotReach(click.ClickException):
-    """Nobody answers; exit code 3."""
+    """The cluster cannot be reached; exit code 3."""
 
     exit_code = 3
 
 
-def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Ask the debug door of ``kubeconfig``'s cluster, or with a path its API.
+def request_json(
+    kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None
+) -> dict[str, Any]:
+    """Send a request to the debug API, or to the Kubernetes API if ``what`` starts with "/".
 
-    Raises CannotReach or ClickException in one line.
+    Raises CannotReach or ClickException with a one-line message.
     """
     with _answered(kubeconfig, what, body) as response:
         try:
             answer = json.loads(response.read())
         except (OSError, http.client.HTTPException, ValueError) as error:
-            raise CannotReach(f"the answer broke off ({error})") from None
+            raise CannotReach(f"the response was truncated ({error})") from None
     if not isinstance(answer, dict):
         raise CannotReach("the response is not a JSON object")
     return answer
 
 
 def download(kubeconfig: Kubeconfig, what: str, out: IO[bytes]) -> None:
-    """Write what the cluster answers to a file; raises as ``ask`` does."""
+    """Stream a debug API response into a file; raises like ``request_json``."""
     with _answered(kubeconfig, what, {}) as response:
         try:
             while block := response.read(1 << 16):
                 out.write(block)
         except http.client.HTTPException as error:
-            raise CannotReach(f"the answer broke off ({error!r})") from None
+            raise CannotReach(f"the response was truncated ({error!r})") from None
         if response.length:
-            raise CannotReach(f"the answer broke off ({response.length} bytes are missing)")
+            raise CannotReach(f"the response was truncated ({response.length} bytes are missing)")
 
 
 def _authenticate(kubeconfig: Kubeconfig) -> tuple[ClientConfig, Credentials]:

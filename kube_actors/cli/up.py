@@ -1,4 +1,4 @@
-"""``kube-actors up``: a cluster that stays until it is told to go."""
+"""``kube-actors up``: run a cluster in the foreground until it is interrupted."""
 
 import os
 import shlex
@@ -19,9 +19,9 @@ from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
-from kube_actors.cli.memory_guard import end_without_memory
+from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.signals import until_signal
 from kube_actors.client import read_manifest
 from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timings, sweep_scratch
@@ -34,24 +34,17 @@ def run_up(*, backend: str, **options: Any) -> None:
         with short_collections():
             anyio.run(_up, options, backend=backend)
     except* InvalidConfig as refused:
-        raise click.UsageError(_first(refused)) from None
+        raise click.UsageError(first_error(refused)) from None
     except* click.ClickException as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* (NotReady, StatusError, Escalated) as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* MemoryError:
         raise click.ClickException("there is no more memory") from None
     except* OSError as failed:
         raise click.ClickException(
-            f"{_first(failed)} (choose another --listen or --data-dir)"
+            f"{first_error(failed)} (choose another --listen or --data-dir)"
         ) from None
-
-
-def _first(group: BaseExceptionGroup[Any]) -> str:
-    error: BaseException = group
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return str(error)
 
 
 async def _up(options: dict[str, Any]) -> None:
@@ -60,7 +53,9 @@ async def _up(options: dict[str, Any]) -> None:
     listen = listen_of(options)
     engine = options["store"] and store_engine(options)
     if listen and engine:
-        raise click.UsageError("--etcd-listen serves our own store: it cannot go with --store")
+        raise click.UsageError(
+            "--etcd-listen serves the embedded store: it cannot be combined with --store"
+        )
     manifests = [_read(each) for each in options["manifests"]]
     sweep_scratch()
     node = NodeSpec(
@@ -92,16 +87,16 @@ async def _up(options: dict[str, Any]) -> None:
         timings=Timings.quick() if options["quick"] else Timings(),
     )
     async with until_signal() as tasks:
-        tasks.start_soon(end_without_memory)
+        tasks.start_soon(exit_when_out_of_memory)
         async with cluster, AsyncExitStack() as stack:
             path = cluster.write_kubeconfig(kubeconfig)
             lines: list[str] = []
             if listen:
                 directory = kubeconfig.parent / "etcd"
                 lines = await stack.enter_async_context(serve_cluster(cluster, listen, directory))
-            if options["page"]:
-                lines.append(await stack.enter_async_context(_page(cluster)))
-            _greet(cluster, path, lines, options["store"])
+            if options["dashboard"]:
+                lines.append(await stack.enter_async_context(_serve_dashboard(cluster)))
+            _print_banner(cluster, path, lines, options["store"])
             for manifest in manifests:
                 await _apply(cluster, manifest)
             await anyio.sleep_forever()
@@ -109,12 +104,12 @@ async def _up(options: dict[str, Any]) -> None:
 
 
 @asynccontextmanager
-async def _page(cluster: Cluster) -> AsyncIterator[str]:
+async def _serve_dashboard(cluster: Cluster) -> AsyncIterator[str]:
     listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
     async with listener, anyio.create_task_group() as tasks:
-        tasks.start_soon(serve, cluster.page, listener)
+        tasks.start_soon(serve, cluster.dashboard, listener)
         port = listener.extra(SocketAttribute.local_port)
-        yield f"the page: http://127.0.0.1:{port}/#{cluster.page.token}"
+        yield f"dashboard: http://127.0.0.1:{port}/#{cluster.dashboard.token}"
         tasks.cancel_scope.cancel()
 
 
@@ -138,9 +133,9 @@ async def _apply(cluster: Cluster, manifest: list[Any]) -> None:
         echo(f"applied {each['kind'].lower()}/{each['metadata']['name']}")
 
 
-def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
+def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
     config = cluster.config
-    where = f"kept in {config.data_dir}" if config.data_dir else "in memory, gone when this ends"
+    where = f"kept in {config.data_dir}" if config.data_dir else "in memory, and is lost on exit"
     if store:
         where = store.replace("=", " at ", 1)
     counts = (("master", config.masters), ("node", len(config.nodes)))
@@ -148,9 +143,9 @@ def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) ->
     echo(f"{members} are ready at {cluster.url}")
     echo(f"the store is {where}")
     if config.masters == 1:
-        echo("one master: nothing tolerates its failure")
-    for trouble in cluster.troubles:
-        echo(f"DEGRADED: {trouble}")
+        echo("one master: the cluster cannot survive its failure")
+    for error in cluster.disk_errors:
+        echo(f"DEGRADED: {error}")
     echo("")
     echo(f"  export KUBECONFIG={shlex.quote(os.path.abspath(path))}")
     for line in lines:

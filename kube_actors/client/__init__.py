@@ -1,16 +1,17 @@
-"""How components and embedders see the cluster: requests, views of many objects, and leadership.
+"""The Kubernetes API client for components and embedders, with informers and leader election.
 
-Everything goes through the API servers' channel door as ``ApiRequest``; nothing here knows the
-store. A ``Client`` moves on to another API server when one is gone, an ``Informer`` keeps a view
-that survives that, and a ``LeaderElector`` makes one of many act.
+Requests go to the API servers as ``ApiRequest`` actor messages; nothing here accesses the store.
+``Client`` fails over between API servers, ``Informer`` keeps a cache that survives failover, and
+``LeaderElector`` picks one active replica.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.client import messages
 from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
-from kube_actors.client.conditions import parse_condition, pod_trouble
-from kube_actors.client.door import MEANINGS as REQUEST_MEANINGS
-from kube_actors.client.door import Door, status_of
+from kube_actors.client.conditions import parse_condition, pod_unready_reason
 from kube_actors.client.election import ElectionTimes, LeaderElector
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
@@ -36,18 +37,20 @@ from kube_actors.client.messages import (
     WatchBatch,
     WatchEvent,
 )
-from kube_actors.client.talks import (
+from kube_actors.client.streaming import (
     OpenSession,
     PodStream,
-    PodTalks,
+    PodStreaming,
     ProxyResponse,
     SessionEnded,
     SessionInput,
     SessionOpened,
     SessionOutput,
     SessionSize,
-    say,
+    send_to_session,
 )
+from kube_actors.client.transport import MEANINGS as REQUEST_MEANINGS
+from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.waiting import wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
@@ -62,12 +65,12 @@ __all__ = [
     "AssignAddress",
     "Client",
     "ContainerUsage",
-    "Door",
+    "FailoverTransport",
     "ElectionTimes",
     "EventRecorder",
     "INITIAL_EVENTS_END",
     "Informer",
-    "say",
+    "send_to_session",
     "KubeletRefused",
     "LeaderElector",
     "LogChunk",
@@ -75,7 +78,7 @@ __all__ = [
     "NodeUsage",
     "OpenSession",
     "PodStream",
-    "PodTalks",
+    "PodStreaming",
     "PodUsage",
     "ProxyResponse",
     "QUEUE_MEANINGS",
@@ -100,7 +103,10 @@ __all__ = [
     "objects_of",
     "read_manifest",
     "parse_condition",
-    "pod_trouble",
+    "pod_unready_reason",
     "status_of",
     "wait_for",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

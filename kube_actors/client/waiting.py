@@ -1,4 +1,4 @@
-"""Waiting until an object is as wanted, by watching it rather than asking again and again."""
+"""Wait for an object to meet a condition, using a watch instead of polling."""
 
 import re
 from collections.abc import Sequence
@@ -14,21 +14,21 @@ from kube_actors.client.conditions import (
     Condition,
     Predicate,
     parse_condition,
-    pod_trouble,
-    pods_of,
+    pod_selector_of,
+    pod_unready_reason,
     summary,
 )
 from kube_actors.client.verbs import Verbs
 from kube_actors.client.watch import INITIAL_EVENTS_END
 
 REASONS_S = 2.0
-"""How long whoever waited in vain waits for the reasons as well."""
+"""Extra time after a timeout to fetch pod failure reasons for the error message."""
 
 REASONS_MAX = 3
 
 
 class _Waiting:
-    """One wait; remembers the last state for the account of a failure."""
+    """One wait in progress; keeps the last observed state for the timeout message."""
 
     def __init__(
         self, client: Verbs, kind: Kind, name: str, namespace: str | None, unmet: list[Condition]
@@ -105,17 +105,17 @@ def _uid(obj: Object) -> str | None:
 
 
 async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
-    """Say what of the pods behind the object is not ``told``: its own conditions count them."""
+    """Describe the problems of the object's pods that ``told`` does not mention yet."""
     obj = waiting.last
     pods = [obj] if obj is not None and waiting.kind.plural == "pods" else []
-    selector = pods_of(obj) if obj is not None else None
+    selector = pod_selector_of(obj) if obj is not None else None
     if obj is not None and selector is not None:
         with suppress(StatusError, ActorError), anyio.move_on_after(REASONS_S):
             place = obj["metadata"].get("namespace")
             pods = (await client.list("pods", place, label_selector=selector))["items"]
     troubles: dict[str, str] = {}
     for pod in pods:
-        trouble = pod_trouble(pod)
+        trouble = pod_unready_reason(pod)
         if trouble and trouble not in told:
             troubles.setdefault(trouble, pod["metadata"]["name"])
     reasons = [f"; pod {name}: {trouble}" for trouble, name in troubles.items()]
@@ -143,7 +143,7 @@ async def wait_for(
         StatusError: the object may not be watched.
     """
     if not isinstance(target, str):
-        raise TypeError(f"a target is a text such as 'deployment/web', not {target!r}")
+        raise TypeError(f"a target is a string such as 'deployment/web', not {target!r}")
     if not isinstance(timeout_s, int | float | None):
         raise TypeError(f"timeout_s is a number of seconds, not {timeout_s!r}")
     kind_text, slash, name = target.rpartition("/")

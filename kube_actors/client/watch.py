@@ -1,7 +1,7 @@
-"""One watch on one API server: its events in order, until it ends.
+"""A single watch on one API server, which yields its events in order.
 
-It ends by itself whenever the server wants; going on from the last revision is
-for the one who watches. A failure at opening or within the watch is raised as what it is.
+The server may end it at any time; resuming from the last revision is up to the caller. Failures on
+opening or during the watch are raised as exceptions.
 """
 
 from collections.abc import Iterator
@@ -9,10 +9,11 @@ from types import TracebackType
 
 import orjson
 
+from kube_actors._compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError
 from kube_actors.api import from_status
-from kube_actors.client.door import Door
 from kube_actors.client.messages import ApiRefused, ApiRequest, WatchBatch, WatchEvent
+from kube_actors.client.transport import FailoverTransport
 
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
@@ -24,10 +25,15 @@ class Watch:
     event, and ``ActorError`` when the server is gone.
     """
 
-    def __init__(self, door: Door, request: ApiRequest, *, credit: int = 64) -> None:
-        self.apiserver = door.apiserver
-        self._door = door
-        self.stream = door.actor.stream(self.apiserver, door.signed(request), credit=credit)
+    @accepts_old_keywords
+    def __init__(
+        self, transport: FailoverTransport, request: ApiRequest, *, credit: int = 64
+    ) -> None:
+        self.apiserver = transport.apiserver
+        self._transport = transport
+        self.stream = transport.actor.stream(
+            self.apiserver, transport.signed(request), credit=credit
+        )
         self._events: Iterator[WatchEvent] = iter(())
 
     async def __aenter__(self) -> "Watch":
@@ -58,7 +64,7 @@ class Watch:
         return event
 
     async def next_batch(self) -> WatchBatch:
-        """Give the next events as they came; raises StopAsyncIteration at the end."""
+        """Return the next batch of events; raises StopAsyncIteration at the end."""
         try:
             batch: WatchBatch = await anext(self.stream)
         except ActorError as error:
@@ -67,10 +73,10 @@ class Watch:
 
     def _translated(self, error: ActorError) -> Exception:
         if not isinstance(error, ApiRefused):
-            self._door.avoid(self.apiserver, error)
+            self._transport.avoid(self.apiserver, error)
             return error
         if error.status in {500, 503, 504}:
-            self._door.avoid(self.apiserver)
+            self._transport.avoid(self.apiserver)
         try:
             return from_status(orjson.loads(error.body), error.status)
         except orjson.JSONDecodeError:

@@ -1,16 +1,20 @@
-"""Builds a cluster from a config: the embedding API.
+"""The embedding API: build and run a cluster from a configuration.
 
-``Cluster`` is the public door; masters, nodes, the front door, health and faults are its parts.
+``Cluster`` is the entry point. The other modules implement its masters, nodes, load balancer,
+health checks and fault injection.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec, Timings
-from kube_actors.cluster.directory import DirectoryRefused, keep_masters, sweep_scratch
+from kube_actors.cluster.directory import DataDirectoryError, record_master_count, sweep_scratch
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
-from kube_actors.cluster.life import NotRunning, RunsAlready
+from kube_actors.cluster.lifecycle import AlreadyRunning, NotRunning
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.readiness import NotReady
@@ -24,7 +28,7 @@ __all__ = [
     "ADMIN_USER",
     "Cluster",
     "ClusterConfig",
-    "DirectoryRefused",
+    "DataDirectoryError",
     "Engine",
     "FaultHandle",
     "FaultRule",
@@ -36,13 +40,16 @@ __all__ = [
     "NodeSpec",
     "NotReady",
     "NotRunning",
-    "RunsAlready",
+    "AlreadyRunning",
     "Timings",
     "UnknownTarget",
     "claim_block",
     "cluster_number",
-    "keep_masters",
+    "record_master_count",
     "simulating",
     "sweep_scratch",
     "write_kubeconfig",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

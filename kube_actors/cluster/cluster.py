@@ -15,17 +15,17 @@ from typing import Any
 
 import anyio
 
+from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
 from kube_actors.actor.loop import HostClock, serving
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
+from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.apiserver.who import kubeconfig, server_context
-from kube_actors.client import Client, wait_for
-from kube_actors.cluster.addresses import Wiring, dns_place, wired
-from kube_actors.cluster.answers import ChaosDone, plain
+from kube_actors.client import Client, PodStreaming, wait_for
+from kube_actors.cluster.addresses import PodNetwork, dns_endpoint, open_pod_network
 from kube_actors.cluster.checks import Checks
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
@@ -33,13 +33,13 @@ from kube_actors.cluster.config import (
     InvalidConfig,
     NodeSpec,
     Timings,
+    check_argument,
     node_specs,
-    taken,
 )
-from kube_actors.cluster.directory import cluster_directory, keep_masters
+from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
+from kube_actors.cluster.directory import cluster_directory, record_master_count
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
-from kube_actors.cluster.front_door import FrontDoor, listen, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.host_loop import CheckedLibrary
 from kube_actors.cluster.keys import (
@@ -49,14 +49,14 @@ from kube_actors.cluster.keys import (
     keys_for,
     write_kubeconfig,
 )
-from kube_actors.cluster.life import Life
-from kube_actors.cluster.looking import Lookout, Page
+from kube_actors.cluster.lifecycle import Lifecycle
+from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, listen
 from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
-from kube_actors.cluster.node import plan_node, run_node, stage_player
-from kube_actors.cluster.readiness import in_waves, master_states, node_states, wait_ready
+from kube_actors.cluster.node import kwok_child, plan_node, run_node
+from kube_actors.cluster.readiness import master_states, node_states, start_in_batches, wait_ready
 from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.store_administration import StoreAdministration
-from kube_actors.cluster.talking import Talking
+from kube_actors.cluster.store_status import ChaosDone, to_json_data
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS
@@ -66,35 +66,49 @@ from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
 
 _REPORTING_MAX = 64
 RESTARTS_MAX = 1000
-"""Machines fail alone: one that cannot live is tried for ever, and never ends the others."""
+"""High enough that a crashing machine keeps being restarted and never stops the others."""
 
 
-class Cluster(Life, Talking, Checks):
-    """Masters, nodes and everything between them: ``async with`` it, or ``start`` and ``stop`` it.
+class Cluster(Lifecycle, PodStreaming, Checks):
+    """A Kubernetes cluster in the caller's event loop.
 
-    ``masters`` is 1, 3 or 5. ``nodes`` is a count or ``NodeSpec``s; ``runtime`` ("process": real
-    processes; "simulated"; "oci" or "cri": images) and ``isolation`` go for a count. ``data_dir``
-    keeps the store on disk there; without it everything is in memory. ``listen`` ("127.0.0.1:0" by
-    default, None for no socket) is the HTTPS address. ``images`` maps image names to commands for
-    the process runtime. ``seed``, ``network`` and ``clock`` decide randomness, links and wall time;
-    by default the seed is drawn and the clock is the machine's.
+    Use it with ``async with``, or call ``start`` and ``stop``.
 
-    Raises InvalidConfig on construction, NotReady when the block is entered and ``ready_timeout_s``
-    seconds do not suffice.
+    Args:
+        masters: Number of control-plane nodes: 1, 3 or 5.
+        nodes: Number of worker nodes, or one ``NodeSpec`` per node.
+        runtime: Container runtime when ``nodes`` is a number: "process" (real processes),
+            "simulated", or "oci" or "cri" (container images).
+        isolation: Process isolation when ``nodes`` is a number; see ``NodeSpec``.
+        data_dir: Directory that persists the store. By default it is kept in memory.
+        listen: HTTPS address of the API as HOST:PORT, or None for no socket.
+        timings: Timeouts and intervals; Kubernetes' defaults if omitted.
+        images: Maps image names to commands, for the process runtime.
+        seed: Seed for all randomness; random by default.
+        network: The in-memory network between the actors.
+        clock: Source of wall time; the host's clock by default.
+        engine: Replaces the embedded Raft group: returns a store client for a given actor.
+        disk: Returns a store member's disk given its number, e.g. to inject disk faults.
+        snapshot: The result of another cluster's ``snapshot()``, to restore into memory.
+        ready_timeout_s: How long startup may take.
+        quota_bytes: Store size above which writes are rejected; 0 means no limit.
+        audit: Which API requests are audited, and where the audit events go.
+        token_issuers: OIDC issuers whose users may authenticate.
+        admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
+        scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``.
+        dns: Whether to serve cluster DNS.
+        pod_network: "loopback", or "namespaces" for separate network namespaces.
+        ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
+            simulated nodes.
+        stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
 
-    ``engine`` makes an actor's client of another store than the embedded Raft group; ``disk`` gives
-    a member's disk by its number, e.g. one that fails on purpose. ``snapshot`` is what another
-    cluster's ``snapshot()`` gave: this one begins with its objects, in memory; CorruptLog when it
-    is damaged. Over ``quota_bytes`` the store takes nothing more (0: no limit). ``audit`` says what
-    of the API is audited, and where to; ``token_issuers`` are whose users may log in; ``scheduler``
-    is what ``read_scheduler`` makes of a KubeSchedulerConfiguration. ``dns`` False leaves the
-    cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own;
-    there, and for simulated nodes, ``ip_family`` may be "ipv6" or "dual". ``admission_plugins``
-    enables what kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a manifest of KWOK's
-    Stages, as ``client.apply`` takes one.
+    Raises:
+        InvalidConfig: An argument is invalid.
+        CorruptLog: ``snapshot`` is damaged.
+        NotReady: On startup, if the cluster is not ready within ``ready_timeout_s``.
     """
 
-    # There from the moment the cluster begins.
+    # Set when the cluster starts.
     url: str
     actor: Actor
     client: Client
@@ -103,10 +117,13 @@ class Cluster(Life, Talking, Checks):
     health: Health
     keys: ClusterKeys
     system: ActorSystem
-    app: FrontDoor
-    page: Page
-    wiring: Wiring
+    app: ApiLoadBalancer
+    dashboard: DashboardApp
+    wiring: PodNetwork
     _files: Path
+
+    page = OldAttribute()
+    troubles = OldAttribute()
 
     def __init__(
         self,
@@ -154,17 +171,13 @@ class Cluster(Life, Talking, Checks):
             pod_network=pod_network,
             ip_family=ip_family,
         )
-        waits = isinstance(ready_timeout_s, int | float)
-        taken(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
-        taken(isinstance(snapshot, bytes | None), "snapshot", "what snapshot() gave", snapshot)
-        taken(engine is None or callable(engine), "engine", "a function of an actor", engine)
-        taken(disk is None or callable(disk), "disk", "a function of a member's number", disk)
+        _check_arguments(ready_timeout_s, snapshot, engine, disk)
         self._ready_timeout_s = ready_timeout_s
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
         self._network = network
         self._clock = clock
         if snapshot is not None and (data_dir is not None or disk is not None or engine):
-            raise InvalidConfig("a snapshot is restored into memory: leave data_dir, disk, engine")
+            raise InvalidConfig("a snapshot is restored into memory: omit data_dir, disk, engine")
         restored: dict[int, Disk] = {}
         if snapshot is not None:
             # Two clusters from one snapshot are two groups; one seed makes the same twice.
@@ -172,9 +185,9 @@ class Cluster(Life, Talking, Checks):
         self._keeps_store = engine is None and disk is None
         self._disks = StoreDisks(self.config.data_dir, disk, restored)
         self._engine = engine
-        self._kwok = stages and stage_player(stages, self._every("apiserver"), self.config.timings)
+        self._kwok = stages and kwok_child(stages, self._every("apiserver"), self.config.timings)
 
-    # What an embedder asks.
+    # Public API.
 
     async def wait_for(
         self,
@@ -184,15 +197,28 @@ class Cluster(Life, Talking, Checks):
         timeout_s: float = 30.0,
         namespace: str = "default",
     ) -> dict[str, Any] | None:
-        """Wait until ``deployment/web`` is ``Available``.
+        """Wait until an object meets a condition, like ``kubectl wait``.
 
-        ``condition`` is a condition's type, ``Type=Status``, "create", "delete" or
-        ``jsonpath={.path}=value``. Returns the object as it was then, None when it is gone; raises
-        TimeoutError with what was seen last.
+        Args:
+            target: The object as kind/name, e.g. ``deployment/web``.
+            condition: A condition type (``Available``), ``Type=Status``, "create", "delete" or
+                ``jsonpath={.path}=value``. Several are awaited in order.
+            timeout_s: How long to wait; 0 checks once.
+            namespace: The object's namespace.
+
+        Returns:
+            The object when it met the condition, or None if it is deleted.
+
+        Raises:
+            TimeoutError: Time ran out; the message describes the last observed state.
         """
         return await wait_for(
             self.client, target, condition, timeout_s=timeout_s, namespace=namespace
         )
+
+    @property
+    def _api(self) -> Client:
+        return self.client
 
     @property
     def kubeconfig(self) -> dict[str, Any]:
@@ -200,26 +226,36 @@ class Cluster(Life, Talking, Checks):
         return kubeconfig(self.url, self.keys.authority.certificate_pem, client=self.keys.admin)
 
     @property
-    def troubles(self) -> list[str]:
-        """Say which store members cannot use their disks, and why."""
+    def disk_errors(self) -> list[str]:
+        """Messages about the store members that cannot use their disks, with the reasons."""
         return self.faults.troubles
 
     def write_kubeconfig(self, path: str | Path) -> Path:
-        """Write the kubeconfig where any Kubernetes client can read it; only its owner may."""
+        """Write the admin kubeconfig to ``path``, readable only by its owner; return the path."""
         return write_kubeconfig(Path(path), self.kubeconfig)
 
     async def snapshot(self) -> bytes:
-        """Give the store's whole content as a file, for ``Cluster(snapshot=…)``.
+        """Return a snapshot of the whole store, for ``Cluster(snapshot=…)``.
 
-        Raises ActorError when no member of the store answers, CorruptLog when one is damaged.
+        Raises:
+            ActorError: No store member responds.
+            CorruptLog: A member's data is damaged.
         """
         async with StoreClient(self.actor, self._every("store")).snapshot() as parts:
             return b"".join([bytes(part.data) async for part in parts])
 
     async def resolve(self, name: str, kind: str = "A") -> tuple[str, ...]:
-        """Ask cluster DNS for a whole name, where all is simulated too; () for no record.
+        """Look up a name in cluster DNS. This also works in a fully simulated cluster.
 
-        Records are as a zone file has them. Raises ActorError when the actor ``dns`` is away.
+        Args:
+            name: A fully qualified domain name.
+            kind: The record type.
+
+        Returns:
+            The records in zone file format; empty if there are none.
+
+        Raises:
+            ActorError: The ``dns`` actor is not running.
         """
         return await self.wiring.resolve(self.actor, Resolve(name, kind))
 
@@ -232,7 +268,7 @@ class Cluster(Life, Talking, Checks):
             self.health.describe(),
             masters,
             nodes,
-            dns_place(self.wiring.dns),
+            dns_endpoint(self.wiring.dns),
             self.faults.partitions,
         ).plain()
 
@@ -249,7 +285,7 @@ class Cluster(Life, Talking, Checks):
             serving(at_once),
         ):
             if self._keeps_store:
-                keep_masters(self.config.data_dir, self.config.masters)
+                record_master_count(self.config.data_dir, self.config.masters)
             listener, host, port = await listen(self.config.listen)
             async with listener or nullcontext(), self._serving(listener, host, port):
                 yield self
@@ -260,11 +296,11 @@ class Cluster(Life, Talking, Checks):
         clock = self._clock or HostClock()
         network = self._network or MemoryNetwork(self._seed)
         self.url = f"https://{with_port(host, port)}" if listener is not None else ""
-        api_at = (host, port) if listener is None else reached_at(listener)
-        async with wired(self.config, self._seed, api_at) as self.wiring:
+        api_at = (host, port) if listener is None else advertised_address(listener)
+        async with open_pod_network(self.config, self._seed, api_at) as self.wiring:
             self.keys = self._keys((host, self.wiring.plan.api_address), clock)
-            self.app = FrontDoor(ADMIN_GROUP, self.keys.admin_token, self._debug)
-            self.page = Page(self.app, self.keys.admin_token)
+            self.app = ApiLoadBalancer(ADMIN_GROUP, self.keys.admin_token, self._debug)
+            self.dashboard = DashboardApp(self.app, self.keys.admin_token)
             async with (
                 ActorSystem(network, clock, self._seed) as system,
                 Supervisor(system, name="cluster", intensity=RESTARTS_MAX) as root,
@@ -284,7 +320,7 @@ class Cluster(Life, Talking, Checks):
                 self.store = engine or StoreClient(embedder, self._every("store"))
                 self.health = Health(embedder, self.config.masters, self.app, engine)
                 self.faults.connect(tasks, self.client, lambda: self.health.leader)
-                self._lookout = Lookout(embedder, self.app, engine)
+                self._lookout = InspectionHandler(embedder, self.app, engine)
                 for each in filter(None, (listener, self.wiring.listener)):
                     tls = server_context(self.keys.server, self.keys.authority.certificate_pem)
                     tasks.start_soon(partial(serve, self.app, each, tls=tls))
@@ -302,7 +338,7 @@ class Cluster(Life, Talking, Checks):
                 self.wiring.start(tasks, root, self.client, self.faults)
                 yield
                 tasks.cancel_scope.cancel()
-                # Together: one by one, each would wait for turns of a loop that the rest keep busy.
+                # Kill all at once: one by one, each would wait on a loop the rest keep busy.
                 for spec in self.config.nodes:
                     root.kill(f"node/{spec.name}")
 
@@ -316,7 +352,7 @@ class Cluster(Life, Talking, Checks):
         for number in range(1, self.config.masters + 1):
             self._start_master(system, root, number, api)
         nodes = enumerate(self.config.nodes, 1)
-        waves = in_waves([partial(self._start_node, system, root, *each) for each in nodes])
+        waves = start_in_batches([partial(self._start_node, system, root, *each) for each in nodes])
         next(waves, None)
         if self._kwok:
             root.start(self._kwok)
@@ -354,24 +390,34 @@ class Cluster(Life, Talking, Checks):
         self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec
     ) -> None:
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
-        machine = self.faults.machines[node.name] = Machine(node.name, labels=spec.labels)
+        machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")
+        self.faults.machines[node.name] = machine
         run = partial(run_node, system, node, machine, self._files, self.config.images)
-        root.start(Child(node.name, run, rests=True))
+        root.start(Child(node.name, run, passivates=True))
 
     async def rebuild_store(self, master: int) -> int:
-        """Throw away what a master's store has and get it from the others; return its old number.
+        """Discard a master's store data and replicate it again from the other members.
 
-        For a member whose log is damaged. The others must have a majority without it.
+        Use it when a member's log is damaged. The others must have a quorum without it.
+
+        Args:
+            master: The master's number, from 1.
+
+        Returns:
+            The member's previous number.
+
+        Raises:
+            ValueError: There is no such master.
         """
         if master not in range(1, self.config.masters + 1):
-            raise ValueError(f"there is no master {master!r}: say 1 to {self.config.masters}")
+            raise ValueError(f"there is no master {master!r}: use 1 to {self.config.masters}")
         return await self._disks.rebuild(self.faults, master)
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
-        """Answer the command line: ``status``, the chaos verbs, and what concerns the store."""
+        """Handle a debug API request: ``status``, fault injection or store administration."""
         if what.startswith("store/"):
             if self._engine is not None:
-                raise ValueError("the store is an engine of its own: use its own tools (etcdctl)")
+                raise ValueError("the store is an external engine: use its own tools (etcdctl)")
             administration = StoreAdministration(
                 self.actor, self.config.masters, self.rebuild_store
             )
@@ -379,7 +425,7 @@ class Cluster(Life, Talking, Checks):
         if what == "status":
             REQUESTS.read(Nothing, asked)
             return await self.status()
-        if what in Lookout.QUESTIONS:
+        if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)
         if what == "chaos":
             said = REQUESTS.read(ChaosVerb, asked)
@@ -387,24 +433,41 @@ class Cluster(Life, Talking, Checks):
         raise ValueError(f"unknown path {what!r}: use status or chaos")
 
     def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> dict[str, Any]:
-        """Carry out one verb on a target or several; ``leader`` is the leading store member.
+        """Inject or heal a fault.
 
-        A target may be several names with commas between them: for ``partition``, one group.
+        Args:
+            verb: The action, such as "kill" or "partition".
+            targets: One or more names such as ``store/1``; ``leader`` means the store's leader. A
+                target may list several comma-separated names, which form one group in a partition.
 
-        Raises ValueError on an unknown verb or missing targets, UnknownTarget on an unknown name.
+        Returns:
+            The verb and the resolved targets, as JSON data.
+
+        Raises:
+            ValueError: The verb is unknown or targets are missing.
+            UnknownTarget: A name is unknown.
         """
         targets = [targets] if isinstance(targets, str) else targets
         if not isinstance(targets, Sequence) or not all(isinstance(t, str) for t in targets):
-            raise ValueError(f"a target is a text such as 'store/1' or 'leader', not {targets!r}")
+            raise ValueError(f"a target is a string such as 'store/1' or 'leader', not {targets!r}")
         groups = [
             [self._leader() if name == "leader" else name for name in target.split(",")]
             for target in targets
         ]
         self.faults.carry_out(verb, groups)
-        return plain(ChaosDone(verb, tuple(",".join(group) for group in groups)))
+        return to_json_data(ChaosDone(verb, tuple(",".join(group) for group in groups)))
 
     def _leader(self) -> str:
         leader = self.health.leader
         if not leader:
             raise ValueError("the store has no leader now")
         return f"store/{leader}"
+
+
+def _check_arguments(timeout_s: object, snapshot: object, engine: object, disk: object) -> None:
+    """Raise InvalidConfig for a wrong argument of ``Cluster`` that its config does not hold."""
+    is_number, is_bytes = isinstance(timeout_s, int | float), isinstance(snapshot, bytes | None)
+    check_argument(is_number, "ready_timeout_s", "a number of seconds", timeout_s)
+    check_argument(is_bytes, "snapshot", "the bytes returned by snapshot()", snapshot)
+    check_argument(engine is None or callable(engine), "engine", "a function of an actor", engine)
+    check_argument(disk is None or callable(disk), "disk", "a function of a member's number", disk)

@@ -1,4 +1,4 @@
-"""What a cluster is made of, said in one frozen value and checked before anything starts."""
+"""Cluster configuration: immutable, and validated before anything starts."""
 
 import os
 from collections.abc import Callable, Mapping, Sequence
@@ -29,39 +29,43 @@ class InvalidConfig(ValueError):
     """The cluster cannot be built as asked; the message says what to change."""
 
 
-def taken(right: bool, name: str, words: str, value: object) -> None:
-    """Raise InvalidConfig unless it is ``right``: ``name`` takes what ``words`` say."""
+def check_argument(right: bool, name: str, words: str, value: object) -> None:
+    """Raise InvalidConfig unless ``right``; ``words`` describes the values ``name`` accepts."""
     if not right:
         raise InvalidConfig(f"{name} takes {words}, not {value!r}")
 
 
 def _is(words: str, *kinds: type) -> Any:
-    """Make a validator: the value is of one of these types; True is no number."""
+    """Return a validator that accepts these types; a bool does not count as a number."""
     flag = bool in kinds
 
     def check(_: object, attribute: "attrs.Attribute[Any]", value: object) -> None:
         right = isinstance(value, kinds) and (flag or not isinstance(value, bool))
-        taken(right, attribute.name, words, value)
+        check_argument(right, attribute.name, words, value)
 
     return check
 
 
 def _each(words: str, right: Callable[[Any], bool]) -> Any:
-    """Make a validator: every item of a tuple is right."""
+    """Return a validator that checks every item of a tuple with ``right``."""
 
     def check(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
         fine = isinstance(value, tuple) and all(right(item) for item in value)
-        taken(fine, attribute.name, words, value)
+        check_argument(fine, attribute.name, words, value)
 
     return check
 
 
 def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value)
+    check_argument(
+        is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value
+    )
 
 
 def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(isinstance(value, str), attribute.name, "a text such as 'nodefs.available<1Gi'", value)
+    check_argument(
+        isinstance(value, str), attribute.name, "a string such as 'nodefs.available<1Gi'", value
+    )
     try:
         read_thresholds(value)
     except ValueError as error:
@@ -69,7 +73,7 @@ def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> Non
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(_maps_texts(value, str), attribute.name, "a dict of texts", value)
+    check_argument(_maps_texts(value, str), attribute.name, "a dict of strings", value)
 
 
 def _maps_texts(value: Any, *to: type) -> bool:
@@ -79,16 +83,20 @@ def _maps_texts(value: Any, *to: type) -> bool:
 
 
 def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
-    """Read a catalogue of images; a command is several texts, for no shell takes it apart."""
+    """Validate the image catalogue. A command is a sequence of strings: no shell splits it."""
     words = "a dict of image names and their commands, such as {'mine': ('python', '-m', 'mine')}"
-    taken(isinstance(value, Mapping), "images", words, value)
+    check_argument(isinstance(value, Mapping), "images", words, value)
     for name, each in value.items():
         image = each if isinstance(each, Image) else Image(each)
         for argv in ((name, image.working_dir), image.entrypoint, image.arguments):
             right = isinstance(argv, Sequence) and not isinstance(argv, str | bytes)
-            taken(right and all(isinstance(one, str) for one in argv), "images", words, value)
+            check_argument(
+                right and all(isinstance(one, str) for one in argv), "images", words, value
+            )
         right = _maps_texts(image.env, str) and _maps_texts(image.directories, str, Path)
-        taken(right, "images", f"{words}, with env and directories as dicts of texts", name)
+        check_argument(
+            right, "images", f"{words}, with env and directories as dicts of strings", name
+        )
     return {name: each if isinstance(each, Image) else tuple(each) for name, each in value.items()}
 
 
@@ -97,7 +105,7 @@ def _tuple(value: Any) -> Any:
 
 
 def _path(value: Any) -> Path | None:
-    taken(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
+    check_argument(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
     return None if value is None else Path(value).resolve()
 
 
@@ -107,10 +115,10 @@ def _all_seconds(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[attrs
 
 @attrs.frozen(field_transformer=_all_seconds)
 class Timings:
-    """Every wait that a user may want shorter, in seconds; the defaults are Kubernetes'.
+    """Configurable timeouts and intervals, in seconds; the defaults are Kubernetes'.
 
-    ``quick`` is for demonstrations and tests on the machine's clock: failures are noticed in a
-    second or two instead of a minute. On virtual time the defaults cost nothing.
+    Use ``quick`` for demos and tests in real time: failures are detected in a second or two instead
+    of a minute. On virtual time the defaults cost nothing.
     """
 
     lease_duration_s: float = 15.0
@@ -129,14 +137,12 @@ class Timings:
 
     @property
     def election(self) -> ElectionTimes:
-        """How controllers and schedulers stand for election."""
+        """Leader election timings of the controllers and schedulers."""
         return ElectionTimes(self.lease_duration_s, self.renew_deadline_s, self.retry_period_s)
 
     @classmethod
     def quick(cls) -> "Timings":
-        """Return times of seconds where Kubernetes has tens: failures are noticed sooner, and
-        stalls more often.
-        """
+        """Return short timings that detect failures sooner, but also trip on stalls more often."""
         return cls(
             lease_duration_s=3.0,
             renew_deadline_s=2.0,
@@ -152,7 +158,7 @@ class Timings:
 
 
 QUOTA_BYTES = 2 << 30
-"""What etcd takes by default."""
+"""etcd's default storage quota."""
 
 
 def _cpu(spec: "NodeSpec") -> str:
@@ -167,22 +173,31 @@ def _memory(spec: "NodeSpec") -> str:
 
 @attrs.frozen
 class NodeSpec:
-    """One node: its runtime and what it offers. Amounts are Kubernetes quantities.
+    """The runtime and capacity of one node. Amounts are Kubernetes quantities.
 
-    Unless it is told, a real one offers what the machine has, a simulated one 4 cores and 8Gi.
-    ``isolation`` is for real processes: "auto" gives containers mounts of their own where the
-    kernel lets it, "none" never does. The runtime "oci" is "runc" or "crun", whichever is there;
-    "cri" is whatever listens at ``cri_socket``.
-    ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
-    some images do, with or without a tag; a pod's annotations win over both.
-    Pods are evicted when together they use more than ``memory``; for want of the machine's disk or
-    process numbers only by ``eviction_hard``, a kubelet's flag: "nodefs.available<10%,…"; or by
-    ``eviction_soft``, once that has lasted its ``eviction_soft_grace_period``
-    ("nodefs.available=1m30s,…"), with at most ``eviction_max_pod_grace_period`` seconds to end.
+    Args:
+        runtime: "process", "simulated", "runc", "crun", "oci" (whichever of those two is installed)
+            or "cri".
+        name: The node's name; ``node-N`` by default.
+        labels: The node's labels.
+        cpu: CPU capacity. Defaults to the host's, or 4 on a simulated node.
+        memory: Memory capacity. Defaults to the host's, or 8Gi on a simulated node. Pods are
+            evicted when together they use more.
+        pods: Maximum number of pods.
+        script: How the containers of a simulated node behave. Pod annotations override it.
+        isolation: For real processes: "auto" gives containers their own mounts where the kernel
+            allows it, "none" never does.
+        image_scripts: Like ``script``, per image name (with or without a tag).
+        cri_socket: The socket of the "cri" runtime.
+        eviction_hard: Hard eviction thresholds for the host's disk and PIDs, as in the kubelet
+            flag: "nodefs.available<10%,…". None by default.
+        eviction_soft: Thresholds that evict only after their grace period.
+        eviction_soft_grace_period: Those grace periods: "nodefs.available=1m30s,…".
+        eviction_max_pod_grace_period: Most seconds a pod gets to terminate in a soft eviction.
     """
 
     runtime: str = "process"
-    name: str = attrs.field(default="", validator=_is("a text", str))
+    name: str = attrs.field(default="", validator=_is("a string", str))
     labels: Mapping[str, str] = attrs.field(factory=dict, validator=_labels)
     cpu: str = attrs.field(default=attrs.Factory(_cpu, takes_self=True), validator=_quantity)
     memory: str = attrs.field(default=attrs.Factory(_memory, takes_self=True), validator=_quantity)
@@ -192,16 +207,16 @@ class NodeSpec:
     image_scripts: Mapping[str, Script] = attrs.field(
         factory=dict, validator=_is("a dict of image names and their Scripts", dict)
     )
-    cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as text", str))
+    cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as a string", str))
     eviction_hard: str = attrs.field(default="", validator=_thresholds)
     eviction_soft: str = attrs.field(default="", validator=_thresholds)
-    eviction_soft_grace_period: str = attrs.field(default="", validator=_is("a text", str))
+    eviction_soft_grace_period: str = attrs.field(default="", validator=_is("a string", str))
     eviction_max_pod_grace_period: int = attrs.field(default=0, validator=_is("seconds", int))
 
     def thresholds(self) -> tuple[Threshold, ...]:
-        """Return those of eviction, the hard ones first; raises InvalidConfig."""
+        """Return the eviction thresholds, hard ones first; raises InvalidConfig."""
         periods, pod_grace_s = self.eviction_soft_grace_period, self.eviction_max_pod_grace_period
-        taken(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
+        check_argument(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
         try:
             soft = read_soft_thresholds(self.eviction_soft, periods, pod_grace_s)
         except ValueError as error:
@@ -209,7 +224,7 @@ class NodeSpec:
         return read_thresholds(self.eviction_hard) + soft
 
     def check_machine(self) -> None:
-        """Raise InvalidConfig if this machine lacks what its runtime takes."""
+        """Raise InvalidConfig if the host lacks something that the runtime needs."""
         if self.runtime != "simulated" and not runs_processes():
             raise InvalidConfig(
                 f"the runtime {self.runtime} needs Linux: on macOS and Windows use "
@@ -227,16 +242,15 @@ class NodeSpec:
             raise InvalidConfig("the runtime cri needs the extra kube-actors[cri]")
         if self.runtime == "cri" and not os.access(self.cri_socket, os.W_OK):
             raise InvalidConfig(
-                f"{self.cri_socket} is no socket for this user: does containerd run?"
+                f"{self.cri_socket} is not a socket this user can write to: is containerd running?"
             )
 
 
 @attrs.frozen
 class ClusterConfig:
-    """See ``Cluster`` for the meaning of each part.
+    """The validated arguments of ``Cluster``, which documents each field.
 
-    Over ``quota_bytes`` of keys and values, history included, the store takes nothing more (0: no
-    limit).
+    ``quota_bytes`` counts keys and values, including history (0: no limit).
     """
 
     masters: int = attrs.field(default=3, validator=_is("1, 3 or 5", int))
@@ -264,7 +278,7 @@ class ClusterConfig:
     )
     scheduler: SchedulerConfiguration = attrs.field(
         factory=SchedulerConfiguration,
-        validator=_is("what read_scheduler gives", SchedulerConfiguration),
+        validator=_is("the result of read_scheduler", SchedulerConfiguration),
     )
     dns: bool = attrs.field(default=True, validator=_is("True or False", bool))
     pod_network: str = "loopback"
@@ -272,12 +286,12 @@ class ClusterConfig:
 
     @property
     def dual_stack(self) -> bool:
-        """Whether every address of a node or a pod has its twin beside it."""
+        """True if nodes and pods have both an IPv4 and an IPv6 address."""
         return self.ip_family == "dual"
 
     def __attrs_post_init__(self) -> None:
         apart = self.pod_network == "namespaces"
-        taken(
+        check_argument(
             apart or self.pod_network == "loopback",
             "pod_network",
             "loopback or namespaces",
@@ -287,11 +301,11 @@ class ClusterConfig:
         if apart and (not real or any(n.runtime == "cri" or n.isolation == "none" for n in real)):
             raise InvalidConfig("the pod network namespaces is for isolated process and oci nodes")
         known = self.ip_family in ("ipv4", "ipv6", "dual")
-        taken(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)
+        check_argument(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)
         if self.ip_family != "ipv4" and real and not apart:
-            raise InvalidConfig("IPv6 takes the pod network namespaces, or simulated nodes")
+            raise InvalidConfig("IPv6 needs the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
-            raise InvalidConfig(masters_refused(self.masters))
+            raise InvalidConfig(master_count_error(self.masters))
         check_election(self.masters, self.scheduler)
         if self.listen is not None:
             _, colon, port = self.listen.rpartition(":")
@@ -320,16 +334,16 @@ class ClusterConfig:
 
 
 def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
-    """Raise InvalidConfig if several schedulers would each take themselves for the only one."""
+    """Raise InvalidConfig if several schedulers would run without leader election."""
     if masters > 1 and not scheduler.election.held:
         raise InvalidConfig(
-            "each master has a scheduler, and they would give the same room twice: "
-            "leave out leaderElection.leaderElect: false, or have one master"
+            "leaderElection.leaderElect: false requires a single master: "
+            "without leader election, several schedulers would overcommit nodes"
         )
 
 
-def masters_refused(masters: int) -> str:
-    """Say why a number of masters is refused and which to use instead."""
+def master_count_error(masters: int) -> str:
+    """Return the error message for an unsupported number of masters."""
     if masters > 0 and masters % 2 == 0:
         return (
             f"{masters} masters tolerate no more failures than {masters - 1} and lose the majority "
@@ -347,7 +361,7 @@ def node_specs(
             raise InvalidConfig(f"a cluster has 0 or more nodes, not {nodes}")
         nodes = [NodeSpec(runtime=runtime, isolation=isolation) for _ in range(nodes)]
     right = isinstance(nodes, list | tuple) and all(isinstance(node, NodeSpec) for node in nodes)
-    taken(right, "nodes", "a count, or a list of NodeSpec", nodes)
+    check_argument(right, "nodes", "a count, or a list of NodeSpec", nodes)
     return tuple(
         attrs.evolve(node, name=node.name or f"node-{number}")
         for number, node in enumerate(nodes, 1)

@@ -1,8 +1,8 @@
-"""Where a cluster keeps its files: a directory of the user's, held by a lock, or a scratch one.
+"""The cluster's data directory: the user's, protected by a lock, or a temporary one.
 
-Two clusters on one directory would write each other's logs and clear each other's pods; the lock
-is the kernel's, so a killed process leaves nothing to clean up. Numbers that the stored state
-depends on, and a second cluster must not change, are kept beside it.
+Two clusters in one directory would overwrite each other's logs and delete each other's pods. The
+kernel holds the lock, so a killed process leaves nothing to clean up. The directory also records
+settings that the stored state depends on and that a later run must not change.
 """
 
 import os
@@ -11,25 +11,24 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory, remove_tree, write_private
 from kube_actors.cluster.formats import FORMAT_FILE, FORMAT_VERSION, format_problem
 from kube_actors.host import lock_file, unlock_file
+from kube_actors.serialization import make_private_directory, remove_tree, write_private
 
 SCRATCH = "kube-actors-"
 MARK = "scratch"
-"""The lock of a directory that nobody wants to keep; one that is kept has another."""
+"""Name of the lock file in a temporary directory; persistent directories use another name."""
 
 
-class DirectoryRefused(OSError):
+class DataDirectoryError(OSError):
     """The directory cannot be used; the message says why and what to do."""
 
 
 @contextmanager
 def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
-    """Give the directory to use; a scratch one is removed at the end.
+    """Lock and yield the data directory, or a temporary one that is removed afterwards.
 
-    Raises DirectoryRefused when another cluster holds it, its format is newer, or it cannot
-    be used.
+    Raises DataDirectoryError if another cluster holds it, its format is newer, or it is unusable.
     """
     if data_dir is None:
         scratch = Path(tempfile.mkdtemp(prefix=SCRATCH))
@@ -43,18 +42,18 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
                 remove_tree(scratch)
         return
     if problem := format_problem(data_dir):
-        raise DirectoryRefused(problem)
+        raise DataDirectoryError(problem)
     lock = _hold(data_dir)
     try:
-        if kept_number(data_dir, FORMAT_FILE) != FORMAT_VERSION:
-            keep_number(data_dir, FORMAT_FILE, FORMAT_VERSION)
+        if read_stored_number(data_dir, FORMAT_FILE) != FORMAT_VERSION:
+            store_number(data_dir, FORMAT_FILE, FORMAT_VERSION)
         yield data_dir
     finally:
         unlock_file(lock)
 
 
 def sweep_scratch() -> None:
-    """Remove the scratch directories of processes that were killed and could not."""
+    """Remove the temporary directories that killed processes left behind."""
     for lock in sorted(Path(tempfile.gettempdir()).glob(f"{SCRATCH}*/{MARK}")):
         # An error means that it is another user's, was just removed, or that its process lives.
         with suppress(OSError):
@@ -64,7 +63,7 @@ def sweep_scratch() -> None:
 
 
 def _hold_scratch(scratch: Path) -> int:
-    """Hold a directory that nobody else knows yet: it is swept only when its lock is free."""
+    """Lock a new temporary directory, so that ``sweep_scratch`` leaves it alone."""
     new = scratch / f"{MARK}.new"
     held = lock_file(new)
     try:
@@ -76,36 +75,36 @@ def _hold_scratch(scratch: Path) -> int:
     return held
 
 
-def kept_number(directory: Path | None, name: str) -> int | None:
-    """Return the number that a former cluster kept; raises DirectoryRefused when it is damaged."""
+def read_stored_number(directory: Path | None, name: str) -> int | None:
+    """Read a number stored by an earlier run; raises DataDirectoryError if the file is damaged."""
     path = (directory or Path()) / name
     if directory is None or not path.exists():
         return None
     try:
         return int(path.read_text())
     except (OSError, ValueError) as error:
-        raise DirectoryRefused(
-            f"{path} does not hold a number ({error}): write there what it held, or begin with an "
+        raise DataDirectoryError(
+            f"{path} does not hold a number ({error}): restore its content, or start with an "
             "empty directory"
         ) from error
 
 
-def keep_number(directory: Path | None, name: str, number: int) -> None:
-    """Keep it for the next cluster, whole or not at all."""
+def store_number(directory: Path | None, name: str, number: int) -> None:
+    """Store a number atomically for later runs."""
     if directory is not None:
         write_private(directory / name, f"{number}\n".encode())
 
 
-def keep_masters(directory: Path | None, masters: int) -> None:
-    """Keep how many masters vote here; raises DirectoryRefused when it was another number.
+def record_master_count(directory: Path | None, masters: int) -> None:
+    """Record the number of voting masters; raises DataDirectoryError if it has changed.
 
-    Fewer could acknowledge what the others never hear of, and be outvoted by them later.
+    Fewer masters could acknowledge writes that the others never see, and later be outvoted.
     """
-    kept = kept_number(directory, "masters")
+    kept = read_stored_number(directory, "masters")
     if kept is None:
-        keep_number(directory, "masters", masters)
+        store_number(directory, "masters", masters)
     elif kept != masters:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} holds a cluster of {kept} masters, not {masters}: start it with {kept}"
         )
 
@@ -115,11 +114,11 @@ def _hold(directory: Path) -> int:
         make_private_directory(directory)
         return lock_file(directory / "lock")
     except BlockingIOError:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} is in use by another running cluster: stop that one first"
         ) from None
     except OSError as error:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"cannot use {directory} as data directory ({error.strerror}): it must be one that "
-            "can be written to; choose another --data-dir, or mend this one"
+            "can be written to; choose another --data-dir, or fix this one"
         ) from error

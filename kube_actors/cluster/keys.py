@@ -1,7 +1,7 @@
-"""The cluster's secrets: authority, serving and admin certificates, token keys.
+"""The cluster's PKI and secrets: CA, serving and admin certificates, token keys.
 
-They are made once and kept beside the data, so that a kubeconfig written by a first run is good
-for the second. In memory they live as long as the cluster.
+They are generated once and stored in the data directory, so a kubeconfig stays valid across
+restarts. Without a data directory they last as long as the cluster.
 """
 
 import hashlib
@@ -12,7 +12,7 @@ import attrs
 import yaml
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from kube_actors.apiserver.who import (
+from kube_actors.apiserver.auth import (
     Entropy,
     KeyPair,
     create_authority,
@@ -22,7 +22,7 @@ from kube_actors.apiserver.who import (
     issue_server,
     load_key,
 )
-from kube_actors.boundary import decode_text, make_private_directory, write_private
+from kube_actors.serialization import decode_text, make_private_directory, write_private
 
 ADMIN_USER = "kubernetes-admin"
 ADMIN_GROUP = "system:masters"
@@ -34,12 +34,12 @@ API_HOSTS = (
     "kubernetes.default.svc",
     "kubernetes.default.svc.cluster.local",
 )
-"""Names that every master's certificate bears; the last is that of the tokens' issuer."""
+"""Names in every master's certificate; the last is the token issuer's."""
 
 
 @attrs.frozen
 class ClusterKeys:
-    """``admin_token`` is a bearer token with the admin certificate's rights."""
+    """A cluster's credentials. ``admin_token`` is a bearer token with the admin's rights."""
 
     authority: KeyPair
     server: KeyPair
@@ -49,8 +49,9 @@ class ClusterKeys:
 
 
 def cluster_number(authority: KeyPair) -> int:
-    """Return a number that no other cluster has: it follows from the authority's public key, so it
-    is the same for every process, after every restart, and when its certificate is renewed.
+    """Return the cluster's unique id, derived from its CA's public key.
+
+    It is the same in every process, across restarts, and after the CA certificate is renewed.
     """
     public = authority.certificate().public_key()
     encoded = public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
@@ -76,7 +77,7 @@ def _pair(directory: Path, name: str) -> KeyPair:
 
 
 class KeysUnreadable(OSError):
-    """What a former cluster kept is damaged; the message says what to do."""
+    """The stored keys are damaged; the message says what to do."""
 
 
 def token_in(path: Path, data: bytes) -> str:
@@ -85,7 +86,7 @@ def token_in(path: Path, data: bytes) -> str:
     if not token.isascii():
         raise ValueError(f"{path} must hold a token in ASCII")
     if not token:
-        # Whoever showed an empty token would otherwise be let in.
+        # Otherwise an empty bearer token would authenticate.
         raise ValueError(f"{path} is empty: it must hold a token")
     return token
 
@@ -107,10 +108,10 @@ def _load(directory: Path, hosts: list[str], *, now_s: float, entropy: Entropy) 
 def load_or_make(
     directory: Path, hosts: list[str], *, now_s: float, entropy: Entropy
 ) -> ClusterKeys:
-    """Read the keys kept in ``directory``, or make and keep them; the last file marks a whole set.
+    """Load the keys from ``directory``, or generate and store them.
 
-    The serving certificate is made anew each time: its hosts may have changed. Raises
-    KeysUnreadable when a kept key is damaged.
+    The file written last marks a complete set. The serving certificate is reissued each time,
+    because its hosts may have changed. Raises KeysUnreadable if a stored key is damaged.
     """
     make_private_directory(directory)
     marker = directory / "admin.token"
@@ -120,7 +121,7 @@ def load_or_make(
         except (ValueError, OSError) as error:
             raise KeysUnreadable(
                 f"the keys in {directory} cannot be read ({error}): restore them, or remove that "
-                "directory to have new ones made, which no old kubeconfig or token will fit"
+                "directory to generate new ones, which invalidates old kubeconfigs and tokens"
             ) from error
     keys = make_keys(hosts, now_s=now_s, entropy=entropy)
     write_private(directory / "ca.crt", keys.authority.certificate_pem)

@@ -12,7 +12,7 @@ from typing import Final
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.api import Object
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
 from kube_actors.store import Store
@@ -55,7 +55,7 @@ class Mirror:
                 tasks.cancel_scope.cancel()
             return
         except BaseExceptionGroup as group:
-            error = only(group)
+            error = unwrap_single(group)
         raise error
 
     async def changed(self) -> None:

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 
 import anyio
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.host import Listener, find_listeners
 
 POLL_S = 0.25
@@ -19,7 +19,7 @@ _WATCH_PATH = re.compile(r"/(api|apis/[^/]+)/[^/]+/watch/")
 
 
 def is_endless(path: str, query: bytes) -> bool:
-    """Return whether a GET asks for a stream that may end anywhere without being incomplete."""
+    """Check whether a GET is a watch or a followed log, which may safely end at any point."""
     if _WATCH_PATH.match(path):
         return True
     values = parse_qs(query.decode("latin-1"), keep_blank_values=True)
@@ -49,7 +49,7 @@ class HostServers:
                 tasks.cancel_scope.cancel()
                 return False
         except BaseExceptionGroup as group:
-            raise only(group) from None
+            raise unwrap_single(group) from None
         return True
 
     def _find(self, host: str, port: int | None) -> list[Listener]:

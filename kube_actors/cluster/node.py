@@ -14,7 +14,7 @@ import attrs
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
 from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import ShutDown, read_manifest
-from kube_actors.cluster.addresses import Wiring, pods_dns
+from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
@@ -27,14 +27,14 @@ logger = logging.getLogger(__name__)
 
 _HANDLERS = ("process", "runc", "crun")
 _SHUTDOWN_S = 60.0
-"""A machine waits so long for its kubelet."""
+"""How long a node's graceful shutdown waits for its kubelet."""
 
 
 @attrs.frozen
 class NodePlan:
-    """Everything one node needs; ``address`` and ``pod_cidr`` are from the cluster's plan.
+    """The configuration of one node.
 
-    ``dns`` is where its pods ask for names.
+    ``address`` and ``pod_cidr`` come from the address plan; ``dns`` lists its pods' nameservers.
     """
 
     spec: NodeSpec
@@ -49,18 +49,18 @@ class NodePlan:
 
     @property
     def name(self) -> str:
-        """The machine's name, as faults and the status know it."""
+        """The machine's name in fault targets and in the status."""
         return f"node/{self.spec.name}"
 
 
 def plan_node(
     spec: NodeSpec,
     number: int,
-    wiring: Wiring,
+    wiring: PodNetwork,
     apiservers: tuple[Address, ...],
     timings: Timings,
 ) -> NodePlan:
-    """Plan node ``number``, from 1; a simulated one has addresses that exist nowhere."""
+    """Return the plan of node ``number`` (from 1); a simulated node gets fake addresses."""
     real = spec.runtime != "simulated"
     plan = wiring.plan_of(spec)
     first = number % len(apiservers)
@@ -85,9 +85,9 @@ async def run_node(
     images: Mapping[str, Image | tuple[str, ...]],
     actor: Actor,
 ) -> None:
-    """Run the node's actors until cancelled; its containers die with the node, not before.
+    """Run the node's actors until cancelled; its containers are killed only when the node stops.
 
-    Its files are below ``directory``. It may rest, as its actors do.
+    Its files are under ``directory``. Like its actors, it may hibernate while idle.
     """
     runtime = await _open_runtime(plan, actor, directory, images)
     try:
@@ -98,9 +98,9 @@ async def run_node(
             machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
                 name = plan.spec.name
-                supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), rests=True))
+                supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), passivates=True))
                 kubelet = partial(_run_kubelet, plan, runtime, machine.pods)
-                supervisor.start(Child(f"kubelet/{name}", kubelet, rests=True))
+                supervisor.start(Child(f"kubelet/{name}", kubelet, passivates=True))
                 # A kubelet plans heartbeats, probes and token renewals in wall time. A new one
                 # plans them again and adopts the running containers.
                 restart = partial(supervisor.restart, f"kubelet/{name}")
@@ -131,7 +131,7 @@ async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[
 async def _open_runtime(
     plan: NodePlan, actor: Actor, directory: Path, images: Mapping[str, Image | tuple[str, ...]]
 ) -> ContainerRuntime:
-    """Open what a node runs its containers with; its files are below ``directory``."""
+    """Open the node's container runtime, with its files under ``directory``."""
     spec = plan.spec
     if spec.runtime == "simulated":
         return SimulatedRuntime(lambda: actor.random, spec.script, spec.image_scripts)
@@ -146,7 +146,7 @@ async def _open_runtime(
 
 
 def _disk_size(directory: Path | None) -> str:
-    """Say how large the file system is on which a node's pods lie, as a kubelet does."""
+    """Return the size of the file system that holds the node's pods, as a kubelet reports it."""
     if directory is None:
         return "100Gi"
     there = next(each for each in (directory, *directory.parents) if each.exists())
@@ -195,8 +195,8 @@ async def _run_kubelet(
     await run_kubelet(actor, config, faults)
 
 
-def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
-    """Return who plays KWOK's stages, for nodes without a kubelet; raises InvalidConfig."""
+def kwok_child(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
+    """Return the actor that runs KWOK Stages for nodes without a kubelet; raises InvalidConfig."""
     try:
         from kube_actors import kwok
     except ImportError:

@@ -1,6 +1,6 @@
-"""What people ask about the store of a running cluster: members, alarms, snapshots, rebuilding.
+"""Store administration API: members, alarms, snapshots and rebuilds.
 
-Answers ``/debug/kube-actors/store/…`` with plain JSON data, or with the bytes of a snapshot.
+Serves ``/debug/kube-actors/store/…`` with JSON data, or with the bytes of a snapshot.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
@@ -14,14 +14,14 @@ from kube_actors.actor import (
     Overloaded,
     Unreachable,
 )
-from kube_actors.cluster.answers import (
+from kube_actors.cluster.store_status import (
     Alarms,
     Defragmented,
     DefragmentedStore,
     Members,
     MemberSizes,
     Rebuilt,
-    plain,
+    to_json_data,
 )
 from kube_actors.debug import (
     REQUESTS,
@@ -53,7 +53,7 @@ Rebuild = Callable[[int], Awaitable[int]]
 
 
 class StoreAdministration:
-    """``masters`` are the places whose stores are asked, the first one first."""
+    """Handles store administration requests, trying the members in ``masters`` in order."""
 
     def __init__(self, actor: Actor, masters: int, rebuild: Rebuild) -> None:
         self._actor = actor
@@ -69,10 +69,10 @@ class StoreAdministration:
         return StoreClient(self._actor, [member_address(place) for place in places])
 
     async def answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
-        """Carry out one verb; ``asked`` is the body's plain data.
+        """Execute one verb; ``asked`` is the decoded request body.
 
-        Raises ValueError with what was wrong or refused, and an ActorError of ``CANNOT_NOW`` when
-        the same may succeed later.
+        Raises ValueError if the request is invalid or rejected, and an ActorError in ``CANNOT_NOW``
+        if a retry may succeed.
         """
         try:
             return await self._answer(verb, asked)
@@ -84,22 +84,22 @@ class StoreAdministration:
     async def _answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
         client = self._client()
         if verb in CHANGES:
-            return plain(Members(await self._change(client, verb, asked)))
+            return to_json_data(Members(await self._change(client, verb, asked)))
         if verb == "disarm":
             kind = AlarmKind(REQUESTS.read(DisarmedAlarm, asked).kind)
-            return plain(Alarms(await client.disarm_alarm(0, kind)))
+            return to_json_data(Alarms(await client.disarm_alarm(0, kind)))
         if verb == "move-leader":
             number = REQUESTS.read(AskedMember, asked).member
-            return plain(MemberSizes.of(await client.move_leader(number)))
+            return to_json_data(MemberSizes.of(await client.move_leader(number)))
         if verb == "rebuild":
             return await self._rebuilt(REQUESTS.read(RebuiltStore, asked).master)
         if verb not in VERBS:
             raise ValueError(f"unknown verb {verb!r}: use one of {', '.join(VERBS)}")
         REQUESTS.read(Nothing, asked)
         if verb == "members":
-            return plain(Members(await client.members()))
+            return to_json_data(Members(await client.members()))
         if verb == "alarms":
-            return plain(Alarms(await client.alarms()))
+            return to_json_data(Alarms(await client.alarms()))
         if verb == "defrag":
             return await self._defragment()
         return self._snapshot(client)
@@ -110,8 +110,8 @@ class StoreAdministration:
         if verb == "add":
             added = REQUESTS.read(AddedMember, asked)
             if not added.name:
-                raise ValueError("a member that is added needs a name: its process's certificate's")
-            # It votes when it has everything: a vote that nobody can give endangers the group.
+                raise ValueError("a member that is added needs a name: the one in its certificate")
+            # Add it as a learner: a voter that has not caught up endangers the quorum.
             return (await client.add_member(added.name, added.peer_urls, learner=True),)
         if verb == "update":
             known = REQUESTS.read(UpdatedMember, asked)
@@ -130,10 +130,10 @@ class StoreAdministration:
         if place not in self._places:
             raise ValueError(f"there is no master {place}: there are {_listed(self._places)}")
         await self._check_others(place)
-        return plain(Rebuilt(place, await self._rebuild(place)))
+        return to_json_data(Rebuilt(place, await self._rebuild(place)))
 
     async def _check_others(self, place: int) -> None:
-        """Refuse to put a log aside that the others could not give back. Raises ValueError."""
+        """Raise ValueError unless the other members have the quorum to rebuild this one."""
         others = [one for one in self._places if one != place]
         answering = 0
         for one in others:
@@ -159,7 +159,7 @@ class StoreAdministration:
             before = await client.status()
             after = await client.defragment()
             found[str(place)] = Defragmented(MemberSizes.of(before), MemberSizes.of(after))
-        return plain(DefragmentedStore(found))
+        return to_json_data(DefragmentedStore(found))
 
     async def _snapshot(self, client: StoreClient) -> AsyncIterator[bytes]:
         async with client.snapshot() as parts:

@@ -1,10 +1,10 @@
-"""Deletes what has lost its owners, and carries out the three ways of deleting an owner.
+"""Garbage collector: cascading deletion (background, foreground, orphan) by owner references.
 
-The graph is made of metadata only: for every object its owners' uids. An object none of whose
-owners exists goes (*background*). An owner deleted in the *foreground* waits until the dependents
-that block it have gone; one deleted with *orphan* first lets its dependents go free. An owner that
-the view does not show is looked up live before anything is deleted on its account, and every delete
-is bound to the uid and version that were judged (pkg/controller/garbagecollector).
+The graph holds only metadata. An object with no existing owner is deleted (*background*). An owner
+deleted in the *foreground* waits for its blocking dependents; one deleted with *orphan* first
+removes their references to it. An owner missing from the cache is looked up live before its
+dependents are deleted, and every delete has UID and resource version preconditions
+(pkg/controller/garbagecollector).
 """
 
 import sys
@@ -52,12 +52,12 @@ class GraphNode(Record):
 
     @property
     def in_foreground(self) -> bool:
-        """Whether it waits for the dependents that block it, before it goes."""
+        """Return whether it waits for the dependents that block it, before it goes."""
         return self.deleting and FOREGROUND in self.finalizers
 
     @property
     def orphaning(self) -> bool:
-        """Whether it frees its dependents before it goes."""
+        """Return whether it frees its dependents before it goes."""
         return self.deleting and ORPHAN in self.finalizers
 
     @property
@@ -68,9 +68,9 @@ class GraphNode(Record):
 
 @frozen
 class Owner:
-    """An owner as far as the view knows it; ``question`` finds out live (None: unknown kind).
+    """An owner as cached; ``question`` is its live lookup (None for an unknown kind).
 
-    It is ``elsewhere`` if it lives in a namespace that is not its dependent's: there it owns none.
+    ``elsewhere`` means it is in a different namespace from its dependent, which is invalid.
     """
 
     reference: OwnerReference
@@ -82,7 +82,7 @@ class Owner:
 
 @frozen
 class GraphState:
-    """An object, its owners and its dependents; ``about`` is given if there is something to say."""
+    """An object, its owners and its dependents; ``about`` is set if an event is due."""
 
     node: GraphNode
     owners: tuple[Owner, ...] = ()
@@ -91,7 +91,7 @@ class GraphState:
 
 
 def graph_kinds(kinds: Kinds) -> tuple[Kind, ...]:
-    """Give the kinds whose objects can own or be owned, each resource once; events cannot."""
+    """Return the kinds whose objects can own or be owned, each resource once; events cannot."""
     chosen: dict[str, Kind] = {}
     for kind in kinds.all():
         usable = kind.plural != "events" and all(verb in kind.verbs for verb in _NEEDED_VERBS)
@@ -101,7 +101,7 @@ def graph_kinds(kinds: Kinds) -> tuple[Kind, ...]:
 
 
 def reconcile(state: GraphState, round_: Round) -> tuple[Effect, ...]:
-    """Decide what an object's owners and its own deletion mean for it."""
+    """Delete an object, or update its owner references and finalizers, as its owners require."""
     node = state.node
     if node.orphaning:
         return _let_go(state)
@@ -131,7 +131,7 @@ def _complaints(state: GraphState) -> Iterator[Emit]:
 
 
 def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
-    """Decide for an object of whose owners all is known that can be."""
+    """Decide whether to delete an object once its owners have been looked up."""
     node = state.node
     solid, dangling, waiting = _sorted(state.owners, round_)
     # Its kind is unknown, or the view is behind: it may come and go between two lists, unheard.
@@ -311,7 +311,7 @@ def _placed(view: View, owner: Owner) -> Owner:
 
 
 def keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:
-    """Wake an object that has owners or goes, and those whose fate hangs on it."""
+    """Enqueue an object that has owners or is terminating, and affected owners and dependents."""
     if old == new:
         return []
     woken: list[Key] = []
@@ -327,7 +327,7 @@ def keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:
 
 
 def _former_owners(view: View, old: GraphNode, new: GraphNode | None) -> list[Key]:
-    """Wake owners that may have waited for this object."""
+    """Enqueue owners that may have waited for this object."""
     now = () if new is None else new.owners
     lost = [reference for reference in old.owners if reference not in now]
     found = [_owner_of(view, old, reference).node for reference in lost]

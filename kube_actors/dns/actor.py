@@ -1,4 +1,4 @@
-"""The actor ``dns``: watches what has names, and answers on its sockets and to other actors."""
+"""The ``dns`` actor: watches Services and endpoints, and serves sockets and other actors."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -13,12 +13,12 @@ from kube_actors.actor import (
     Metrics,
     ReadMetrics,
     message,
-    read_meanings,
+    read_help_texts,
 )
 from kube_actors.actor.loop import run_aside
 from kube_actors.client import REQUEST_MEANINGS, Client, Informer
-from kube_actors.dns.answers import Answers
 from kube_actors.dns.records import ServiceRecord, SliceRecord, record_service, record_slice
+from kube_actors.dns.response_cache import ResponseCache
 from kube_actors.dns.sockets import Answerer, DnsSockets, serve_tcp, serve_udp
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
@@ -27,7 +27,7 @@ USER = "system:serviceaccount:kube-system:coredns"
 _ASKED, _FOUND, _KEPT = (
     f"coredns_cache_{each}" for each in ("requests_total", "hits_total", "entries")
 )
-MEANINGS = read_meanings(f"""\
+MEANINGS = read_help_texts(f"""\
 {_ASKED} Questions that came over UDP.
 {_FOUND} Questions whose answer was known.
 {_KEPT} Answers that are known.""")
@@ -36,7 +36,7 @@ GROUPS = ("system:serviceaccounts", "system:serviceaccounts:kube-system", "syste
 
 @message("dns.resolve")
 class Resolve:
-    """A question of an actor about a name of the cluster; ``kind`` is A, AAAA, SRV, PTR …"""
+    """A DNS query from an actor for a cluster name; ``kind`` is A, AAAA, SRV, PTR …"""
 
     name: str
     kind: str = "A"
@@ -44,14 +44,14 @@ class Resolve:
 
 @message("dns.resolved")
 class Resolved:
-    """The data of each record, aliases on the way included."""
+    """The reply to ``Resolve``: each record's data, including CNAMEs that were followed."""
 
     records: tuple[str, ...]
 
 
 @frozen
 class DnsConfig:
-    """``upstreams`` are (address, port) of the servers that know all other names."""
+    """DNS server settings; ``upstreams`` are the (address, port) to forward other names to."""
 
     sockets: DnsSockets | None
     apiservers: tuple[Address, ...]
@@ -59,8 +59,8 @@ class DnsConfig:
     upstreams: tuple[tuple[str, int], ...] = field(default=())
 
 
-class Views:
-    """The ``Records`` that informers keep."""
+class InformerRecords:
+    """An implementation of ``Records`` backed by informers."""
 
     def __init__(self, client: Client) -> None:
         self.namespaces = Informer(client, "namespaces", project=lambda each: True)
@@ -102,12 +102,12 @@ class Views:
 
 
 async def run_dns(actor: Actor, config: DnsConfig) -> None:
-    """Answer until cancelled; who asks before everything has been seen waits for it."""
+    """Serve DNS until cancelled; early queries wait until the informers have synced."""
     metrics = Metrics({**MEANINGS, **REQUEST_MEANINGS})
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
-    views = Views(client)
+    views = InformerRecords(client)
     zone = Zone(config.domain, config.sockets.address if config.sockets else "0.0.0.0", views)
-    answers = Answers(actor.clock.monotonic)
+    answers = ResponseCache(actor.clock.monotonic)
     upstreams = Upstreams(config.upstreams, actor.random)
 
     def service_changed(old: ServiceRecord | None, new: ServiceRecord | None) -> None:
@@ -135,7 +135,7 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
     views.by_slice.subscribe(slice_changed)
     views.namespaces.subscribe(namespace_changed)
 
-    answering = _Answering(zone, answers, upstreams)
+    answering = _LazyQueryHandler(zone, answers, upstreams)
     async with anyio.create_task_group() as tasks:
         for view in (views.namespaces, views.by_service, views.by_slice):
             tasks.start_soon(view.run)
@@ -158,23 +158,23 @@ async def _answer_actors(actor: Actor, zone: Zone, metrics: Metrics) -> None:
                 delivery.reply(metrics.message())
 
 
-class _Answering:
-    """``Answering``, from the first question on.
+class _LazyQueryHandler:
+    """Loads ``QueryHandler`` lazily, on the first query.
 
-    Most clusters are never asked, and what writes messages is long to import: a thread does it.
+    Most clusters get no queries, and dnspython is slow to import, so a thread imports it.
     """
 
-    def __init__(self, zone: Zone, answers: Answers, upstreams: Upstreams) -> None:
+    def __init__(self, zone: Zone, answers: ResponseCache, upstreams: Upstreams) -> None:
         self._parts = (zone, answers, upstreams)
         self._loading = anyio.Lock()
         self._loaded: Answerer | None = None
 
     async def answer(self, packet: bytes, /, *, tcp: bool) -> bytes | None:
-        """Answer a packet; None for what is no question at all."""
+        """Return the response to a packet; None if it is not a query."""
         if self._loaded is None:
             async with self._loading:
-                await run_aside(partial(import_module, "kube_actors.dns.answering"))
-                from kube_actors.dns.answering import Answering
+                await run_aside(partial(import_module, "kube_actors.dns.resolver"))
+                from kube_actors.dns.resolver import QueryHandler
 
-                self._loaded = self._loaded or Answering(*self._parts).answer
+                self._loaded = self._loaded or QueryHandler(*self._parts).answer
         return await self._loaded(packet, tcp=tcp)

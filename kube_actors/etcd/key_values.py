@@ -1,4 +1,4 @@
-"""etcd's KV requests as the store's, and the store's answers as etcd's."""
+"""Conversion of etcd's KV requests to the store's, and of the store's responses to etcd's."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -271,7 +271,7 @@ def _done_from(response: Any) -> Done:
         case "response_txn":
             return txn_from(response.response_txn)
         case _:
-            raise ValueError("an answer to an operation is empty")
+            raise ValueError("the response to an operation is empty")
 
 
 def range_to(request: Range) -> Any:

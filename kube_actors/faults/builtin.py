@@ -5,7 +5,6 @@ from typing import Any, Final, Literal
 import attrs
 from attrs import field, frozen
 
-from kube_actors.boundary import Boundary, Malformed
 from kube_actors.debug import KINDS, FaultRule
 from kube_actors.faults.catalogue import (
     Fault,
@@ -17,6 +16,7 @@ from kube_actors.faults.catalogue import (
     register,
     selector_tuple,
 )
+from kube_actors.serialization import Malformed, StrictConverter
 
 _ANY: Final = ("master", "node", "actor")
 _MACHINES: Final = ("master", "node")
@@ -24,7 +24,7 @@ _STORES: Final = ("master", "store")
 _PODS: Final = ("pod",)
 _SECONDS_MAX: Final = 1e9
 _API_PREFIX: Final = "api-"
-_BOUNDARY: Final = Boundary(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True)
 
 Direction = Literal["both", "out", "in"]
 

@@ -11,10 +11,10 @@ from typing import Any, ClassVar, Final, TypeVar
 
 import attrs
 
-from kube_actors.boundary import Boundary, Malformed, shown
 from kube_actors.faults.selectors import parse_selectors
+from kube_actors.serialization import Malformed, StrictConverter, shown
 
-_BOUNDARY: Final = Boundary(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True)
 _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
 
 

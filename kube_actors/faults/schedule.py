@@ -16,8 +16,8 @@ from typing import Any, Final
 
 import attrs
 
-from kube_actors.boundary import Malformed, parse_document, read_document, shown
 from kube_actors.faults.catalogue import Fault, fault_from_data
+from kube_actors.serialization import Malformed, parse_document, read_document, shown
 
 FORMAT: Final = 1
 ENTRIES_MAX: Final = 10_000

@@ -1,4 +1,4 @@
-"""How a call ends: a code, a text, and how both travel in trailers."""
+"""gRPC status codes and messages, and their encoding in trailers."""
 
 from collections.abc import Iterable
 from enum import IntEnum
@@ -91,7 +91,7 @@ def read_trailers(headers: Iterable[tuple[bytes, bytes]]) -> GrpcError | None:
             http = int(value)
     if code is None:
         found = _HTTP_CODES.get(http, Code.UNKNOWN)
-        return GrpcError(found, f"the answer has no grpc-status (HTTP status {http})")
+        return GrpcError(found, f"the response has no grpc-status (HTTP status {http})")
     return None if code is Code.OK else GrpcError(code, text)
 
 

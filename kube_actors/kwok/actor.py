@@ -1,6 +1,6 @@
-"""The actor ``kwok``: watches what stages are about, waits as they say, and renews nodes' Leases.
+"""The ``kwok`` actor: watches objects, runs their stages after a delay, and renews node Leases.
 
-Whatever changes an object has its next stage drawn anew; one that changes nothing is not repeated.
+Each change of an object selects its next stage again; a stage that changes nothing is not repeated.
 """
 
 import math
@@ -13,10 +13,10 @@ from attrs import frozen
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client, EventRecorder, Informer, WorkQueue
-from kube_actors.kwok.scene import FAKE, Scene
 from kube_actors.kwok.spec import ResourceRef, StageSpec
 from kube_actors.kwok.stage import Stage, choose
 from kube_actors.kwok.steps import MANAGER, play, reference_to
+from kube_actors.kwok.template_functions import FAKE, TemplateFunctions
 
 WORKERS = 32
 _NODES, _PODS = ResourceRef("Node"), ResourceRef("Pod")
@@ -28,7 +28,7 @@ Key = tuple[ResourceRef, str, str]
 
 @frozen
 class _Seen:
-    """``fake`` is of a node; ``node`` and ``address`` are of a pod."""
+    """Projection of a watched object; ``fake`` is for nodes, ``node`` and ``address`` for pods."""
 
     namespace: str
     name: str
@@ -40,8 +40,8 @@ class _Seen:
 
 
 @frozen
-class _Cue:
-    """What is due, and when, for an object up to ``version``."""
+class _PendingStage:
+    """The pending stage of an object up to ``version``, and its due time."""
 
     version: int
     stage: Stage | None = None
@@ -64,7 +64,7 @@ def _seen(obj: Object) -> _Seen:
 async def run_stages(
     actor: Actor, apiservers: Sequence[Address], stages: Mapping[str, StageSpec], heartbeat_s: float
 ) -> None:
-    """Play until cancelled, as an administrator: a stage may be about any kind."""
+    """Run stages until cancelled, as an administrator: a stage may target any kind."""
     client = Client(actor, apiservers, user=MANAGER, groups=("system:masters",))
     await _Player(client, stages, heartbeat_s).run()
 
@@ -74,7 +74,7 @@ class _Player:
         self._client, self._actor, self._clock = client, client.actor, client.actor.clock
         self._heartbeat_s = heartbeat_s
         self._views: dict[ResourceRef, Informer[_Seen]] = {}
-        self._scene = Scene(
+        self._scene = TemplateFunctions(
             self._clock.now, self._actor.random, lambda name: self._views[_NODES].stored("", name)
         )
         self._stages: dict[ResourceRef, list[Stage]] = {_NODES: [], _PODS: []}
@@ -82,7 +82,7 @@ class _Player:
             self._stages.setdefault(spec.resource_ref, []).append(Stage(name, spec, self._scene))
         self._queue = WorkQueue(self._clock, backoff_first_s=0.1, backoff_max_s=heartbeat_s)
         self._events = EventRecorder(client, MANAGER, self._clock)
-        self._cues: dict[Key, _Cue] = {}
+        self._cues: dict[Key, _PendingStage] = {}
 
     async def run(self) -> None:
         # Pods first: no address is given before it is known which are taken.
@@ -133,14 +133,14 @@ class _Player:
                 await (self._renew if key[0] == _HEARTBEAT else self._advance)(key)
                 self._queue.forget(key)
             except Exception as error:
-                # Objects and templates are anybody's: what one makes fail is no other's end.
+                # Objects and templates are user input: one failure must not stop the others.
                 self._tell(key, error)
                 self._queue.add_rate_limited(key)
             finally:
                 self._queue.done(key)
 
     def _tell(self, key: Key, error: Exception) -> None:
-        """Say on the object what may be the stage's own fault."""
+        """Report an error on the object if the stage itself may have caused it."""
         cue = self._cues.get(key)
         replaced = any(each.field == "metadata.uid" for each in getattr(error, "causes", ()))
         raced = replaced or getattr(error, "code", 0) in (404, 409)
@@ -166,15 +166,17 @@ class _Player:
         if cue is None or cue.version < seen.version:
             stage = choose(self._stages[about], obj, random)
             delay_s = stage.delay_s(obj, self._clock.now(), random) if stage else math.inf
-            cue = self._cues[key] = _Cue(seen.version, stage, now_s + delay_s)
+            cue = self._cues[key] = _PendingStage(seen.version, stage, now_s + delay_s)
         if cue.stage is None:
             return
         if cue.due_s > now_s + 1e-6:
             self._queue.add_after(key, cue.due_s - now_s)
             return
         left = await play(self._client, self._events, cue.stage, obj)
-        # What lies between its steps is no cue, what the last one made is.
-        self._cues[key] = _Cue(max(seen.version, int(left["metadata"]["resourceVersion"]) - 1))
+        # Intermediate versions trigger no stage; the last step's result does.
+        self._cues[key] = _PendingStage(
+            max(seen.version, int(left["metadata"]["resourceVersion"]) - 1)
+        )
 
     async def _renew(self, key: Key) -> None:
         if (node := self._fake(key[2])) is None:

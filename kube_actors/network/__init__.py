@@ -1,27 +1,35 @@
-"""A network of the cluster's own, with and without root: a namespace for each node and each pod.
+"""Pod networking with one network namespace per node and per pod, with or without root.
 
-Pods hang on their node by a veth pair, nodes on the ``Fabric``, where the API and DNS listen. All
-is routed, so every packet passes its node's nftables. The machine's network is not touched, and
-all ends with its last process. This process stays outside: ``connect_tcp`` takes its socket from
-inside when the address is in there. ``tether`` is for the namespaces of a CRI engine.
-The ``connect_*`` functions never dial the made-up address of a simulated pod, node or Service.
-``HttpConnection`` is the HTTP client on top of them.
+Pods connect to their node by a veth pair, and nodes to the ``ClusterNetwork``, where the API and
+DNS listen. Everything is routed, so every packet passes its node's nftables. The host's network is
+untouched, and everything disappears with its last process. This process stays outside:
+``connect_tcp`` gets its socket from inside a namespace when the address is there. ``tether`` links
+the namespaces of a CRI engine. The ``connect_*`` functions never connect to the fake address of a
+simulated pod, node or Service. ``HttpConnection`` is the HTTP client built on them.
 """
 
-from kube_actors.network.delays import carry_late
-from kube_actors.network.fabric import Fabric, family_of, socket_family, table
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
+from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
+from kube_actors.network.delays import forward_delayed
 from kube_actors.network.guard import SimulatedAddress, guard_addresses
 from kube_actors.network.http import HttpConnection, MalformedResponse, StaleConnection
 from kube_actors.network.node import HostPort, NodeNetwork
-from kube_actors.network.routes import connect_tcp, connect_udp, connect_within, reason_of
-from kube_actors.network.tether import tether
+from kube_actors.network.routes import (
+    connect_tcp,
+    connect_udp,
+    connect_within,
+    connection_error_reason,
+)
 from kube_actors.network.tools import NoNetwork
+from kube_actors.network.veth_link import tether
 
 __all__ = [
     "socket_family",
-    "carry_late",
+    "forward_delayed",
     "family_of",
-    "Fabric",
+    "ClusterNetwork",
     "HostPort",
     "HttpConnection",
     "MalformedResponse",
@@ -33,7 +41,10 @@ __all__ = [
     "connect_tcp",
     "connect_udp",
     "connect_within",
-    "reason_of",
+    "connection_error_reason",
     "table",
     "tether",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -1,7 +1,7 @@
-"""Ends pods for the node's own sake: when something runs out, and before the machine goes off.
+"""Eviction manager: node-pressure eviction and graceful node shutdown.
 
-Kubernetes' "Node-pressure Eviction" and "Node Shutdowns". Critical pods are never evicted, and are
-the last to be shut down.
+See Kubernetes' "Node-pressure Eviction" and "Node Shutdowns". Critical pods are never evicted, and
+are the last to be shut down.
 """
 
 import re
@@ -17,8 +17,8 @@ from kube_actors.node.confinement import segment
 from kube_actors.node.lifecycle import (
     CRITICAL,
     STORAGE,
+    DiskUsage,
     Eviction,
-    Written,
     eviction_rank,
     exceeded_limit,
 )
@@ -36,7 +36,7 @@ _SHUTDOWN = "Pod was terminated in response to imminent node shutdown."
 
 
 class Evictor:
-    """One per kubelet; what is wrong with the node it says in the context's ``troubles``."""
+    """A kubelet's eviction manager; reports pressure conditions in the context's ``troubles``."""
 
     def __init__(self, context: NodeContext, usage: UsageMeter) -> None:
         self._context = context
@@ -46,11 +46,11 @@ class Evictor:
         self._short_since: dict[Threshold, float] = {}
 
     def relieve(self) -> None:
-        """Evict one pod if all together use more memory than the node has; at most every 10 s."""
+        """Evict one pod if total memory usage exceeds the node's capacity; at most every 10 s."""
         context, now = self._context, self._context.clock.now()
         if now < self._looks_at:
             return
-        # Heartbeats of the same period come a little early as often as late.
+        # Allow for jitter: the heartbeat that calls this has the same period and may be early.
         self._looks_at = now + _LOOK_S * 0.9
         used, capacity = self._usage.memory(), context.config.capacity.get("memory")
         short = capacity and used and sum(used.values()) > parse_quantity(capacity).value()
@@ -61,9 +61,10 @@ class Evictor:
             self._expel(victim, f"The node was low on resource: memory. Pod was {numbers}.")
 
     async def watch_machine(self, root: Path) -> None:
-        """Look at the disk and the process numbers as often as the heart beats, until cancelled.
+        """Check disk and PID pressure once per heartbeat period, until cancelled.
 
-        ``root`` is the node's directory. No heartbeat waits for this: a pod may have many files.
+        ``root`` is the node's directory. Heartbeats do not wait for this: a pod may have many
+        files.
         """
         runtime = self._context.runtime
         while True:
@@ -73,13 +74,13 @@ class Evictor:
                 lack = await self._lack(root)
                 evicted = await self._hold_to_limits(root) or await self._make_up(lack, root)
             graces_s = [each.eviction.grace_s for each in evicted if each.eviction]
-            # Or the next one would go for what these are about to give back.
+            # Wait until their resources are freed, or another pod would be evicted needlessly.
             with anyio.move_on_after(_RECLAIM_S + max(graces_s, default=0.0)):
                 while any(each.busy or runtime.sandbox(each.uid) for each in evicted):  # noqa: ASYNC110
                     await anyio.sleep(_ENDED_POLL_S)
 
     async def _lack(self, root: Path) -> tuple[Threshold, str] | None:
-        """Note the pressures; return the first that has lasted long enough, with its words."""
+        """Update pressure conditions; return the first threshold due for eviction, with details."""
         thresholds, lacks = self._context.config.thresholds, []
         for each in thresholds:
             left, capacity = await _in_thread(left_of, each.resource, root)
@@ -92,7 +93,7 @@ class Evictor:
         return next((lack for lack in lacks if now - since[lack[0]] >= lack[0].after_s), None)
 
     async def _hold_to_limits(self, root: Path) -> list[PodEntry]:
-        """Evict all that have written more than they said they would."""
+        """Evict all pods that exceed their ephemeral storage limits."""
         pods = [e for e in self._context.pods.values() if _MAY_LIMIT.search(bytes(e.record.blob))]
         written, evicted = await self._written(pods, root), []
         for entry in self._evictable() if written else ():
@@ -103,7 +104,7 @@ class Evictor:
         return evicted
 
     async def _make_up(self, lack: tuple[Threshold, str] | None, root: Path) -> list[PodEntry]:
-        """Evict one pod for what the machine lacks, if it lacks anything."""
+        """Evict one pod to reclaim the resource that is below its threshold, if there is one."""
         if lack is None:
             return []
         threshold, numbers = lack
@@ -119,7 +120,7 @@ class Evictor:
             self._expel(victim, text, threshold.pod_grace_s)
         return [victim] if victim else []
 
-    async def _written(self, pods: list[PodEntry], root: Path) -> dict[str, Written]:
+    async def _written(self, pods: list[PodEntry], root: Path) -> dict[str, DiskUsage]:
         uids = [each.uid for each in pods if not each.over]
         stats = self._usage.stats() if uids else {}
         return {
@@ -153,7 +154,7 @@ class Evictor:
         self._evict(entry, Eviction("Evicted", text, grace_s, disruption))
 
     async def shut_down(self) -> None:
-        """End every pod, and return when the API knows it or their time is over."""
+        """Terminate all pods; return once their status is reported or the grace period ends."""
         for critical, grace_s in zip(
             (False, True), self._context.config.shutdown_grace_s, strict=True
         ):

@@ -1,15 +1,14 @@
-"""The actor ``kubelet/<node>``: makes the pods bound to its node happen, and reports on them.
+"""The kubelet actor ``kubelet/<node>``: runs the pods bound to its node and reports status.
 
-It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
-crashes and starts again finds its containers running and goes on. Its function keeps the view of
-its pods, and may rest; news, a pod or a timer costs a task only while something is done for it.
-Its mailbox answers ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
+It holds only in-memory pod state. The runtime outlives it, so after a crash it adopts the running
+containers. Its main function runs the pod informer and may hibernate; tasks exist only while there
+is work. It handles ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from collections.abc import Awaitable
 from functools import cached_property
 
-from kube_actors.actor import Actor, Answering, Delivery, Metrics, MetricsText
+from kube_actors.actor import Actor, Delivery, Metrics, MetricsText, OnDemandHandler
 from kube_actors.api import Object
 from kube_actors.client import Client, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
@@ -24,16 +23,16 @@ from kube_actors.node.pods import (
     NodeContext,
     PodEntry,
     PodFaults,
-    PodNumbers,
     PodQueue,
     PodWorker,
+    PodWorkerMetrics,
 )
-from kube_actors.node.runtimes import Stocked
+from kube_actors.node.runtimes import ImageLister
 from kube_actors.node.serving import LogServer, UsageMeter
 
 
 async def run_kubelet(actor: Actor, config: KubeletConfig, faults: PodFaults | None = None) -> None:
-    """Run one node until cancelled. Crashes only by a programmer's error, never by the world."""
+    """Run one node until cancelled. Only a bug, never an external failure, crashes it."""
     kubelet = Kubelet(actor, config, faults)
     try:
         await kubelet.run()
@@ -42,7 +41,7 @@ async def run_kubelet(actor: Actor, config: KubeletConfig, faults: PodFaults | N
 
 
 class Kubelet:
-    """The node's pods in memory, and what has each decided on in its turn."""
+    """One node's kubelet: holds its pods and connects the informer, queue and workers."""
 
     def __init__(
         self, actor: Actor, config: KubeletConfig, faults: PodFaults | None = None
@@ -75,7 +74,7 @@ class Kubelet:
             self._pods,
             self._queue,
             self._events,
-            PodNumbers(self._metrics),
+            PodWorkerMetrics(self._metrics),
             self._troubles,
             faults or PodFaults(),
         )
@@ -90,7 +89,7 @@ class Kubelet:
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)
 
-    # Of thousands of nodes many never have a pod, and most are never asked anything.
+    # Created lazily: in a large cluster many nodes never get a pod or a request.
 
     @cached_property
     def _worker(self) -> PodWorker:
@@ -108,12 +107,12 @@ class Kubelet:
         return self._metrics.message()
 
     async def run(self) -> None:
-        """Make the node's pods happen, and answer what is asked meanwhile."""
+        """Register the node, then sync its pods and serve requests."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
-        if self._runtime.uses_files and isinstance(self._runtime, Stocked):
+        if self._runtime.uses_files and isinstance(self._runtime, ImageLister):
             self._tasks.start_soon(self._reporter.follow_images, self._runtime)
-        with Answering(self._actor, self._answer):
+        with OnDemandHandler(self._actor, self._answer):
             await self._register()
             self._view.subscribe(self._seen)
             await self._view.run(self._synced, self._actor.resting)
@@ -129,7 +128,7 @@ class Kubelet:
         self._tasks.start_soon(self._begin)
 
     async def _begin(self) -> None:
-        """Decide on pods, now that it is known which are ours."""
+        """Start syncing pods, once the informer has listed this node's pods."""
         await self._clear_orphans()
         self._queue.open(self._step)
         if self._runtime.uses_files and (root := self._runtime.root_dir):
@@ -139,7 +138,7 @@ class Kubelet:
         return self._worker.step(entry)
 
     def close(self) -> None:
-        """Hear no more of a runtime that goes on without this kubelet."""
+        """Stop receiving events from the runtime, which outlives this kubelet."""
         self._queue.close()
         self._context.faults.attach(None)
 
@@ -151,7 +150,7 @@ class Kubelet:
 
     async def _shut_down(self, delivery: Delivery) -> None:
         self._troubles.add("Ready")
-        # First, or the pods' successors would be sent here.
+        # Report NotReady first, or replacement pods would be scheduled to this node.
         await self._reporter.report()
         await self._evictor.shut_down()
         delivery.reply(ShutDown())
@@ -172,7 +171,7 @@ class Kubelet:
         self._allocator.offer = offer_of(node)
 
     def _seen(self, old: Record | None, new: Record | None) -> None:
-        """The view of the node's pods changed."""
+        """Handle a pod add, update or delete event from the informer."""
         if new is None or (old is not None and old.uid != new.uid):
             gone = self._pods.get(old.uid) if old is not None else None
             if gone is not None:
@@ -201,7 +200,7 @@ class Kubelet:
         self._pods[record.uid] = entry
 
     def _place(self, entry: PodEntry, pod: Object) -> None:
-        """Adopt what runs already, admit what is new."""
+        """Adopt a pod that is already running, or run admission for a new one."""
         status = pod.get("status") or {}
         sandbox = self._runtime.sandbox(entry.uid)
         self._allocator.accept(entry, pod)
@@ -215,7 +214,7 @@ class Kubelet:
             entry.ip = status.get("podIP") or ""
 
     async def _clear_orphans(self) -> None:
-        """What runs for a pod that the API no longer knows ends."""
+        """Remove the sandboxes of pods that no longer exist in the API."""
         for sandbox in list(self._runtime.sandboxes()):
             if sandbox.pod_uid not in self._pods:
                 await self._runtime.remove_sandbox(sandbox.pod_uid)
@@ -223,6 +222,6 @@ class Kubelet:
 
 
 def _told(record: Record) -> tuple[object, ...]:
-    """Return what can change of all that a pod's volumes may tell it about itself."""
+    """Return the pod metadata whose change requires refreshing its downward API volumes."""
     metadata = record.object()["metadata"]
     return record.labels, metadata.get("annotations"), metadata.get("generation")

@@ -1,16 +1,16 @@
-"""What a kubelet tells Prometheus, by the names of the kubelet and of its resource metrics."""
+"""The kubelet's Prometheus metrics, under the upstream kubelet and resource metric names."""
 
 from collections import Counter
 from collections.abc import Mapping
 
-from kube_actors.actor import Metrics, read_meanings
+from kube_actors.actor import Metrics, read_help_texts
 from kube_actors.client import REQUEST_MEANINGS
 from kube_actors.node.pods import POD_MEANINGS, PodEntry
 from kube_actors.node.runtimes import ContainerRuntime, ContainerState, SandboxState
 
 _CPU, _MEMORY = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 _CONTAINERS = "kubelet_running_containers"
-_SEEN = read_meanings(f"""\
+_SEEN = read_help_texts(f"""\
 {_CPU} CPU time that a container's processes have used.
 {_MEMORY} What a container's processes have resident.
 kubelet_node_name The node's name; always 1.
@@ -22,7 +22,7 @@ MEANINGS = {**_SEEN, **POD_MEANINGS, **REQUEST_MEANINGS}
 def tell_node(
     metrics: Metrics, node: str, runtime: ContainerRuntime, pods: Mapping[str, PodEntry]
 ) -> None:
-    """Put in what runs now; simulated containers use nothing that could be measured."""
+    """Update the node's pod and container metrics; simulated containers report no usage."""
     for name in (_CPU, _MEMORY, _CONTAINERS):
         metrics.forget(name)
     metrics.gauge("kubelet_node_name", 1, (("node", node),))

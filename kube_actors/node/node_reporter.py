@@ -1,8 +1,7 @@
-"""Keeps the node in the API: registers it, renews its Lease, repeats its status.
+"""Node heartbeats: registers the Node, renews its Lease and updates its status.
 
-A failed heartbeat is tried again soon, and the lease's version is read afresh when somebody else
-wrote it. A Node that was deleted stays deleted until this kubelet starts anew, or until somebody
-makes one of its name: whoever deletes a Node means it.
+A failed heartbeat is retried soon, and the Lease is reread after a conflict. A deleted Node is not
+registered again until the kubelet restarts or someone recreates it.
 """
 
 import logging
@@ -25,7 +24,7 @@ from kube_actors.node.registration import (
     outage_of,
     slot_after,
 )
-from kube_actors.node.runtimes import Distant, Stocked
+from kube_actors.node.runtimes import ExternalRuntime, ImageLister
 
 logger = logging.getLogger(__name__)
 
@@ -35,9 +34,9 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class NodeReporter:
-    """``due_at`` is when ``report`` should run next (unix seconds).
+    """Sends a node's heartbeats; ``report`` is next due at ``due_at`` (unix seconds).
 
-    ``troubles`` are reported as they change; ``seen`` is shown the Node when it has changed.
+    Changes to ``troubles`` are reported; ``seen`` is called with the Node when it changes.
     """
 
     def __init__(
@@ -50,11 +49,11 @@ class NodeReporter:
     ) -> None:
         self._troubles, self._told = troubles, frozenset[str]()
         self._seen, self._version = seen, ""
-        self._is_distant, self._is_down = isinstance(config.runtime, Distant), False
+        self._is_distant, self._is_down = isinstance(config.runtime, ExternalRuntime), False
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
         attempt_s = min(10.0, config.lease_renew_s / 2)
-        self._client = client.hurried(attempt_s=attempt_s)
+        self._client = client.with_timeouts(attempt_s=attempt_s)
         self._clock = clock
         self._uid = ""
         self._registered = False
@@ -66,14 +65,14 @@ class NodeReporter:
         self.due_at = 0.0
 
     async def register(self) -> None:
-        """Create or adopt the Node, then its Lease; retries until the API takes it."""
+        """Create or adopt the Node and its Lease, retrying until that succeeds."""
         done = await self.report()
         while not done:
             await anyio.sleep(self.due_at - self._clock.now())
             done = await self.report()
 
     async def report(self) -> bool:
-        """Send what is due; False when it failed and ``due_at`` is the next try."""
+        """Renew the Lease and, if due, the Node status; set ``due_at``; return False on failure."""
         config = self._config
         if self._is_distant:
             self._note_outage(outage_of(config))
@@ -105,8 +104,8 @@ class NodeReporter:
         if not self._uid and restored_between(int(self._version or 0), revision):
             self._registered = False
 
-    async def follow_images(self, runtime: Stocked) -> None:
-        """Have the next heartbeat tell when they are others, until cancelled; none waits for it."""
+    async def follow_images(self, runtime: ImageLister) -> None:
+        """Poll the runtime's images for the next heartbeat to report, until cancelled."""
         while True:
             with suppress(OSError):
                 self._images = listed_images(await runtime.list_images())
@@ -122,8 +121,8 @@ class NodeReporter:
                 log_event(logger, logging.INFO, who, "runtime-up")
 
     async def _is_doubted(self) -> bool:
-        """Whether somebody set a condition of ours, as node lifecycle does, or added a resource."""
-        # What the server has at hand will do, as in Kubernetes: this is asked again and again.
+        """Check whether another client set a Node condition to Unknown or added a resource."""
+        # A cached read is enough, as in Kubernetes: this runs on every heartbeat.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
         self._show(node)
         status = node.get("status") or {}

@@ -1,9 +1,9 @@
-"""The proxy's actor, one per node: pod addresses for its kubelet, sockets for the services.
+"""The proxy actor, one per node: assigns pod addresses and opens Service frontends.
 
-It answers ``AssignAddress`` from the node's pod CIDR, watches Services and EndpointSlices, and
-keeps the frontends equal to the routes they give. Without ``bind`` (simulated nodes, whose
-addresses exist nowhere) it only gives addresses and watches nothing. Either way it first learns
-which addresses one before it gave, so that none is given twice.
+It serves ``AssignAddress`` from the node's pod CIDR, watches Services and EndpointSlices, and syncs
+the frontends with their routes. Without ``bind`` (simulated nodes, whose addresses are not real) it
+only assigns addresses and watches nothing. In both cases it first recovers its predecessor's
+assignments, so that no address is assigned twice.
 """
 
 import socket
@@ -26,7 +26,7 @@ from kube_actors.client import (
 )
 from kube_actors.network import NodeNetwork, socket_family
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
-from kube_actors.proxy.frontends import Frontends, tell_refused
+from kube_actors.proxy.frontends import Frontends, report_bind_failure
 from kube_actors.proxy.health import HealthPorts
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.nftables import Nftables
@@ -62,7 +62,7 @@ class ProxyConfig:
 
 
 async def run_proxy(actor: Actor, config: ProxyConfig) -> None:
-    """Serve addresses and services of one node; never returns. It may rest."""
+    """Serve one node's addresses and Services; never returns. The actor may hibernate."""
     await _Proxy(actor, config).run()
 
 
@@ -85,9 +85,9 @@ class _Proxy:
             self._answer(await self._actor.receive())
 
     async def _recover(self) -> None:
-        """Learn what a proxy before this one gave out, so that no address is given twice.
+        """Recover the previous proxy's assignments, so that no address is assigned twice.
 
-        Asked as the node, who may see its own pods only: a proxy may see none.
+        Lists pods as the node, which may read its own pods; a proxy may read none.
         """
         node = self._config.node
         client = self._client(f"system:node:{node}", NODE_GROUPS)
@@ -129,7 +129,7 @@ class _Proxy:
                 tasks,
                 self._actor.random,
                 self._actor.clock.monotonic,
-                partial(tell_refused, events),
+                partial(report_bind_failure, events),
                 self._config.limits,
             )
             tasks.start_soon(self._rebind, frontends)

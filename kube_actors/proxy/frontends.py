@@ -23,8 +23,10 @@ from kube_actors.proxy.udp import serve_udp
 Refused = Callable[[Frontend, Route, OSError], None]
 
 
-def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error: OSError) -> None:
-    """Tell a Service that its port cannot be opened; but for the API's, which only root can."""
+def report_bind_failure(
+    events: EventRecorder, frontend: Frontend, route: Route, error: OSError
+) -> None:
+    """Report that a Service's port cannot be bound; no Event for the API's, which needs root."""
     text = (
         f"cannot open {frontend.protocol} {with_port(frontend.address, frontend.port)} "
         f"for service {route.service}: {error.strerror or error}"
@@ -36,7 +38,7 @@ def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error:
 
 
 class Frontends:
-    """Owned by one proxy; ``apply`` is synchronous and level-triggered."""
+    """The listening sockets of one proxy; ``apply`` is synchronous and level-triggered."""
 
     def __init__(
         self,
@@ -84,7 +86,7 @@ class Frontends:
 
         def bound(error: OSError | None) -> None:
             known = self._routes.get(frontend)
-            # A frontend that left and came back has another task, and its own luck.
+            # A frontend that was removed and re-added has a new task with its own outcome.
             current = self._scopes.get(frontend) is scope
             if error is not None and known is not None and current:
                 self._failed[frontend] = None

@@ -1,6 +1,6 @@
-"""Tells load balancers whether this node has pods of a Service whose external traffic is Local.
+"""``healthCheckNodePort`` server for Services with ``externalTrafficPolicy: Local``.
 
-As kube-proxy does at the ``healthCheckNodePort``: 200 or 503 to any request, and how many they are.
+Like kube-proxy, it responds to any request with 200 or 503 and the number of local endpoints.
 """
 
 import logging
@@ -14,7 +14,7 @@ import orjson
 from anyio.abc import ByteStream, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
-from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.actor.tcp import accept_stream, rate_limited
 from kube_actors.host import close_on_fork
 
 _ASKERS_MAX, _HEAD_BYTES_MAX, _PATIENCE_S, _AGAIN_S = 16, 8192, 2.0, 5.0
@@ -29,7 +29,7 @@ class Health(NamedTuple):
     endpoints: int
 
     def response(self) -> bytes:
-        """Return the whole answer in HTTP."""
+        """Return the complete HTTP response."""
         service = {"namespace": self.namespace, "name": self.name}
         said = {"service": service, "localEndpoints": self.endpoints, "serviceProxyHealthy": True}
         status, body = "200 OK" if self.endpoints else "503 Service Unavailable", orjson.dumps(said)
@@ -47,7 +47,9 @@ class HealthPorts:
         self._tasks, self._address, self._make = tasks, address, make
         self._said: Mapping[int, Health] = {}
         self._scopes: dict[int, anyio.CancelScope] = {}
-        self._trouble = seldom(lambda text: logger.warning("a healthCheckNodePort: %s", text))
+        self._trouble = rate_limited(
+            lambda text: logger.warning("healthCheckNodePort error: %s", text)
+        )
 
     def apply(self, said: Mapping[int, Health]) -> None:
         """Open what is new and close what is gone."""

@@ -1,8 +1,8 @@
-"""The way from this machine to Services: an address for each of type LoadBalancer, and node ports.
+"""Load balancer that exposes LoadBalancer Services and node ports to the host.
 
-The pool is the cluster's block of loopback addresses, and nothing has to be allocated: the way to
-240.N.x.y is 127.N.x.y. Where Services have loopback addresses anyway, these are the way.
-Loopback has a single IPv6 address, so the way to IPv6 begins in IPv4 too.
+The pool is the cluster's block of loopback addresses and needs no allocation: 240.N.x.y is reached
+at 127.N.x.y. Services that already have loopback addresses are reached at those. Loopback has a
+single IPv6 address, so IPv6 Services are also reached over IPv4.
 """
 
 import math
@@ -20,12 +20,12 @@ from kube_actors.api import (
     Object,
     StatusError,
     ip_family,
+    ipv6_counterpart,
     simulated_ingress,
-    twin,
     untwinned,
 )
 from kube_actors.client import Client, EventRecorder, Informer
-from kube_actors.proxy.frontends import Frontends, tell_refused
+from kube_actors.proxy.frontends import Frontends, report_bind_failure
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
 
@@ -34,7 +34,7 @@ _AGAIN_S = 5.0
 
 
 def on_loopback(address: str) -> str:
-    """Return where this machine's programs find an address of the cluster."""
+    """Return the loopback address at which host programs reach a cluster address."""
     return f"127.{untwinned(address).partition('.')[2]}"
 
 
@@ -43,7 +43,7 @@ def _exposed(service: Object) -> Object:
 
 
 def _ingress(address: str) -> str:
-    """A Service's IPv6 address is no twin of its own, so these lie where pods would."""
+    """Return the ingress address; IPv6 Services have no IPv4 counterpart and use the pod range."""
     return str(IPv4Address(int(IPv4Address(on_loopback(address))) ^ (":" in address) << 13))
 
 
@@ -58,12 +58,12 @@ def _is_ours(service: Object) -> bool:
 def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, Route]]:
     spec, name = service["spec"], "{namespace}/{name}".format_map(service["metadata"])
     address = _address(spec)
-    nodes = list(map(twin, nodes)) if ip_family(address) == "IPv6" else nodes
+    nodes = list(map(ipv6_counterpart, nodes)) if ip_family(address) == "IPv6" else nodes
     for port in spec.get("ports", ()):
         ways = [(node, port["nodePort"]) for node in nodes if port.get("nodePort")]
         fronts: dict[Any, Any] = {(on_loopback(way[0]), way[1]): (way,) for way in ways}
         if _is_ours(service):
-            # By the node ports, as a cloud's: a node that must not take it refuses, and is passed.
+            # Use node ports, like a cloud load balancer: a node that refuses is skipped.
             direct = not ways or port["protocol"] != "TCP"
             own = (address, port["port"])
             fronts[_ingress(address), port["port"]] = (own,) if direct else tuple(ways)
@@ -74,7 +74,7 @@ def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, R
 async def run_load_balancer(
     actor: Actor, apiservers: Sequence[Address], nodes: Sequence[str]
 ) -> None:
-    """Never returns; ``nodes`` are the addresses of those that are not on loopback."""
+    """Run the load balancer forever; ``nodes`` are the addresses of nodes not on loopback."""
     client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
     services, news = Informer(client, "services", project=_exposed), anyio.Event()
     services.subscribe(lambda old, new: news.set() if old or new else None)
@@ -82,7 +82,7 @@ async def run_load_balancer(
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(services.run)
         tasks.start_soon(events.run)
-        refused = partial(tell_refused, events)
+        refused = partial(report_bind_failure, events)
         frontends = Frontends(tasks, actor.random, actor.clock.monotonic, refused, Limits())
         while True:
             with anyio.move_on_after(_AGAIN_S):

@@ -11,7 +11,7 @@ from operator import attrgetter
 
 import attrs
 
-from kube_actors.api import Object, ip_family, is_remote, twin
+from kube_actors.api import Object, ip_family, ipv6_counterpart, is_remote
 
 
 @attrs.frozen
@@ -86,7 +86,7 @@ class Frontend:
 
 @attrs.frozen
 class Route:
-    """Where a frontend leads; ``affinity_s`` 0 means every connection is balanced alone."""
+    """A frontend's backends; ``affinity_s`` 0 means no session affinity."""
 
     service: str
     port_name: str
@@ -95,7 +95,7 @@ class Route:
 
 
 def project_service(service: Object) -> ServiceInfo:
-    """Keep of a core/v1 Service what routes need."""
+    """Project a core/v1 Service to the fields that routing needs."""
     metadata, spec = service["metadata"], service.get("spec") or {}
     addresses = spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
     routed = spec.get("type") != "ExternalName"
@@ -123,7 +123,7 @@ def project_service(service: Object) -> ServiceInfo:
 
 
 def project_slice(endpoint_slice: Object) -> SliceInfo:
-    """Keep of a discovery.k8s.io/v1 EndpointSlice what routes need."""
+    """Project a discovery.k8s.io/v1 EndpointSlice to the fields that routing needs."""
     metadata = endpoint_slice["metadata"]
     endpoints: list[EndpointInfo] = []
     for endpoint in endpoint_slice.get("endpoints") or ():
@@ -219,7 +219,7 @@ def make_routes(
             # Only the cluster itself asks for these, and kube-proxy gives that every endpoint.
             ways += [(each, port.port, False) for each in outer]
             for family in families if port.node_port and node_address else ():
-                own = twin(node_address) if family == "IPv6" else node_address
+                own = ipv6_counterpart(node_address) if family == "IPv6" else node_address
                 ways.append((own, port.node_port, service.external_local))
             for address, number, local in ways:
                 backends = _backends(port, slices, node, zone, ip_family(address), local=local)

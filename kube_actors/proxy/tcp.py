@@ -1,9 +1,9 @@
-"""One TCP frontend: accepts, picks a backend, carries bytes both ways with half-close.
+"""Userspace TCP proxy for one frontend: accepts, picks a backend and relays with half-close.
 
-A backend that refuses is skipped for the next one: nothing has been sent yet, so the client does
-not notice. Connections outlive a route's change (as with kube-proxy) and, bounded by the drain
-time, the frontend itself. A connection that ends otherwise than by both ends' own closing is reset,
-so that no client takes half an answer for a whole one.
+If a backend refuses, the next is tried: nothing has been sent yet, so the client does not notice.
+Connections outlive a route change (as with kube-proxy) and, up to the drain time, the frontend. A
+connection that both ends did not close cleanly is reset, so that no client mistakes a partial
+response for a complete one.
 """
 
 import logging
@@ -14,7 +14,7 @@ from collections.abc import Callable
 import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
-from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.actor.tcp import accept_stream, rate_limited
 from kube_actors.host import close_on_fork
 from kube_actors.network import connect_tcp
 from kube_actors.proxy.balancer import Balancer
@@ -52,7 +52,7 @@ async def serve_tcp(
     bound(None)
     room = anyio.Semaphore(limits.connections_max)
 
-    @seldom
+    @rate_limited
     def trouble(text: str) -> None:
         logger.warning("accepting at %s:%d failed: %s", frontend.address, frontend.port, text)
 
@@ -71,7 +71,7 @@ async def serve_tcp(
     async with listener:
         raw = close_on_fork(listener.extra(SocketAttribute.raw_socket))
         while True:
-            # Room first: a client that nobody can serve yet costs this process nothing.
+            # Acquire a slot before accepting: a client waiting in the backlog costs nothing.
             await room.acquire()
             try:
                 client = await accept_stream(raw, trouble)

@@ -1,4 +1,4 @@
-"""How a value is agreed: the Raft algorithm as a synchronous machine without input or output.
+"""The Raft consensus algorithm as a synchronous state machine without I/O.
 
 A ``Raft`` is one member. It is stepped with messages, ticked by whoever owns the clock, asked to
 ``propose`` and to ``read_index``; what it wants done comes out of ``ready()``. This package opens
@@ -46,7 +46,7 @@ Founding, and what may be asked::
     raft.propose_change(ConfigChange((MemberChange(ChangeType.ADD_VOTER, 4),)))
     raft.read_index(context: bytes)             # later: ReadState(index, context) in a Ready
     raft.transfer_leadership(4) ; raft.forget_leader() ; raft.step_down()
-    raft.tell_commit(member)                    # under RaftConfig(tell_commits=False)
+    raft.tell_commit(member)                    # under RaftConfig(broadcast_commits=False)
     raft.compact(Snapshot(raft.snapshot_metadata(), data), keep_entries=5000)
     raft.status() -> Status                     # and .term .role .leader .commit_index …
 
@@ -87,10 +87,10 @@ from kube_actors.raft.errors import (
     SafetyViolation,
     SessionFull,
     SessionUnknown,
-    TransferRefused,
+    TransferRejected,
     UnknownMessage,
 )
-from kube_actors.raft.frozen_quickly import quickly
+from kube_actors.raft.fast_init import with_fast_init
 from kube_actors.raft.handover import has_ready
 from kube_actors.raft.log import LogStorage, MemoryLog
 from kube_actors.raft.messages import (
@@ -135,12 +135,12 @@ from kube_actors.raft.rules import (
 )
 from kube_actors.raft.sessions import ClientRequest, Sessions
 from kube_actors.raft.snapshots import (
-    ChunkRefusal,
+    ChunkRejection,
+    ReceivedChunk,
     SendingState,
     SnapshotBlocks,
     SnapshotChunk,
     SnapshotChunkReply,
-    SnapshotPiece,
     SnapshotReceiving,
     SnapshotSending,
     SnapshotSource,
@@ -155,7 +155,7 @@ __all__ = [
     "BadChunk",
     "BadSessions",
     "ChangeType",
-    "ChunkRefusal",
+    "ChunkRejection",
     "ClientRequest",
     "ConfigChange",
     "ConfigState",
@@ -206,7 +206,7 @@ __all__ = [
     "SnapshotChunk",
     "SnapshotChunkReply",
     "SnapshotMetadata",
-    "SnapshotPiece",
+    "ReceivedChunk",
     "SnapshotReceiving",
     "SnapshotSending",
     "SnapshotSource",
@@ -215,7 +215,7 @@ __all__ = [
     "Term",
     "TimeoutNow",
     "TransferLeader",
-    "TransferRefused",
+    "TransferRejected",
     "Transition",
     "UnknownMessage",
     "Vote",
@@ -224,7 +224,7 @@ __all__ = [
     "changed",
     "decode_config",
     "has_ready",
-    "quickly",
+    "with_fast_init",
 ]
 
 if not TYPE_CHECKING:

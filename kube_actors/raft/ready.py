@@ -1,4 +1,4 @@
-"""What a member hands to its caller: everything to write, send, apply and answer.
+"""``Ready``: the batch of work that the caller must write, send and apply.
 
 A ``Ready`` is the only way anything leaves the algorithm. Its two message lists are the disk
 contract: ``messages`` promise nothing that is not on disk already and may leave at once, in
@@ -11,7 +11,7 @@ from enum import Enum
 
 from attrs import frozen
 
-from kube_actors.raft.frozen_quickly import quickly
+from kube_actors.raft.fast_init import with_fast_init
 from kube_actors.raft.messages import Entry, HardState, Message, Snapshot
 
 
@@ -35,7 +35,7 @@ LEADER = Role.LEADER
 
 @frozen
 class SoftState:
-    """Who leads as far as this member knows (0: nobody) and what it is itself. Not persisted."""
+    """Volatile state: the known leader (0: none) and this member's role."""
 
     leader: int
     role: Role
@@ -49,7 +49,7 @@ class ReadState:
     context: bytes
 
 
-@quickly
+@with_fast_init
 @frozen
 class Ready:
     """One hand-over; ``number`` grows by one each time. Lists are the caller's to keep.

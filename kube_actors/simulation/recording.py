@@ -11,7 +11,14 @@ from typing import Any, Literal, cast, get_args
 
 from attrs import evolve, field, frozen
 
-from kube_actors.boundary import Boundary, InputError, Malformed, decode_text, parse_json, shown
+from kube_actors.serialization import (
+    InputError,
+    Malformed,
+    StrictConverter,
+    decode_text,
+    parse_json,
+    shown,
+)
 
 __all__ = [
     "Datum",
@@ -27,7 +34,7 @@ Datum = int | float | str | bool
 FORMAT = 1
 Fate = Literal["delivered", "lost", "cut", "duplicate"]
 FATES: tuple[str, ...] = get_args(Fate)
-_BOUNDARY = Boundary(complete=True)
+_BOUNDARY = StrictConverter(complete=True)
 
 
 class RecordingError(ValueError):

@@ -10,11 +10,17 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
-from kube_actors.boundary import Boundary, InputError, Malformed, decode_text, parse_json
+from kube_actors.serialization import (
+    InputError,
+    Malformed,
+    StrictConverter,
+    decode_text,
+    parse_json,
+)
 
 FAULTS_MAX: Final = 10_000
 FORMAT_VERSION: Final = 1
-_BOUNDARY: Final = Boundary(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True)
 
 
 class ScheduleError(ValueError):

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from kube_actors import faults
-from kube_actors.boundary import InputError, Malformed, read_documents, shown
+from kube_actors.serialization import InputError, Malformed, read_documents, shown
 
 _UNITS: Final = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 _TERM: Final = r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)(ns|us|µs|ms|s|m|h)"

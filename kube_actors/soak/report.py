@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
-from kube_actors.boundary import printable
+from kube_actors.serialization import printable
 from kube_actors.simulation.report import html
 from kube_actors.soak.runner import Result
 

@@ -13,7 +13,7 @@ import pytest
 if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
     from kube_actors.testing.clusters import Clusters
-    from kube_actors.testing.trying import Trying
+    from kube_actors.testing.operator_search import OperatorSearch
     from kube_actors.testing.world import World
 
 
@@ -25,18 +25,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         default="session",
     )
     group = parser.getgroup("kube-actors")
-    group.addoption("--world-seed", type=int, metavar="N", help="run this seed of the world only")
+    group.addoption("--world-seed", type=int, metavar="N", help="run only this simulation seed")
     group.addoption("--world-seeds", type=int, metavar="N", help="run the seeds 0 to N-1")
-    group.addoption("--world-explore", action="store_true", help="every fault at every place")
-    group.addoption("--world-place", type=int, metavar="N", help="this run of an exploration only")
-    group.addoption("--world-report", type=Path, metavar="DIR", help="a page for each operator")
+    group.addoption(
+        "--world-explore", action="store_true", help="try every fault at every injection point"
+    )
+    group.addoption(
+        "--world-place", type=int, metavar="N", help="rerun only this run of --world-explore"
+    )
+    group.addoption(
+        "--world-report", type=Path, metavar="DIR", help="write an HTML report per test here"
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Make the markers ``world`` and ``cluster`` known."""
     config.addinivalue_line(
         "markers",
-        "cluster(masters, nodes, runtime, …): what kube_actors.Cluster takes, for the fixture "
+        "cluster(masters, nodes, runtime, …): arguments of kube_actors.Cluster, for the fixture "
         "cluster; one master and one simulated node without it",
     )
     config.addinivalue_line(
@@ -74,18 +80,18 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None
 
 
 @pytest.fixture
-def kube_actors_test(request: pytest.FixtureRequest) -> "Trying":
-    """What ``kube-actors test`` does: ``kube_actors_test("./operator", setup=…, steps=…)``."""
-    from kube_actors.testing.trying import Trying
+def kube_actors_test(request: pytest.FixtureRequest) -> "OperatorSearch":
+    """``kube-actors test`` as a fixture: ``kube_actors_test("./operator", setup=…, steps=…)``."""
+    from kube_actors.testing.operator_search import OperatorSearch
 
     names = ("seed", "seeds", "explore", "place", "report")
     seed, count, *others = (request.config.getoption(f"--world-{name}") for name in names)
     seeds = (seed,) if seed is not None else None if count is None else range(count)
-    return Trying(request.node.nodeid, seeds, *others)
+    return OperatorSearch(request.node.nodeid, seeds, *others)
 
 
 @pytest.fixture
-def world(request: pytest.FixtureRequest, kube_actors_test: "Trying") -> "World":
+def world(request: pytest.FixtureRequest, kube_actors_test: "OperatorSearch") -> "World":
     """Simulated clusters with faults, one per seed; see ``kube_actors.testing.World``."""
     from kube_actors.testing.world import World, WorldSettings
 
@@ -116,7 +122,7 @@ def _clusters() -> "Iterator[Clusters]":
 
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[BlockingCluster]":
-    """A running cluster without anything of another test; see ``testing.BlockingCluster``."""
+    """A running cluster, reset between tests; see ``testing.BlockingCluster``."""
     marker = request.node.get_closest_marker("cluster")
     with _clusters.lent(dict(marker.kwargs) if marker is not None else {}) as found:
         yield found
@@ -124,7 +130,7 @@ def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[
 
 @pytest.fixture
 def kubeconfig(cluster: "BlockingCluster", tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The file that leads kubectl and any client to the fixture ``cluster``; also $KUBECONFIG."""
+    """The path of a kubeconfig for the ``cluster`` fixture; also exported as $KUBECONFIG."""
     path = cluster.write_kubeconfig(tmp_path / "kubeconfig")
     monkeypatch.setenv("KUBECONFIG", str(path))
     return path

@@ -12,10 +12,10 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors import cli
-from kube_actors.actor import spell
-from kube_actors.boundary import printable
-from kube_actors.cli.log_lines import TextLines
+from kube_actors.actor import format_field
+from kube_actors.cli.log_lines import TextFormatter
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.serialization import printable
 
 HOSTILE = "\x1b]0;title\x07\nforged"
 ESCAPED = r"\x1b]0;title\x07\nforged"
@@ -66,10 +66,10 @@ def test_an_error_message_is_escaped() -> None:
 
 
 def test_log_lines_and_their_tracebacks_are_escaped() -> None:
-    assert spell(("name", "\x1b[2J")) == r'name="\x1b[2J"'
+    assert format_field(("name", "\x1b[2J")) == r'name="\x1b[2J"'
     error = (ValueError, ValueError(HOSTILE), None)
     record = logging.LogRecord("library", logging.ERROR, "", 0, HOSTILE, (), error)
-    first, *trace = TextLines().format(record).split("\n")
+    first, *trace = TextFormatter().format(record).split("\n")
     assert first.endswith(f'text="{ESCAPED}"')
     assert trace == [r"  ValueError: \x1b]0;title\x07", "  forged"]
 

@@ -6,7 +6,7 @@ import pytest
 from kube_actors.actor import ActorCrashed, ActorError, Address, Unreachable
 from kube_actors.api import StatusError, UnknownKind, errors
 from kube_actors.client import ApiRequest, Client
-from kube_actors.client.servers import Servers
+from kube_actors.client.servers import ServerSelector
 from tests.client.fake_apiserver import config_map, open_world, pod
 
 
@@ -81,15 +81,15 @@ async def test_without_any_api_server_the_client_gives_up_in_bounded_time() -> N
 async def test_a_write_whose_outcome_is_unknown_is_not_repeated() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
-        client.door.write_s = 5
-        first = client.door.apiserver
+        client.transport.write_s = 5
+        first = client.transport.apiserver
         world.supervisor.pause(first)
         with pytest.raises(ActorError) as caught:
             await client.create(config_map("a"))
         assert not isinstance(caught.value, Unreachable)
         assert world.live("configmaps", "default", "a") is None
         # The next request goes elsewhere.
-        assert client.door.apiserver != first
+        assert client.transport.apiserver != first
         await client.create(config_map("a"))
 
 
@@ -98,9 +98,9 @@ async def test_a_read_from_a_server_that_crashes_is_asked_of_another() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
         world.add(config_map("a"))
-        world.supervisor.pause(client.door.apiserver)
+        world.supervisor.pause(client.transport.apiserver)
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(_kill_soon, world.supervisor.kill, client.door.apiserver)
+            tasks.start_soon(_kill_soon, world.supervisor.kill, client.transport.apiserver)
             assert (await client.get("configmaps", "a"))["metadata"]["name"] == "a"
 
 
@@ -163,7 +163,7 @@ async def test_a_refused_write_stays_refused_when_the_others_are_silent() -> Non
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
         for address in world.apiservers:
-            if address != client.door.apiserver:
+            if address != client.transport.apiserver:
                 world.supervisor.pause(address)
         world.store.refuse = errors.service_unavailable("1 of 3 store members answers")
         began_s = anyio.current_time()
@@ -178,7 +178,7 @@ async def test_a_refused_write_stays_refused_when_the_others_are_silent() -> Non
 
 
 def test_a_server_in_doubt_is_passed_over_while_another_is_not() -> None:
-    servers = Servers(world_addresses(), "client/a")
+    servers = ServerSelector(world_addresses(), "client/a")
     first, second, third = servers.order(0.0)
     servers.avoid(first, 0.0, 30.0)
     assert servers.order(1.0) == [second, third]
@@ -194,7 +194,7 @@ def world_addresses() -> tuple[Address, ...]:
 
 def test_a_client_needs_an_api_server() -> None:
     with pytest.raises(ValueError, match="at least one"):
-        Servers((), "client/a")
+        ServerSelector((), "client/a")
 
 
 _WEB = """

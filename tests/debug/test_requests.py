@@ -7,7 +7,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.boundary import Malformed
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import (
     REQUESTS,
@@ -21,6 +20,7 @@ from kube_actors.debug import (
     RebuiltStore,
     UpdatedMember,
 )
+from kube_actors.serialization import Malformed
 from tests.cluster.test_faults import works
 from tests.cluster.test_store_administration import simulated
 
@@ -50,15 +50,15 @@ EVERY = st.one_of(
 
 BAD: list[tuple[str, Any, str]] = [
     ("add", {}, "name: it is missing"),
-    ("add", {"name": ""}, "a member that is added needs a name: its process's certificate's"),
-    ("add", {"name": 7}, "name: expected a text, got 7"),
+    ("add", {"name": ""}, "a member that is added needs a name: the one in its certificate"),
+    ("add", {"name": 7}, "name: expected a string, got 7"),
     (
         "add",
         {"name": "m4", "peerUrls": "https://m4"},
         'peerUrls: expected a list, got "https://m4"',
     ),
-    ("add", {"name": "m4", "peerUrls": [1]}, "peerUrls[0]: expected a text, got 1"),
-    ("add", {"name": "m\ud800"}, "name: expected a text that UTF-8 can spell, got "),
+    ("add", {"name": "m4", "peerUrls": [1]}, "peerUrls[0]: expected a string, got 1"),
+    ("add", {"name": "m\ud800"}, "name: expected a string that can be encoded as UTF-8, got "),
     ("remove", {"member": "7"}, 'member: expected an integer, got "7"'),
     ("remove", {"member": True}, "member: expected an integer, got true"),
     ("promote", [1], "expected an object, got [1]"),
@@ -66,8 +66,16 @@ BAD: list[tuple[str, Any, str]] = [
     ("disarm", {"kind": "NoSpace"}, 'kind: expected one of nospace, corrupt, got "NoSpace"'),
     ("members", {"member": 1}, 'unknown field "member"'),
     ("move-leader", {"member": 1.5}, "member: expected an integer, got 1.5"),
-    ("remove", {"member": 10**30}, f"member: {10**30} is no number of a member: it has 64 bits"),
-    ("move-leader", {"member": -1}, "member: -1 is no number of a member: it has 64 bits"),
+    (
+        "remove",
+        {"member": 10**30},
+        f"member: {10**30} is not a valid member number: it must fit in 64 bits",
+    ),
+    (
+        "move-leader",
+        {"member": -1},
+        "member: -1 is not a valid member number: it must fit in 64 bits",
+    ),
     ("rebuild", None, "expected an object, got null"),
 ]
 
@@ -105,9 +113,9 @@ async def test_a_bad_request_to_the_store_is_one_line_and_changes_nothing() -> N
 BAD_CHAOS: list[tuple[Any, str]] = [
     ([], "expected an object, got []"),
     ({}, "verb: it is missing"),
-    ({"verb": 7, "targets": ["leader"]}, "verb: expected a text, got 7"),
+    ({"verb": 7, "targets": ["leader"]}, "verb: expected a string, got 7"),
     ({"verb": "kill", "targets": "leader"}, 'targets: expected a list, got "leader"'),
-    ({"verb": "kill", "targets": ["leader", 1]}, "targets[1]: expected a text, got 1"),
+    ({"verb": "kill", "targets": ["leader", 1]}, "targets[1]: expected a string, got 1"),
     ({"verb": "kill", "target": ["leader"]}, 'unknown field "target", known are verb, targets'),
 ]
 

@@ -1,19 +1,16 @@
-"""What of the event loop the actors use: its clock, timers in one heap, and parked tasks.
+"""Event loop primitives for actors: clocks, a timer heap and wait queues.
 
-Each is there for asyncio and for trio under one promise, without a task, scope or event per
-message: ``running_library`` chooses between the two. Everything is given the loop's own time, so
-virtual time moves it too. Threads are beside it, and what to do where there are none; what keeps
-every loop from running, the garbage collector, can be kept short. Nothing here knows what an actor
-or a message is.
+Each has one interface for asyncio and trio, and needs no task, cancel scope or event per message;
+``running_library`` selects the backend. Everything uses the loop's own time, so virtual time
+applies. The package also offloads work to threads (with a fallback when none can start) and
+shortens garbage collector pauses. It knows nothing about actors or messages.
 """
 
 from kube_actors.actor.loop.clock import Clock, loop_time
 from kube_actors.actor.loop.collector import growing, serving, short_collections
-from kube_actors.actor.loop.exception_groups import only
+from kube_actors.actor.loop.exception_groups import unwrap_single
 from kube_actors.actor.loop.host_clock import STEP_MIN_S, HostClock
-from kube_actors.actor.loop.parking import Library, Parking, Slot
-from kube_actors.actor.loop.running import running_library
-from kube_actors.actor.loop.shortage import (
+from kube_actors.actor.loop.resource_exhaustion import (
     MEMORY,
     RESERVE,
     ROOM_BYTES,
@@ -21,7 +18,9 @@ from kube_actors.actor.loop.shortage import (
     run_aside,
     shortage,
 )
+from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.timers import Timer, Timers
+from kube_actors.actor.loop.wait_queue import Library, Slot, WaitQueue
 
 __all__ = [
     "serving",
@@ -33,13 +32,13 @@ __all__ = [
     "HostClock",
     "Library",
     "MEMORY",
-    "Parking",
+    "WaitQueue",
     "RESERVE",
     "ROOM_BYTES",
     "Timer",
     "Timers",
     "has_room",
-    "only",
+    "unwrap_single",
     "run_aside",
     "running_library",
     "short_collections",

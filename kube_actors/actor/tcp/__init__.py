@@ -1,9 +1,9 @@
-"""The network between processes: mutual TLS, one connection per pair, the promises of ``Network``.
+"""TCP implementation of ``Network``: mutual TLS, one connection per pair of processes.
 
-Handshake, frames and connection are state machines without tasks; ``TcpNetwork`` dials, listens
-and knows who is connected. Bytes of strangers are trusted in nothing: lengths, checksums,
-message layouts and certificates are judged first. A lost connection loses what was on its way,
-and says so.
+Handshake, framing and connections are state machines without tasks; ``TcpNetwork`` dials, listens
+and tracks peers. Input is untrusted: lengths, checksums, message schemas and certificates are
+validated first. A lost connection loses the messages in flight and fails the affected calls and
+streams.
 """
 
 from kube_actors.actor.tcp import listening
@@ -11,8 +11,8 @@ from kube_actors.actor.tcp.bare_stream import BareStream
 from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls
 from kube_actors.actor.tcp.listening import accept_stream
 from kube_actors.actor.tcp.network import TcpNetwork
-from kube_actors.actor.tcp.troubles import seldom
-from kube_actors.boundary import trusting
+from kube_actors.actor.tcp.rate_limited_log import rate_limited
+from kube_actors.serialization import trusting
 
 __all__ = [
     "BareStream",
@@ -22,6 +22,6 @@ __all__ = [
     "accept_stream",
     "listening",
     "mutual_tls",
-    "seldom",
+    "rate_limited",
     "trusting",
 ]

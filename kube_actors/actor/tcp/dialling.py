@@ -1,4 +1,4 @@
-"""Dialling the processes known by address until each is connected, and again when lost."""
+"""Dialer: connects to the configured peers, and reconnects with backoff."""
 
 import errno
 import os
@@ -11,13 +11,13 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig
 from kube_actors.actor.tcp.connection import Connection
-from kube_actors.actor.tcp.greetings import Greetings
-from kube_actors.actor.tcp.troubles import Troubles
+from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes
+from kube_actors.actor.tcp.rate_limited_log import RateLimitedLog
 from kube_actors.host import close_on_fork
 
 
-class Dialling:
-    """One task per peer; ``connected`` has the names of those that need no dialling."""
+class Dialer:
+    """Runs one dial loop per peer; peers named in ``connected`` are not dialled."""
 
     def __init__(
         self,
@@ -25,9 +25,9 @@ class Dialling:
         peers: Mapping[str, Endpoint],
         config: TcpConfig,
         *,
-        greetings: Greetings,
+        greetings: PendingHandshakes,
         connected: Container[str],
-        troubles: Troubles,
+        troubles: RateLimitedLog,
         rng: random.Random,
     ) -> None:
         self._name = name

@@ -11,7 +11,7 @@ from typing import Any
 
 from kube_actors.api.causes import shortened
 from kube_actors.api.manifest.json_text import malformed
-from kube_actors.boundary import (
+from kube_actors.serialization import (
     Document,
     InputError,
     list_files,
@@ -101,7 +101,7 @@ def flatten_manifest(value: Any) -> list[ManifestObject]:
 
 
 def parse_manifest(text: str | bytes) -> list[Object]:
-    """Give the objects of all documents in order; raises ``MalformedManifest``."""
+    """Return the objects of all documents in order; raises ``MalformedManifest``."""
     with _as_malformed():
         return [each.value for each in _objects(parse_documents(text, allow_duplicates=True))]
 

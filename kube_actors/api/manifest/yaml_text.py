@@ -1,4 +1,5 @@
-"""YAML bodies of the API, read by Kubernetes' rules (``kube_actors.boundary``) and written back.
+"""YAML bodies of the API, read by Kubernetes' rules (``kube_actors.serialization``) and written
+back.
 
 Errors have the API's status codes and kube-apiserver's wording.
 """
@@ -10,21 +11,21 @@ from typing import Any
 import yaml
 
 from kube_actors.api.manifest.json_text import Decoded, MalformedManifest, decode_json, malformed
-from kube_actors.api.manifest.nodes import NODES_MAX, too_many_nodes
-from kube_actors.boundary import InputError, TooManyValues, load_yaml, needs_yaml_quotes
+from kube_actors.api.manifest.value_limit import NODES_MAX, too_many_nodes
+from kube_actors.serialization import InputError, TooManyValues, load_yaml, needs_yaml_quotes
 
 # A number with a point or an exponent, where one may stand in JSON: YAML makes integers of some.
 _FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb":(?<=\":)", rb",", rb"\[")]
 
 
 def decode_yaml(data: bytes | str) -> Decoded:
-    """Decode the first document, as the API does with a YAML body; empty text is None.
+    """Decode the first document, as the API does with a YAML body; empty input is None.
 
-    JSON is YAML, which clients write who apply: it is read as such, at a twentieth of the cost.
+    Clients often send JSON for server-side apply. It is parsed as JSON, at a twentieth of the cost.
     """
     text = data.encode(errors="surrogatepass") if isinstance(data, str) else data
     if text.startswith(b"{") and not any(each.search(text) for each in _FRACTIONS):
-        # What is no JSON after all may be YAML still, which then says what is wrong.
+        # Invalid JSON may still be valid YAML; if not, the YAML parser reports the error.
         with suppress(MalformedManifest):
             return decode_json(text)
     try:
@@ -39,7 +40,7 @@ def decode_yaml(data: bytes | str) -> Decoded:
 
 
 class _Dumper(yaml.CSafeDumper):
-    """Writes text so that Kubernetes' rules read it back as text, and shares nothing by alias."""
+    """YAML dumper that quotes strings so Kubernetes reads them as strings, and uses no aliases."""
 
     def ignore_aliases(self, data: Any) -> bool:
         return True

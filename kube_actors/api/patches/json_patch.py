@@ -85,7 +85,7 @@ class _Document:
         return made
 
     def _container(self, path: Path, operation: str) -> Any:
-        """Give the container that ``path`` leads into, ready to be changed."""
+        """Return the container that ``path`` leads into, ready to be changed."""
         if not isinstance(self.root, dict | list):
             raise _missing(path, operation)
         self.root = doc = self._own(self.root)
@@ -154,7 +154,7 @@ def _test(doc: Any, path: Path, operation: dict[str, Any]) -> None:
 
 
 def check_operations(operations: Any) -> None:
-    """Raise ``StatusError`` 400 for what is no list of objects."""
+    """Raise ``StatusError`` 400 unless ``operations`` is a list of objects."""
     if not isinstance(operations, list):
         raise _unfit(operations, "Patch")
     for each in operations[: OPERATIONS_MAX + 1]:
@@ -168,7 +168,7 @@ def _unfit(value: Any, wanted: str) -> StatusError:
 
 
 def json_patch(doc: Any, operations: Any) -> Any:
-    """Give ``doc`` with ``operations`` applied in order; ``doc`` itself is not changed."""
+    """Return ``doc`` with ``operations`` applied in order; ``doc`` itself is not changed."""
     check_operations(operations)
     if len(operations) > OPERATIONS_MAX:
         raise too_large(

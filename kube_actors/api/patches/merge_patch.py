@@ -4,7 +4,7 @@ from typing import Any
 
 
 def _without_nulls(value: Any) -> Any:
-    """In lists too, which the RFC takes as they are: Kubernetes' library does so."""
+    """Drop null fields, also inside lists: Kubernetes' library does, unlike the RFC."""
     if isinstance(value, list):
         return [_without_nulls(each) for each in value]
     if not isinstance(value, dict):
@@ -13,7 +13,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def merge_patch(doc: Any, patch: Any) -> Any:
-    """Give ``doc`` with ``patch`` merged in; ``doc`` itself is not changed."""
+    """Return ``doc`` with ``patch`` merged in; ``doc`` itself is not changed."""
     if not isinstance(patch, dict) or not isinstance(doc, dict):
         return _without_nulls(patch)
     made = dict(doc)

@@ -1,13 +1,11 @@
-"""Turns a schema into closures that check, prune and default a value in one pass.
+"""Schema compiler: builds closures that check, prune and default a value in one pass.
 
-Every node has a fast half and a slow half. The fast half only says whether a value is already
-exactly as it should be, which nearly every value is; the slow half runs when it is not, and
-prunes unknown fields, drops nulls, fills in defaults and reports what Go's decoder would. Both
-halves leave their input alone: a changed value is a new one that shares what did not change.
-
-Go does not write some fields when they are zero: these are unset here, as null is.
-
-A wrong type is a decoding error here; custom kinds, where it is not, have a compiler of their own.
+Every node has a fast path and a slow path. The fast path only checks whether a value is already
+canonical, which nearly every value is. Otherwise the slow path prunes unknown fields, drops nulls,
+applies defaults and reports the errors that Go's decoder would. Neither modifies its input: a
+changed value is a copy that shares the unchanged parts. Zero values that Go omits are unset here,
+like null. A wrong type is a decoding error; for custom kinds it is not, so they have their own
+compiler.
 """
 
 import threading
@@ -19,8 +17,8 @@ from kube_actors.api.schema.scalars import (
     ANYTHING,
     INT_OR_STRING,
     Clean,
+    FieldPath,
     Node,
-    Place,
     Report,
     Walk,
     leaf,
@@ -113,7 +111,7 @@ class Compiler:
     ) -> Walk:
         struct, go_type = name.rsplit(".", 1)[-1], go_name(name) if name else "struct"
 
-        def walk(value: Any, place: Place, report: Report) -> Any:
+        def walk(value: Any, place: FieldPath, report: Report) -> Any:
             if type(value) is not dict:
                 report.mismatch(value, place, go_type)
                 return value
@@ -155,7 +153,7 @@ class Compiler:
         def clean(value: Any) -> bool:
             return type(value) is dict and all(map(item_clean, value.values()))
 
-        def walk(value: Any, place: Place, report: Report) -> Any:
+        def walk(value: Any, place: FieldPath, report: Report) -> Any:
             if type(value) is not dict:
                 report.mismatch(value, place, go_type)
                 return value
@@ -176,7 +174,7 @@ class Compiler:
         def clean(value: Any) -> bool:
             return type(value) is list and all(map(item_clean, value))
 
-        def walk(value: Any, place: Place, report: Report) -> Any:
+        def walk(value: Any, place: FieldPath, report: Report) -> Any:
             if type(value) is not list:
                 report.mismatch(value, place, go_type)
                 return value
@@ -188,7 +186,7 @@ class Compiler:
         return Node(clean_exact if exact else clean, walk, go_type, list)
 
 
-def _item(item: Node, value: Any, place: Place, report: Report) -> Any:
+def _item(item: Node, value: Any, place: FieldPath, report: Report) -> Any:
     if value is None:
         return item.zero()
     return value if item.clean(value) else item.walk(value, place, report)
@@ -249,7 +247,7 @@ def _forward(target: list[Node], go_type: str) -> Node:
     def clean(value: Any) -> bool:
         return target[0].clean(value)
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         return target[0].walk(value, place, report)
 
     return Node(clean, walk, go_type, dict)

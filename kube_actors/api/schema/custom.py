@@ -1,10 +1,9 @@
-"""Turns a custom kind's structural schema into closures that prune and default a value.
+"""Pruning and defaulting of custom resources, compiled from a structural schema into closures.
 
-What a value's schema does not name goes, unless it is preserved; a null goes where none is
-allowed and no default takes its place; defaults are filled in, also within defaults. A value of a
-wrong type is left for the validation of values to refuse. The rules are apiextensions-apiserver's
-``pruning`` and ``defaulting``, in one pass; as for built-in kinds, a fast half says first whether
-there is anything to do.
+Unknown fields are dropped unless preserved; a null is dropped if it is not allowed and has no
+default; defaults are applied, also inside defaults. Wrong types are left for value validation to
+reject. The rules are apiextensions-apiserver's ``pruning`` and ``defaulting``, in one pass; as for
+built-in kinds, a fast path first checks whether there is anything to do.
 """
 
 from collections.abc import Callable, Mapping
@@ -13,7 +12,7 @@ from typing import Any, NamedTuple
 
 from kube_actors.api.kinds import Definition
 from kube_actors.api.schema.compiler import OBJECT_META, Compiler
-from kube_actors.api.schema.scalars import Clean, Node, Place, Report, Walk
+from kube_actors.api.schema.scalars import Clean, FieldPath, Node, Report, Walk
 
 Schema = Mapping[str, Any]
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
@@ -37,13 +36,13 @@ def _scalar(value: Any) -> bool:
 
 
 def _bare(value: Any) -> bool:
-    """Whether there is nothing to take out of a value of which no field is known."""
+    """Check whether a value without a schema has no fields to prune."""
     if type(value) is list:
         return all(map(_bare, value))
     return type(value) is not dict or not value
 
 
-def _strip(value: Any, place: Place, report: Report) -> Any:
+def _strip(value: Any, place: FieldPath, report: Report) -> Any:
     """Take everything out of a value of which no field is known."""
     if type(value) is dict:
         for key in value:
@@ -55,7 +54,7 @@ def _strip(value: Any, place: Place, report: Report) -> Any:
     ]
 
 
-def _as_it_is(value: Any, place: Place, report: Report) -> Any:
+def _as_it_is(value: Any, place: FieldPath, report: Report) -> Any:
     return value
 
 
@@ -74,10 +73,10 @@ def compiled(definition: Definition, builtin: Compiler) -> Node:
 
 
 def prunes(schema: Schema, value: Any) -> bool:
-    """Whether a value has fields that a structural schema does not know."""
+    """Check whether a value has fields that a structural schema would prune."""
     report, shape = Report(), _shape(schema, _METADATA)
     if not shape.clean(value):
-        shape.walk(value, Place(), report)
+        shape.walk(value, FieldPath(), report)
     return bool(report.unknown)
 
 
@@ -109,7 +108,7 @@ def _array(item: Shape) -> Shape:
             return _bare(value)
         return all(map(item_clean, value)) and not (fills and None in value)
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if type(value) is not list:
             return value if _scalar(value) else _strip(value, place, report)
         return [
@@ -120,7 +119,7 @@ def _array(item: Shape) -> Shape:
     return Shape(clean, walk)
 
 
-def _filled(item: Shape, value: Any, place: Place, report: Report) -> Any:
+def _filled(item: Shape, value: Any, place: FieldPath, report: Report) -> Any:
     if value is None and not item.nullable:
         value = item.default
     return value if item.clean(value) else item.walk(value, place, report)
@@ -176,7 +175,7 @@ def _clean_object(
 def _walk_object(
     children: dict[str, Shape], defaults: dict[str, Any], rest: Shape | None, keeps: bool
 ) -> Walk:
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if type(value) is not dict:
             return value if _scalar(value) else _strip(value, place, report)
         result = {}
@@ -213,7 +212,7 @@ def without_defaults(definition: Definition) -> Definition:
 
 
 def undefaulted(schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the same of a tree."""
+    """Return a schema tree without its defaults."""
     made = {key: value for key, value in schema.items() if key != "default"}
     if "properties" in made:
         made["properties"] = {key: undefaulted(each) for key, each in made["properties"].items()}

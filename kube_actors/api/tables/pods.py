@@ -1,6 +1,6 @@
-"""How a pod stands, in one word: the column that everyone looks at first.
+"""Table columns of pods, including the STATUS column.
 
-The word is the most telling reason among the pod's phase, its gates, its init containers and its
+The status is the most significant reason among the pod's phase, gates, init containers and
 containers, as kubectl shows it: ``Init:0/1``, ``CrashLoopBackOff``, ``Completed``, ``Terminating``.
 """
 
@@ -9,8 +9,8 @@ from typing import Any
 from attrs import define
 
 from kube_actors.api.tables.durations import age, human_duration, parse_time
+from kube_actors.api.tables.formatting import NONE, Object, has_condition, meta, name, spec, status
 from kube_actors.api.tables.printer import Printer, columns
-from kube_actors.api.tables.words import NONE, Object, has_condition, meta, name, spec, status
 
 _UNREACHABLE = "NodeLost"
 
@@ -122,11 +122,6 @@ def _tally(pod: Object) -> _Tally:
         elif phase not in ("Succeeded", "Failed"):
             tally.reason = "Terminating"
     return tally
-
-
-def pod_status(pod: Object) -> str:
-    """The word of the STATUS column."""
-    return _tally(pod).reason
 
 
 def _gates(pod: Object) -> str:

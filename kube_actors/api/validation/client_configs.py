@@ -1,4 +1,4 @@
-"""Where a webhook is, as three kinds of objects say it: exactly one URL or Service.
+"""Validation of a webhook ``clientConfig``, used by three kinds: exactly one URL or Service.
 
 Source: apiserver's ``pkg/util/webhook/validation.go``.
 """
@@ -10,8 +10,7 @@ from urllib.parse import urlsplit
 from cryptography import x509
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.causes import Cause, Causes, Tree
 
 _FORM = "; desired format: https://host[/path]"
 
@@ -32,7 +31,7 @@ def client_config(config: Tree, path: str, *, checked_bundle: bool = True) -> Ca
 
 
 def is_bundle(encoded: str) -> bool:
-    """Whether base64 text is a bundle of certificates, or as good as empty."""
+    """Check whether base64 text is a bundle of certificates, or as good as empty."""
     try:
         data = base64.b64decode(encoded)
         return not data.strip() or bool(x509.load_pem_x509_certificates(data))

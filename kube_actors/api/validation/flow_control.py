@@ -1,12 +1,11 @@
-"""Checks of FlowSchemas and priority levels."""
+"""Validation of FlowSchemas and priority levels."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
-from kube_actors.api.validation.numbers import Causes, Tree
 
 _VERBS = (
     "create",
@@ -161,7 +160,7 @@ def _url_rule(rule: Tree, path: str) -> Causes:
 
 
 def _url_faults(url: str) -> Iterator[str]:
-    """Give the first thing that is wrong with a path that may end in a wildcard."""
+    """Return the first thing that is wrong with a path that may end in a wildcard."""
     if url == "/":
         return
     stars = url.count("*")

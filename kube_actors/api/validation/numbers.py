@@ -1,14 +1,11 @@
-"""Checks of numbers, quantities, names and lists that many kinds have in common."""
+"""Validation of numbers, quantities, names and lists that many kinds have in common."""
 
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.quantities import MalformedQuantity, Quantity, amount_of
-
-Tree = dict[str, Any]
-Causes = Iterator[Cause]
 
 NOT_NEGATIVE = "must be greater than or equal to 0"
 POSITIVE = "must be greater than zero"
@@ -44,13 +41,13 @@ def named(value: str | None, path: str, rule: names.NameRule, *, required: bool 
 
 
 def each_at(tree: Tree, key: str, path: str) -> Iterator[tuple[Any, str]]:
-    """Give the items of a list, if it is there, with their paths; ``path`` is the tree's."""
+    """Return the items of a list, if it is there, with their paths; ``path`` is the tree's."""
     for index, item in enumerate(tree.get(key) or ()):
         yield item, f"{path}.{key}[{index}]"
 
 
 def repeated(values: Iterable[Hashable]) -> Iterator[int]:
-    """Give the places of the values that came before."""
+    """Yield the indexes of duplicate values."""
     seen: set[Hashable] = set()
     for index, value in enumerate(values):
         if value in seen:
@@ -98,7 +95,7 @@ def count_or_percent(value: Any, path: str) -> Causes:
 def percent_of(value: Any) -> int | None:
     """Return a percentage's number, None if it is none."""
     if isinstance(value, str) and not names.percent(value):
-        # What is too long to be read is more than all.
+        # A number too long to parse is certainly above 100%.
         return int(value[:-1].lstrip("0")[:19] or 0)
     return None
 

@@ -1,12 +1,10 @@
-"""Checks of HorizontalPodAutoscalers and PodDisruptionBudgets."""
+"""Validation of HorizontalPodAutoscalers and PodDisruptionBudgets."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.limits import container_name
 from kube_actors.api.validation.metadata import label_selector
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     count_or_percent,
     named,
     no_more_than_all,
@@ -28,7 +26,7 @@ _OF_RESOURCES = (
     "must set either a target raw value or a target utilization",
     "may not set both a target raw value and a target utilization",
 )
-# By source: what its target may say, and what is told when it says neither, or both.
+# By metric source: the allowed target fields, and the errors for neither or both.
 _TARGETS = {
     "object": (("averageValue", "value"), "must set either a target value or averageValue", ""),
     "external": (

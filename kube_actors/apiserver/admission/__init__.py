@@ -1,7 +1,7 @@
-"""What the cluster adds to or refuses of an object, one file per rule, from the watch cache.
+"""Admission control: plugins that mutate or reject objects, one file per plugin.
 
-Rules are plain functions over the object and what the cache holds now. They run in a fixed
-order; a rule that refuses raises the ``StatusError`` Kubernetes gives.
+Plugins are plain functions of the object and the current watch cache. They run in a fixed order,
+and reject by raising the same ``StatusError`` as Kubernetes.
 """
 
 from kube_actors.apiserver.admission.certificates import restrict_attesting, restrict_signing
@@ -11,8 +11,9 @@ from kube_actors.apiserver.admission.chain import (
     admit_update,
     changeable,
 )
-from kube_actors.apiserver.admission.expressions import Unmatched
+from kube_actors.apiserver.admission.expressions import MatchConditionError
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
+from kube_actors.apiserver.admission.keyed_lock import KeyedLock
 from kube_actors.apiserver.admission.limit_ranger import judge as judge_limits
 from kube_actors.apiserver.admission.matching import CONNECT, AdmissionRequest
 from kube_actors.apiserver.admission.namespace_lifecycle import refuse_immortal
@@ -24,7 +25,6 @@ from kube_actors.apiserver.admission.node import (
 )
 from kube_actors.apiserver.admission.placement import resize, topology
 from kube_actors.apiserver.admission.service_account import lacks_default
-from kube_actors.apiserver.admission.turns import Turns
 
 __all__ = [
     "lacks_default",
@@ -32,8 +32,8 @@ __all__ = [
     "Admission",
     "AdmissionRequest",
     "CONNECT",
-    "Turns",
-    "Unmatched",
+    "KeyedLock",
+    "MatchConditionError",
     "admission_values",
     "admit_create",
     "admit_update",

@@ -1,6 +1,6 @@
-"""What the variables of policies and webhooks hold, and the conditions under which these are asked.
+"""CEL variables and ``matchConditions`` for admission policies and webhooks.
 
-The words of what fails are those of kube-apiserver's ``admission/plugin/cel``.
+Error messages are those of kube-apiserver's ``admission/plugin/cel``.
 """
 
 from collections.abc import Iterable, Mapping
@@ -22,10 +22,10 @@ OUT_OF_BUDGET = (
 def values_of(
     request: AdmissionRequest, matched: Kind, obj: Object | None, old: Object | None
 ) -> dict[str, Any]:
-    """Return the variables that every expression has, for a request that matched as ``matched``.
+    """Return the variables of every expression, for a request that matched as ``matched``.
 
-    ``obj`` and ``old`` are the objects at that version. ``authorizer``, ``params`` and
-    ``namespaceObject`` are whoever asks to add.
+    ``obj`` and ``old`` are the objects at that version. The caller adds ``authorizer``, ``params``
+    and ``namespaceObject``.
     """
     return {
         "object": obj,
@@ -36,7 +36,7 @@ def values_of(
 
 
 def review_of(request: AdmissionRequest, matched: Kind) -> Object:
-    """Return the ``AdmissionRequest`` of the API, without uid and objects."""
+    """Build the ``AdmissionRequest`` API object, without its uid and objects."""
     user = request.user
     info: Object = {"username": user.name}
     if user.uid:
@@ -73,12 +73,12 @@ def _resource(kind: Kind) -> Object:
 
 
 def failed(expression: str, error: CelError) -> str:
-    """Say that an expression failed while it ran."""
+    """Return the message for an expression that failed at run time."""
     return f"expression '{expression}' resulted in error: {error}"
 
 
-class Unmatched(Exception):
-    """Conditions that fail, and whose failure policy is ``Fail``; the text says why."""
+class MatchConditionError(Exception):
+    """A match condition failed to evaluate and the failure policy is ``Fail``."""
 
 
 @frozen
@@ -95,7 +95,7 @@ class Conditions:
         environment: Environment,
         failure_policy: str,
     ) -> "Conditions":
-        """Compile them; what does not compile fails when it is asked, as upstream."""
+        """Compile the conditions. As upstream, a compilation error surfaces on evaluation."""
         return cls(
             tuple(
                 Expression.of(each["expression"], environment, (BOOL,)) for each in conditions or ()
@@ -104,7 +104,7 @@ class Conditions:
         )
 
     def match(self, values: Mapping[str, Any]) -> bool:
-        """Say whether all are true; raises ``Unmatched`` if some fail and none is false."""
+        """Check that all hold; raises ``MatchConditionError`` if some fail and none is false."""
         left, failures = CONDITIONS_COST_MAX, []
         for each in self.conditions:
             if each.program is None:
@@ -120,8 +120,8 @@ class Conditions:
             elif outcome.value is not True:
                 return False
         if failures and not self.ignores_failure:
-            raise Unmatched(aggregate(failures))
+            raise MatchConditionError(aggregate(failures))
         return not failures
 
 
-__all__ = ["OUT_OF_BUDGET", "WEBHOOK", "Conditions", "Unmatched", "failed", "values_of"]
+__all__ = ["OUT_OF_BUDGET", "WEBHOOK", "Conditions", "MatchConditionError", "failed", "values_of"]

@@ -1,8 +1,8 @@
-"""LimitRange: what containers ask for if they do not say, and between which bounds it must lie.
+"""LimitRanger admission plugin: default resource requests and limits, and their bounds.
 
-Defaults are given before an object is judged, bounds are checked after. An update of a pod is left
-alone, for its containers cannot change; a resize of it and an update of a claim are judged.
-Source: ``plugin/pkg/admission/limitranger``.
+Defaults are applied before validation, bounds are checked after. Pod updates are skipped, because
+their containers cannot change; pod resizes and claim updates are checked. Source:
+``plugin/pkg/admission/limitranger``.
 """
 
 from collections.abc import Iterator
@@ -23,7 +23,7 @@ def _ranges(cache: WatchCache, namespace: str) -> Iterator[list[dict[str, Any]]]
 
 
 def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
-    """Give each container the defaults that it lacks, and say so in an annotation."""
+    """Add missing default requests and limits to each container; list them in an annotation."""
     for limits in _ranges(cache, namespace):
         defaults: dict[str, dict[str, str]] = {"requests": {}, "limits": {}}
         for limit in limits:

@@ -1,4 +1,4 @@
-"""Nothing is created in a namespace that is absent or going away."""
+"""NamespaceLifecycle admission plugin: no creations in a missing or terminating namespace."""
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.cache import WatchCache
@@ -8,7 +8,7 @@ IMMORTAL = ("default", "kube-system", "kube-public")
 
 
 def admit(cache: WatchCache, kind: Kind, namespace: str, obj: Object) -> None:
-    """Raise ``StatusError`` 404 without the namespace, 403 while it terminates."""
+    """Raise ``StatusError`` 404 if the namespace is missing, or 403 if it is terminating."""
     entry = cache.resource("", "namespaces").get("", namespace)
     if entry is None:
         raise errors.not_found(_NAMESPACES, namespace)

@@ -1,4 +1,4 @@
-"""Claims and volumes: the default class, which may grow, and that none goes while it is used."""
+"""Storage admission plugins: default StorageClass, claim resize and in-use protection."""
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.storage import size_of
@@ -9,14 +9,12 @@ PROTECTED = {
     "persistentvolumes": "kubernetes.io/pv-protection",
     "volumeattributesclasses.storage.k8s.io": "kubernetes.io/vac-protection",
 }
-"""The finalizer of each resource."""
+"""The in-use protection finalizer of each storage resource."""
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
 def default_class(cache: WatchCache, claim: Object) -> None:
-    """Name the class that is annotated as the default, the first by name; a claim that names one,
-    also "", keeps it.
-    """
+    """Set the default StorageClass (the first by name) unless the claim has one, even ""."""
     spec = claim.setdefault("spec", {})
     if "storageClassName" in spec:
         return
@@ -43,7 +41,7 @@ def admit_growth(cache: WatchCache, kind: Kind, claim: Object, old: Object) -> N
 
 
 def protect(finalizer: str, obj: Object) -> None:
-    """Add StorageObjectInUseProtection's finalizer, which a controller takes away in due time."""
+    """Add the StorageObjectInUseProtection finalizer, which a controller removes later."""
     finalizers = obj["metadata"].get("finalizers") or []
     if finalizer not in finalizers:
         obj["metadata"]["finalizers"] = [*finalizers, finalizer]

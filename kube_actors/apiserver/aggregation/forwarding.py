@@ -1,7 +1,7 @@
-"""A request as another API server is asked it, on behalf of a user whom this one knows.
+"""Forward a request to an extension API server on behalf of an authenticated user.
 
 The headers are those of Kubernetes' authenticating proxy: ``X-Remote-User``, ``-Uid``, ``-Group``
-and ``-Extra-…``. What the client sent of them never gets there.
+and ``-Extra-…``. Any such headers from the client are dropped.
 """
 
 import ssl
@@ -17,29 +17,36 @@ import orjson
 from kube_actors.actor.tcp import trusting
 from kube_actors.api import errors
 from kube_actors.apiserver.aggregation.exchange import (
-    Away,
+    BackendUnreachable,
     Response,
     exchange,
+    forwarded_headers,
     framing,
     is_websocket,
-    passed_on,
 )
 from kube_actors.apiserver.aggregation.registered import Remote
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed, Request, StreamAnswer, User
+from kube_actors.apiserver.request import (
+    ApiServerResponse,
+    ProxyResponse,
+    Relayed,
+    Request,
+    StreamResponse,
+    User,
+)
 from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.webhooks import WebhookFailed, endpoint_of
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 ANSWER_S = 60.0
-"""How long an answer may take that is no watch, as a request has in kube-apiserver."""
+"""The timeout of a response other than a watch; kube-apiserver's request timeout."""
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _PASSED_BACK = (b"cache-control", b"content-disposition", b"location", b"retry-after", b"warning")
 _WRITTEN_HERE = (b"accept", b"accept-encoding", b"content-type", b"user-agent", b"x-forwarded-for")
 
 
 class Forwarder:
-    """``authenticate`` puts the front proxy's client certificate into a TLS context."""
+    """The aggregation proxy. ``authenticate`` loads its client certificate into a TLS context."""
 
     def __init__(
         self, cache: WatchCache, random: Random, authenticate: Callable[[ssl.SSLContext], None]
@@ -60,16 +67,16 @@ class Forwarder:
 
     async def forward(
         self, remote: Remote, request: Request, target: Target, user: User
-    ) -> Answer | StreamAnswer | ProxyAnswer:
-        """Return what the server says; raises ``StatusError`` 503 while it is away."""
+    ) -> ApiServerResponse | StreamResponse | ProxyResponse:
+        """Return the backend's response; raises ``StatusError`` 503 if it is unreachable."""
         if is_websocket(request) or (target.is_long_running and target.verb != "watch"):
-            return ProxyAnswer(self._relayed(remote, request, user))
+            return ProxyResponse(self._relayed(remote, request, user))
         if target.verb == "watch":
-            return StreamAnswer(self._stream(remote, request, user), _type(request))
+            return StreamResponse(self._stream(remote, request, user), _type(request))
         return await self.fetch(remote, request, user)
 
-    async def fetch(self, remote: Remote, request: Request, user: User) -> Answer:
-        """Return a whole answer; raises ``StatusError`` 503 or 504."""
+    async def fetch(self, remote: Remote, request: Request, user: User) -> ApiServerResponse:
+        """Fetch the backend's complete response; raises ``StatusError`` 503 or 504."""
         with anyio.move_on_after(ANSWER_S):
             async with self._asked(remote, request, user) as response:
                 return await _whole(response)
@@ -97,11 +104,11 @@ class Forwarder:
             raw = b"".join(_lines(service.host, request, user))
             async with exchange(host, port, service.host, context, raw) as response:
                 yield response
-        except (Away, WebhookFailed) as error:
+        except (BackendUnreachable, WebhookFailed) as error:
             text = f"error trying to reach service: {error}"
             raise errors.service_unavailable(text) from None
         except ssl.SSLError as error:
-            raise errors.service_unavailable(f"the answer broke off: {error}") from None
+            raise errors.service_unavailable(f"the response was interrupted: {error}") from None
 
     @asynccontextmanager
     async def _stream(
@@ -112,7 +119,7 @@ class Forwarder:
                 raise _refusal(await _whole(response))
 
             async def pieces() -> AsyncIterator[bytes]:
-                # The head leaves at once: a client waits for it.
+                # Flush the headers at once, since the client waits for them.
                 yield b""
                 async for piece in response.pieces():
                     yield piece
@@ -124,8 +131,8 @@ def _type(request: Request) -> str:
     return "application/json" if "json" in request.accept else request.accept.split(",")[0]
 
 
-def _refusal(answer: Answer) -> errors.StatusError:
-    """Return what another server refused with, as its Status says it."""
+def _refusal(answer: ApiServerResponse) -> errors.StatusError:
+    """Convert a backend's error response to a ``StatusError``."""
     try:
         said = orjson.loads(answer.body)
         reason, message = said.get("reason") or "", said["message"]
@@ -134,20 +141,20 @@ def _refusal(answer: Answer) -> errors.StatusError:
     return errors.StatusError(answer.status, reason, message, said.get("details"))
 
 
-async def _whole(response: Response) -> Answer:
+async def _whole(response: Response) -> ApiServerResponse:
     pieces, size = [], 0
     try:
         async for piece in response.pieces():
             pieces.append(piece)
             size += len(piece)
             if size > ANSWER_BYTES_MAX:
-                raise Away(f"the answer is larger than {ANSWER_BYTES_MAX} bytes")
+                raise BackendUnreachable(f"the response is larger than {ANSWER_BYTES_MAX} bytes")
     except (OSError, anyio.EndOfStream, anyio.BrokenResourceError):
-        raise Away("the answer broke off") from None
+        raise BackendUnreachable("the response was interrupted") from None
     back = (each for each in response.fields if each[0] in _PASSED_BACK)
     kept = tuple((name.decode(), value.decode("latin-1")) for name, value in back)
     kind = response.headers.get("content-type", "application/octet-stream")
-    return Answer(response.status, b"".join(pieces), kind, headers=kept)
+    return ApiServerResponse(response.status, b"".join(pieces), kind, headers=kept)
 
 
 def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
@@ -173,7 +180,7 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
     for key, value in headers:
         if value:
             yield f"{key}: {_on_one_line(value)}\r\n".encode()
-    for name, said in passed_on(request):
+    for name, said in forwarded_headers(request):
         if name not in _WRITTEN_HERE and not name.startswith(b"x-remote-"):
             yield b"%b: %b\r\n" % (name, said)
     yield b"\r\n"
@@ -181,7 +188,7 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
 
 
 def _on_one_line(value: str) -> str:
-    """Return a value as it is; raises ``StatusError`` 400 for one that would be read as more."""
+    """Return a header value; raises ``StatusError`` 400 if it has control characters."""
     if any(char < " " or char == "\x7f" for char in value):
         raise errors.bad_request("a name or header with control characters is not passed on")
     return value

@@ -1,4 +1,4 @@
-"""Which group versions are served elsewhere, as the stored APIServices say."""
+"""Registry of the group versions that extension API servers serve, from the APIServices."""
 
 import base64
 import math
@@ -19,10 +19,9 @@ SIMULATED = "Simulated"
 
 @attrs.frozen
 class Remote:
-    """A group version behind a Service; ``ca_bundle`` is PEM, empty for the machine's own.
+    """A group version behind a Service; ``ca_bundle`` is PEM, empty for the system's CAs.
 
-    ``available`` is what its condition says; it is the same server whatever that is.
-    ``simulated`` is its condition of that name.
+    ``available`` and ``simulated`` mirror the conditions of those names and do not affect equality.
     """
 
     group: str
@@ -35,12 +34,12 @@ class Remote:
 
     @property
     def path(self) -> str:
-        """Where its resources are."""
+        """The URL path of the group version."""
         return f"/apis/{self.group}/{self.version}"
 
     @classmethod
     def of(cls, entry: Entry) -> "Remote | None":
-        """Read an APIService; None for a local one."""
+        """Parse an APIService; return None for a local one."""
         obj = entry.decode()
         spec, conditions = obj["spec"], (obj.get("status") or {}).get("conditions") or ()
         service = spec.get("service")
@@ -57,8 +56,8 @@ class Remote:
 
 
 @attrs.define
-class Heard:
-    """What the other servers add to OpenAPI v2, and when they said it; who asks has the lock."""
+class OpenApiCache:
+    """Cached OpenAPI v2 parts of extension API servers, with fetch time and a fetch lock."""
 
     parts: tuple[bytes, ...] = attrs.field(default=(), repr=False)
     at_s: float = -math.inf
@@ -66,11 +65,11 @@ class Heard:
 
 
 class ApiServices:
-    """Follows the APIServices; ``openapi_v2`` is an empty one after every change of them.
+    """Tracks the APIServices in the watch cache; every change clears the ``openapi_v2`` cache.
 
-    A group version behind simulated pods is never stale in discovery, which would stop namespace
-    deletion and garbage collection for good. It has the built-in kinds of that group version, if
-    there are any (``metrics.k8s.io``), and no others.
+    A group version backed by simulated pods is never marked stale in discovery, since that would
+    block namespace deletion and garbage collection forever. It lists only the built-in kinds of
+    that group version, if any (``metrics.k8s.io``).
     """
 
     def __init__(self, cache: WatchCache) -> None:
@@ -78,12 +77,12 @@ class ApiServices:
         self._remotes: dict[tuple[str, str], Remote] = {}
         self._listed: dict[Remote, tuple[Kind, ...]] = {}
         self._known: tuple[Kinds, Kinds] | None = None
-        self.openapi_v2 = Heard()
+        self.openapi_v2 = OpenApiCache()
         self._entries.follow(self)
 
     @property
     def remotes(self) -> tuple[Remote, ...]:
-        """Every group version that is served elsewhere, by pods that are not simulated."""
+        """The group versions served by real (not simulated) extension API servers."""
         return tuple(each for each in self._remotes.values() if not each.simulated)
 
     @property
@@ -93,13 +92,14 @@ class ApiServices:
 
     @property
     def away(self) -> frozenset[tuple[str, str]]:
-        """Group and version of those that cannot be reached."""
+        """The group versions that are unavailable."""
         return frozenset((each.group, each.version) for each in self.remotes if not each.available)
 
     def find(self, path: str) -> Remote | None:
-        """Return who serves a path if it is not this server.
+        """Return the extension API server for a path, or None if it is served locally.
 
-        Nobody does if it has empty or dotted segments: it could mean there what was not authorized.
+        A path with empty or dot segments is never forwarded: the backend could resolve it to
+        something that was not authorized.
         """
         if not self._remotes or not path.startswith("/apis/"):
             return None
@@ -115,11 +115,11 @@ class ApiServices:
         return None if len(parts) == 4 or (built_in and remote.available) else remote
 
     def changed(self, change: Change) -> None:
-        """Take in one APIService."""
+        """Apply a change of one APIService."""
         self._take((change.after,) if change.after else (), gone=change.subject.name)
 
     def reset(self) -> None:
-        """Take in all of them anew."""
+        """Reload all APIServices."""
         self._remotes = {}
         self._take(self._entries.entries())
 
@@ -130,23 +130,23 @@ class ApiServices:
             remote = Remote.of(entry)
             if remote is not None:
                 self._remotes[remote.group, remote.version] = remote
-        self._known, self.openapi_v2 = None, Heard()
+        self._known, self.openapi_v2 = None, OpenApiCache()
 
     def learn(self, remote: Remote, resources: list[dict[str, Any]]) -> None:
-        """Keep what a server says of its resources, for discovery."""
+        """Record the resources that a backend lists, for discovery."""
         self._listed = {each: kinds for each, kinds in self._listed.items() if each in self.remotes}
         self._listed[remote] = tuple(_kinds(remote, resources))
         self._known = None
 
     def discovered(self, local: Kinds) -> Kinds:
-        """Return what clients are told of: ``local`` kinds, and those of other servers."""
+        """Return the kinds for discovery: the ``local`` ones and those of extension API servers."""
         if not self._remotes:
             return local
         if self._known is None or self._known[0] is not local:
             taken = {(each.group, each.version) for each in self.remotes}
             own = (k for k in local.all() if (k.group, k.version) not in taken)
             others = (kind for each in self.remotes for kind in self._listed.get(each, ()))
-            # An adapter of custom metrics has subresources alone, or nothing yet.
+            # A custom metrics adapter may list only subresources, or nothing yet.
             served = (at for at, e in self._remotes.items() if e.simulated or e in self._listed)
             self._known = (local, Kinds((*own, *others), served))
         return self._known[1]

@@ -1,4 +1,4 @@
-"""What a policy says about one request: pure, and as kube-apiserver decides it."""
+"""Match a request against an audit policy, as kube-apiserver does. Pure."""
 
 import attrs
 
@@ -15,8 +15,11 @@ _SECRETIVE = frozenset(
 
 
 @attrs.frozen(kw_only=True)
-class Asked:
-    """What a policy can tell requests apart by. ``user`` "" is nobody yet; no resource: a path."""
+class AuditAttributes:
+    """The request attributes that an audit policy matches.
+
+    ``user`` is "" if unauthenticated; ``resource`` is "" for a non-resource URL.
+    """
 
     verb: str
     path: str
@@ -36,7 +39,7 @@ class Asked:
 
 @attrs.frozen
 class Decision:
-    """How much of a request is logged, and which of its stages are not."""
+    """The audit level of a request, and the stages to omit."""
 
     level: Level = "None"
     omit_stages: frozenset[Stage] = frozenset()
@@ -44,20 +47,20 @@ class Decision:
 
 
 def holds_secrets(group: str, resource: str, subresource: str = "") -> bool:
-    """Say whether bodies of these requests, or what is answered, may be secret."""
+    """Check whether request or response bodies of this resource may contain secrets."""
     qualified = f"{resource}/{subresource}" if subresource else resource
     return (group, resource) in _SECRETIVE or (group, qualified) in _SECRETIVE
 
 
-def decide(policy: Policy, asked: Asked) -> Decision:
-    """Return what the first rule that fits says; what holds secrets is ``Metadata`` at most."""
+def decide(policy: Policy, asked: AuditAttributes) -> Decision:
+    """Return the decision of the first matching rule, capped at ``Metadata`` for secrets."""
     for rule in policy.rules:
         if _fits(rule, asked):
             return _decision(policy, rule, asked)
     return Decision()
 
 
-def _decision(policy: Policy, rule: PolicyRule, asked: Asked) -> Decision:
+def _decision(policy: Policy, rule: PolicyRule, asked: AuditAttributes) -> Decision:
     level, managed = rule.level, rule.omit_managed_fields
     if level not in ("None", "Metadata") and holds_secrets(
         asked.group, asked.resource, asked.subresource
@@ -70,7 +73,7 @@ def _decision(policy: Policy, rule: PolicyRule, asked: Asked) -> Decision:
     )
 
 
-def _fits(rule: PolicyRule, asked: Asked) -> bool:
+def _fits(rule: PolicyRule, asked: AuditAttributes) -> bool:
     if rule.users and asked.user not in rule.users:
         return False
     if rule.user_groups and not set(rule.user_groups) & set(asked.groups):
@@ -84,13 +87,13 @@ def _fits(rule: PolicyRule, asked: Asked) -> bool:
     return True
 
 
-def _fits_resource(rule: PolicyRule, asked: Asked) -> bool:
+def _fits_resource(rule: PolicyRule, asked: AuditAttributes) -> bool:
     if rule.namespaces and asked.namespace not in rule.namespaces:
         return False
     return not rule.resources or any(_covers(each, asked) for each in rule.resources)
 
 
-def _covers(those: GroupResources, asked: Asked) -> bool:
+def _covers(those: GroupResources, asked: AuditAttributes) -> bool:
     if those.group != asked.group:
         return False
     if not those.resources:

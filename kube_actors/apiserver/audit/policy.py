@@ -1,7 +1,7 @@
-"""The policy file: ``audit.k8s.io/v1`` ``Policy``, read strictly, checked as kube-apiserver does.
+"""Parse an ``audit.k8s.io/v1`` ``Policy`` file strictly and validate it like kube-apiserver.
 
-What is wrong is told in one line with its path in the file; a policy that is half understood would
-leave out what somebody relies on.
+An error is reported in one line, with its field path. A partly understood policy would omit events
+that someone relies on.
 """
 
 import re
@@ -11,7 +11,7 @@ from typing import Any, Literal
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
-from kube_actors.boundary import Boundary, Malformed, shown
+from kube_actors.serialization import Malformed, StrictConverter, shown
 
 Level = Literal["None", "Metadata", "Request", "RequestResponse"]
 Stage = Literal["RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"]
@@ -28,7 +28,7 @@ class GroupResources:
 
 @attrs.frozen(kw_only=True)
 class PolicyRule:
-    """Which requests are logged at ``level``; what is empty restricts nothing."""
+    """Selects the requests that are logged at ``level``; an empty field matches everything."""
 
     level: Level
     users: tuple[str, ...] = ()
@@ -43,7 +43,7 @@ class PolicyRule:
 
 @attrs.frozen(kw_only=True)
 class Policy:
-    """The first rule that fits a request decides; a request that none fits is not logged."""
+    """An audit policy: the first matching rule applies, and unmatched requests are not logged."""
 
     api_version: Literal["audit.k8s.io/v1"]
     kind: Literal["Policy"]
@@ -53,11 +53,11 @@ class Policy:
 
 
 _GROUP = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*", re.ASCII)
-_POLICY = Boundary(camel=True, spelled={"non_resource_urls": "nonResourceURLs"})
+_POLICY = StrictConverter(camel=True, spelled={"non_resource_urls": "nonResourceURLs"})
 
 
 def load_policy(path: Path) -> Policy:
-    """Read a policy file; raises InvalidConfiguration naming the file and the place in it."""
+    """Read a policy file; raises InvalidConfiguration with the file name and field path."""
     return load_configuration(path, _policy)
 
 
@@ -68,7 +68,7 @@ def read_policy(text: bytes) -> Policy:
 
 def _policy(value: Any) -> Policy:
     if isinstance(value, dict) and isinstance(value.get("metadata"), dict):
-        # Only a name for people, and no part of what is decided.
+        # Metadata is informational and does not affect auditing.
         value = {name: each for name, each in value.items() if name != "metadata"}
     policy = _POLICY.read(Policy, value)
     _check(policy)
@@ -77,7 +77,7 @@ def _policy(value: Any) -> Policy:
 
 def _check(policy: Policy) -> None:
     if not policy.rules:
-        raise Malformed("rules", "there are none, so that nothing would be logged")
+        raise Malformed("rules", "at least one rule is required, or nothing would be logged")
     for number, rule in enumerate(policy.rules):
         _check_rule(rule, f"rules[{number}]")
 

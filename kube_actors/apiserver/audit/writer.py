@@ -1,10 +1,10 @@
-"""The audit log's queue and who empties it: requests never wait in the loop for a disk.
+"""Audit backend: a queue and its writer task, so that the event loop never blocks on disk.
 
-``blocking``, as in kube-apiserver: whoever logs waits until the line is written, so that nothing is
-answered that is not on record. Otherwise lines are gathered; when ``queue_max`` wait, or 64 MB,
-more are dropped and counted. The ends of streams and of cancelled requests cannot wait: while
-blocking they are always taken, and are no more than requests are in flight. A line that cannot be
-written is counted and said once; the API goes on, as kube-apiserver's does.
+In ``blocking`` mode, as in kube-apiserver, a request waits until its line is written, so no
+response precedes its record. Otherwise lines are batched; beyond ``queue_max`` lines or 64 MB they
+are dropped and counted. The final events of streams and cancelled requests cannot wait: in blocking
+mode they are always queued, bounded by the requests in flight. A write error is counted and logged
+once; the API keeps serving, as kube-apiserver does.
 """
 
 import logging
@@ -23,7 +23,7 @@ _QUEUE_BYTES_MAX = 64 << 20
 
 
 class Count(Protocol):
-    """How a number for Prometheus grows."""
+    """Increments a Prometheus counter."""
 
     def __call__(
         self, name: str, labels: tuple[tuple[str, str], ...] = (), amount: float = 1.0
@@ -31,39 +31,39 @@ class Count(Protocol):
 
 
 class Sink(Protocol):
-    """Where lines go. Several apiservers of one process may share it."""
+    """A destination for audit lines. Several apiservers of one process may share it."""
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
         """Write whole lines off the loop; raises OSError."""
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
-        """Write whole lines in the loop, for what ends; raises OSError."""
+        """Write whole lines on the event loop, during shutdown; raises OSError."""
 
     def close(self) -> None:
-        """Let go of what is open; a later line opens it again."""
+        """Release open resources; a later write reopens them."""
 
 
 class MemoryLog:
-    """A sink that keeps its lines: for tests and simulated worlds, which have no threads."""
+    """An in-memory audit sink for tests and simulations, which have no threads."""
 
     def __init__(self) -> None:
         self.lines: list[bytes] = []
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
-        """Keep the lines."""
+        """Store the lines in memory."""
         self.lines += lines
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
-        """Keep the lines."""
+        """Store the lines in memory."""
         self.lines += lines
 
     def close(self) -> None:
-        """Keep them still."""
+        """Do nothing; the lines are kept."""
 
 
 @attrs.frozen(kw_only=True, eq=False)
 class AuditConfig:
-    """What is logged, where to, and what happens when ``queue_max`` lines wait."""
+    """The audit policy, the sink, and whether a full queue (``queue_max``) blocks or drops."""
 
     policy: Policy
     sink: Sink
@@ -72,7 +72,7 @@ class AuditConfig:
 
 
 class AuditWriter:
-    """Belongs to one apiserver; ``run`` is a task of it."""
+    """One apiserver's audit queue; ``run`` is the task that writes it."""
 
     def __init__(self, config: AuditConfig, clock: Clock, count: Count) -> None:
         self.policy = config.policy
@@ -87,7 +87,7 @@ class AuditWriter:
         self._trouble = ""
 
     async def add(self, line: bytes) -> None:
-        """Log a line; while blocking, return when it is written or could not be."""
+        """Log a line; in blocking mode, wait until it is written or the write has failed."""
         while self._config.blocking and self._is_full and not self._ended:
             await self._written.wait()
         self.add_now(line)
@@ -107,7 +107,7 @@ class AuditWriter:
             self._waiting.set()
 
     async def run(self) -> None:
-        """Write what is added until cancelled, and then the rest."""
+        """Write queued lines until cancelled, then flush the remainder."""
         try:
             while True:
                 await self._waiting.wait()
@@ -122,7 +122,7 @@ class AuditWriter:
                 finally:
                     written.set()
         finally:
-            # What still runs is about to end: its lines are written as they come.
+            # Shutting down: from now on, lines are written synchronously.
             self._ended = True
             self._write_now(self._queue)
             self._written.set()
@@ -138,7 +138,7 @@ class AuditWriter:
         except OSError as error:
             self._failed(lines, error)
         finally:
-            # The last one leaves nothing open; another apiserver that writes opens it again.
+            # Leave no file open after shutdown; another apiserver's next write reopens it.
             self._config.sink.close()
 
     def _failed(self, lines: list[bytes], error: OSError) -> None:

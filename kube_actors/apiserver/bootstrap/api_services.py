@@ -1,12 +1,12 @@
-"""APIServices: one for each group version, and whether those of other servers can be reached.
+"""APIService auto-registration and availability controller.
 
-Those of this server are made when it begins; those of custom kinds come and go with their
-definitions. Where a Service is behind one, every apiserver asks it for its resources now and then,
-and says in the condition ``Available`` what came of it, for the reasons that Kubernetes gives.
-Simulated pods are not asked: they count as available, and the condition ``Simulated`` says so.
+Local APIServices are created at startup; those of custom kinds follow their CRDs. Every apiserver
+periodically requests discovery from each APIService that has a Service, and sets the condition
+``Available`` with Kubernetes' reasons. Simulated pods are not called: they count as available, with
+the condition ``Simulated``.
 
-The built-in ``metrics.k8s.io`` has no APIService, as kube-apiserver has none: the name is free for
-the one that metrics-server brings.
+As in kube-apiserver, the built-in ``metrics.k8s.io`` has no APIService, which leaves the name free
+for metrics-server's.
 """
 
 import logging
@@ -21,7 +21,7 @@ import orjson
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, errors
 from kube_actors.apiserver.aggregation import SIMULATED, Remote
-from kube_actors.apiserver.bootstrap.news import News
+from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.cache import Change, Entry
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
@@ -40,7 +40,7 @@ from kube_actors.store.messages import DeleteRange, Put, Txn
 
 GROUP, PLURAL = "apiregistration.k8s.io", "apiservices"
 CHECK_S = 5.0
-"""How often other servers are asked; a change of an APIService or its endpoints counts at once."""
+"""The probe interval for extension API servers; APIService or endpoint changes probe at once."""
 _REST_S = 0.2
 _MANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _HERE, _DEFINED = "onstart", "true"
@@ -53,7 +53,7 @@ _US = User("system:kube-aggregator", ("system:masters",))
 
 
 def local_services(kinds: Kinds, timestamp: str) -> list[Object]:
-    """Return the APIServices of built-in kinds, the group that is asked first on top. Pure."""
+    """Return the APIServices of built-in kinds, with priorities in discovery order. Pure."""
     return [
         local_service(group.name, version, _TOP - _STEP * place, 100 - rank, _HERE, timestamp)
         for place, group in enumerate(kinds.groups())
@@ -93,10 +93,10 @@ def _condition(kind: str, status: str, reason: str, message: str, timestamp: str
 
 @attrs.frozen
 class _Backends:
-    """Passes on changes of the EndpointSlices behind APIServices, and of no others."""
+    """Notifies only about changes to EndpointSlices that back an APIService."""
 
     server: Server
-    news: News
+    news: ChangeNotifier
 
     def changed(self, change: Change) -> None:
         for remote in self.server.api_services.registered:
@@ -109,8 +109,8 @@ class _Backends:
 
 
 async def run_api_services(server: Server) -> None:
-    """Look after them for ever."""
-    news = News(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
+    """Reconcile the APIServices until cancelled."""
+    news = ChangeNotifier(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
     server.cache.resource("discovery.k8s.io", "endpointslices").follow(_Backends(server, news))
     while True:
         news.event, failed = anyio.Event(), False
@@ -124,7 +124,7 @@ async def run_api_services(server: Server) -> None:
                 else:
                     await _tell(server, entry.name, await _conditions(server, remote))
         except (ActorError, errors.StatusError) as error:
-            # No majority, or somebody changes them all the time: the next round tries again.
+            # No quorum, or repeated conflicts: the next round retries.
             _log.debug("API services wait: %r", error)
             failed = True
         await anyio.sleep(_REST_S)
@@ -138,7 +138,7 @@ def _is_obsolete(entry: Entry) -> bool:
 
 
 async def _follow_definitions(server: Server) -> None:
-    """Have an APIService for each group version of custom kinds, and none for those that went."""
+    """Create an APIService for each custom group version, and delete those whose CRDs are gone."""
     cached = server.cache.resource(GROUP, PLURAL)
     kind = BUILTIN.find(f"{PLURAL}.{GROUP}")
     timestamp = server.clock.timestamp()
@@ -184,7 +184,7 @@ async def _tell(server: Server, name: str, found: dict[str, Found | None]) -> No
 async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found | None]:
     """Return the conditions to set or remove.
 
-    Without endpoints ``Simulated`` stays as it was, so that the namespace of the pods can go too.
+    Without endpoints, ``Simulated`` is left unchanged, so that the pods' namespace can be deleted.
     """
     if remote is None:
         return {"Available": _LOCAL, SIMULATED: None}
@@ -207,7 +207,7 @@ async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found 
 
 
 async def _check(server: Server, remote: Remote) -> Found:
-    """Say how another server is: status, reason and message; and learn what it has."""
+    """Probe a backend's discovery and record its resources; return status, reason and message."""
     request = Request(method="GET", path=remote.path, query=Query(), credentials=Credentials())
     url = f"https://{remote.service.host}:{remote.service.port}{remote.path}"
     text = f"failing or missing response from {url}"
@@ -225,12 +225,12 @@ async def _check(server: Server, remote: Remote) -> Found:
         listed: Any = orjson.loads(answer.body)
         server.api_services.learn(remote, listed["resources"])
     except (ValueError, KeyError, TypeError, AttributeError):
-        return "False", _FAILED, f"{text}: it is no APIResourceList"
+        return "False", _FAILED, f"{text}: the response is not an APIResourceList"
     return "True", "Passed", "all checks passed"
 
 
 def _without_place(server: Server, remote: Remote) -> tuple[str, str] | None:
-    """Say for what reason there is nobody to ask, None if there may be somebody."""
+    """Return reason and message if the Service, its port or its endpoints are missing."""
     wanted = remote.service
     where = f'service/{wanted.name} in "{wanted.namespace}"'
     service = server.cache.resource("", "services").get(wanted.namespace, wanted.name)

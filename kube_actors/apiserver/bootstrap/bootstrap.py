@@ -1,4 +1,4 @@
-"""What every cluster has from the start: written once, by whichever apiserver comes first."""
+"""Create the cluster's default objects and reconcile the default RBAC policy."""
 
 import logging
 from collections.abc import Iterator
@@ -8,6 +8,7 @@ import anyio
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
+from kube_actors.apiserver.auth import RBAC_GROUP
 from kube_actors.apiserver.bootstrap.api_services import local_services
 from kube_actors.apiserver.bootstrap.flow_control import missing_flow_control
 from kube_actors.apiserver.bootstrap.objects import NAMESPACES, initial_objects, kubernetes_service
@@ -28,7 +29,6 @@ from kube_actors.apiserver.transaction import (
     change,
     is_too_large,
 )
-from kube_actors.apiserver.who import RBAC_GROUP
 from kube_actors.store.messages import InvalidRequest, Put, Txn
 
 _PER_TXN = 100
@@ -40,9 +40,10 @@ _log = logging.getLogger(__name__)
 
 
 async def run_bootstrap(server: Server) -> None:
-    """Store what is missing; returns when it is in the cache, retries while there is no quorum.
+    """Create missing default objects and wait until they are cached; retries without quorum.
 
-    Default roles and bindings that are there get what they lack, unless they say no.
+    Existing default roles and bindings are reconciled unless their ``autoupdate`` annotation is
+    "false".
     """
     while True:
         try:
@@ -56,19 +57,19 @@ async def run_bootstrap(server: Server) -> None:
 
 
 async def run_bootstrap_after_relists(server: Server) -> None:
-    """Store what is missing whenever the cache has listed anew: the store may have been wiped."""
+    """Run bootstrap again after every relist, since the store may have been wiped."""
     while True:
         await server.cache.wait_refilled()
         await run_bootstrap(server)
 
 
 def is_bootstrapped(server: Server) -> bool:
-    """Whether an earlier run left its namespaces: then the rest need not be waited for."""
+    """Check whether an earlier run created the namespaces, so that startup need not wait."""
     return server.cache.resource("", "namespaces").get("", NAMESPACES[0]) is not None
 
 
 async def _point_to_here(server: Server) -> None:
-    """Let the ``kubernetes`` Service lead to where the API is now."""
+    """Point the ``kubernetes`` Service at the API's current address."""
     if not server.config.advertise_address:
         return
     for wanted in kubernetes_service(server.config):
@@ -87,14 +88,15 @@ async def _point_to_here(server: Server) -> None:
 
 
 async def _create_missing(server: Server) -> bool:
-    """Store what is not there; say whether anything was missing.
+    """Create the missing default objects; return whether any were missing.
 
-    The namespaces come last: an apiserver that sees them serves, and must refuse no component for
-    want of a role.
+    Namespaces are written last: an apiserver that sees them starts serving, and by then all
+    components' roles must exist.
     """
     missing = _missing(server)
     first = list(islice(missing, 1))
-    # The first object says who founds: the rest is large, and need not be made and sent thrice.
+    # The apiserver that writes the first object writes the rest, so that the large batch is not
+    # built and sent by every master.
     if first and not await _write(server, first):
         with anyio.move_on_after(_FOUNDER_S):
             while not is_bootstrapped(server):
@@ -105,7 +107,7 @@ async def _create_missing(server: Server) -> bool:
 
 
 def _missing(server: Server) -> Iterator[tuple[bytes, bytes]]:
-    """Give key and value of every object that is not there."""
+    """Yield the key and value of every missing default object."""
     timestamp = server.clock.timestamp()
     there = _access_entries(server)
     for template in policy_templates():
@@ -129,7 +131,7 @@ def _access_entries(server: Server) -> dict[bytes, Entry]:
 
 
 async def _write(server: Server, missing: list[tuple[bytes, bytes]]) -> bool:
-    """Create each of ``missing`` that nobody else did; say whether nobody was before us."""
+    """Create those of ``missing`` that do not exist; return whether we were the first writer."""
     first, revision = False, 0
     start, size = 0, _PER_TXN
     while start < len(missing):
@@ -154,13 +156,13 @@ async def _write_chunk(server: Server, chunk: list[tuple[bytes, bytes]]) -> tupl
     done = await server.store.txn(Txn(guards, puts))
     if done.succeeded:
         return True, done.revision
-    # One nested transaction per object: who is there already stays as it is.
+    # One nested transaction per object, so that existing ones are left unchanged.
     each = (Txn((guard,), (put,)) for guard, put in zip(guards, puts, strict=True))
     return False, (await server.store.txn(Txn((), tuple(each)))).revision
 
 
 def _completion(stored: Stored, wanted: Object) -> Plan | None:
-    """Say what a default role or binding lacks; None for nothing."""
+    """Return the write that reconciles a default role or binding, or None."""
     existing = stored.decode()
     if is_protected(existing):
         return None
@@ -171,7 +173,7 @@ def _completion(stored: Stored, wanted: Object) -> Plan | None:
 
 
 async def _complete_policy(server: Server) -> bool:
-    """Add to default roles and bindings what they lack; say whether one has to be made again."""
+    """Reconcile the default roles and bindings; return whether another pass is needed."""
     gone = False
     there = _access_entries(server)
     for template in policy_templates():
@@ -188,7 +190,7 @@ async def _complete_policy(server: Server) -> bool:
         try:
             done = await change(server, template.kind, template.namespace, template.name, decide)
         except errors.StatusError as error:
-            # Somebody takes it away, or changes it all the time: look at everything again.
+            # It was deleted or keeps changing: start another pass.
             _log.debug("bootstrap looks again: %s", error)
             return True
         await server.cache.wait_revision(done.revision)

@@ -1,5 +1,7 @@
-"""The objects of priority and fairness: made at the start, put right every minute and when one of
-them changes. Every FlowSchema says whether its level is there.
+"""Bootstrap and reconcile the default API Priority and Fairness objects.
+
+They are reconciled every minute and on every change. Each FlowSchema's ``Dangling`` condition
+reports whether its priority level is missing.
 """
 
 import logging
@@ -10,16 +12,16 @@ import anyio
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.defaults import flow_control_objects
-from kube_actors.apiserver.bootstrap.news import News
+from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.bootstrap.policy import Template, template_of
-from kube_actors.apiserver.fairness import GROUP, dangling, revised
+from kube_actors.apiserver.flow_control import GROUP, dangling, revised
 from kube_actors.apiserver.objects import encode_value, updated
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.transaction import Plan, Stored, absent, change
 from kube_actors.store.messages import Put, Txn
 
 INTERVAL_S = 60.0
-"""kube-apiserver's."""
+"""The reconcile interval, as in kube-apiserver."""
 _REST_S = 0.5
 _LEVELS, _SCHEMAS = "prioritylevelconfigurations", "flowschemas"
 _log = logging.getLogger(__name__)
@@ -37,7 +39,7 @@ def _told(obj: Object, timestamp: str) -> Object:
 
 
 def missing_flow_control(server: Server) -> list[tuple[bytes, bytes]]:
-    """Return key and value of every mandatory or suggested object that is not there."""
+    """Return the key and value of every missing mandatory or suggested flow control object."""
     timestamp = server.clock.timestamp()
     return [
         (template.key, template.value(server.uid(), timestamp))
@@ -47,15 +49,15 @@ def missing_flow_control(server: Server) -> list[tuple[bytes, bytes]]:
 
 
 async def run_flow_control(server: Server) -> None:
-    """Look after them for ever."""
-    news = News(*(server.cache.resource(GROUP, plural) for plural in (_LEVELS, _SCHEMAS)))
+    """Reconcile FlowSchemas and priority levels until cancelled."""
+    news = ChangeNotifier(*(server.cache.resource(GROUP, plural) for plural in (_LEVELS, _SCHEMAS)))
     while True:
         news.event = anyio.Event()
         try:
             await _put_right(server)
             await _tell(server)
         except (ActorError, errors.StatusError) as error:
-            # No majority, or somebody changes them all the time: the next round tries again.
+            # No quorum, or repeated conflicts: the next round retries.
             _log.debug("priority and fairness waits: %r", error)
         await anyio.sleep(_REST_S)
         with anyio.move_on_after(INTERVAL_S):
@@ -82,7 +84,7 @@ async def _put_right(server: Server) -> None:
 
 
 async def _tell(server: Server) -> None:
-    """Let every FlowSchema say whether its level is there."""
+    """Update the ``Dangling`` condition of every FlowSchema."""
     kind = _templates()[-1].kind
     levels = {entry.name for entry in server.cache.resource(GROUP, _LEVELS).entries()}
     for entry in list(server.cache.resource(GROUP, _SCHEMAS).entries()):

@@ -1,22 +1,19 @@
-"""The objects of a new cluster: namespaces, classes of priority and storage, the API's addresses.
-
-Pure.
-"""
+"""Default objects of a new cluster: namespaces, classes and the ``kubernetes`` Service. Pure."""
 
 import hashlib
 import ipaddress
 
 from kube_actors.api import Object, ip_family, stacked
 from kube_actors.api.storage import LOCAL_PROVISIONER
+from kube_actors.apiserver.auth import FRONT_PROXY, front_proxy_authority
 from kube_actors.apiserver.config import ApiServerConfig
-from kube_actors.apiserver.who import FRONT_PROXY, front_proxy_authority
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 _SERVING = "kubernetes.io/kube-apiserver-serving"
 
 
 def initial_objects(config: ApiServerConfig) -> list[Object]:
-    """Return all but roles and bindings, each with type and name, to be created where missing."""
+    """Return the default namespaces, classes, ServiceCIDR, trust objects and API Service."""
     found = [*_namespaces(), *_priority_classes(), _storage_class(), _service_cidr(config)]
     found += _trust(config)
     if config.advertise_address:
@@ -56,7 +53,7 @@ def _priority_classes() -> list[Object]:
 
 
 def _storage_class() -> Object:
-    """Give claims that name no class a directory on their pod's node."""
+    """Return the default StorageClass, which provisions a directory on the pod's node."""
     default = {"storageclass.kubernetes.io/is-default-class": "true"}
     return {
         "apiVersion": "storage.k8s.io/v1",
@@ -78,7 +75,7 @@ def _service_cidr(config: ApiServerConfig) -> Object:
 
 
 def _trust(config: ApiServerConfig) -> list[Object]:
-    """Return by what this server is known, and the users whom it sends to other API servers."""
+    """Return the objects that publish this server's CA and its front-proxy configuration."""
     authority = front_proxy_authority(config)
     if authority is None:
         return []
@@ -130,7 +127,7 @@ def ip_address_of(namespace: str, name: str, ip: str) -> Object:
 
 
 def kubernetes_service(config: ApiServerConfig) -> list[Object]:
-    """Return the Service that leads to the API, its endpoints and its address."""
+    """Return the ``kubernetes`` Service with its IPAddress, Endpoints and EndpointSlice."""
     ip = first_service_ip(config)
     return [
         {

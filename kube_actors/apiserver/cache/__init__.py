@@ -1,30 +1,30 @@
-"""The watch cache: what the store holds, held again by reference, and who watches it.
+"""Watch cache: an in-memory view of the store that serves lists and watches.
 
-One store watch feeds every resource. The cache answers lists and starts watches; it promises
-that a reader who waited for the read index sees everything acknowledged before. It never changes
-an object and never decodes one unless a selector needs to look inside.
+One store watch feeds every resource, and values are shared with the store by reference. A reader
+that waited for the read index sees every write acknowledged before. The cache never changes an
+object, and decodes one only when a selector needs it.
 """
 
 from kube_actors.apiserver.cache.change import SERVED, STORED, Bookmark, Change, Form
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.feed import run_feed
-from kube_actors.apiserver.cache.past import as_of, revision_before
+from kube_actors.apiserver.cache.history import as_of, revision_before
 from kube_actors.apiserver.cache.read_index import ReadIndex
-from kube_actors.apiserver.cache.resource import Follower, ResourceCache
-from kube_actors.apiserver.cache.rota import Rota
+from kube_actors.apiserver.cache.resource import CacheEventHandler, ResourceCache
 from kube_actors.apiserver.cache.selection import Selection, choose
+from kube_actors.apiserver.cache.wakeup_queue import WakeQueue
 from kube_actors.apiserver.cache.watch_cache import WatchCache
-from kube_actors.apiserver.cache.watcher import Refusal, Watcher
+from kube_actors.apiserver.cache.watcher import ErrorWatcher, Watcher
 
 __all__ = [
-    "Rota",
+    "WakeQueue",
     "Bookmark",
     "Change",
     "Entry",
-    "Follower",
+    "CacheEventHandler",
     "Form",
     "ReadIndex",
-    "Refusal",
+    "ErrorWatcher",
     "ResourceCache",
     "SERVED",
     "STORED",

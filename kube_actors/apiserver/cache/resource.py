@@ -1,4 +1,4 @@
-"""All objects of one resource in key order, its recent changes, and its watchers."""
+"""Watch cache for one resource: its objects in key order, recent changes and watchers."""
 
 from collections import deque
 from collections.abc import Hashable, Iterator
@@ -7,38 +7,40 @@ from typing import Protocol
 from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
-from kube_actors.apiserver.cache.audience import Audience, Listener, News
 from kube_actors.apiserver.cache.change import Bookmark, Change, Form
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.index import Index
 from kube_actors.apiserver.cache.selection import EVERY, Bucket, Selection
 from kube_actors.apiserver.cache.watcher import Watcher
+from kube_actors.apiserver.cache.watcher_group import Listener, News, WatcherGroup
 from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_end
 
 _ENCODED_KEPT = 128
 _INDEXES_MAX, _INDEXES_ASKED = 8, 3
 _FEW = 32
-"""So many are looked into sooner than an index is kept for them."""
+"""Up to this many objects are scanned instead of indexed."""
 _BY_NODE = ""
 
 
-class Follower(Protocol):
-    """Derives something from all objects of a resource. It is called in the midst of a change: it
-    must be quick, wait for nothing and change nothing here.
+class CacheEventHandler(Protocol):
+    """An event handler that derives state from all objects of a resource.
+
+    It is called while a change is applied, so it must be quick and must not wait or modify the
+    cache.
     """
 
     def changed(self, change: Change) -> None:
-        """Hear of one change, once it is in."""
+        """Handle one change, after it was applied."""
 
     def reset(self) -> None:
-        """Hear that everything was listed anew."""
+        """Handle a relist."""
 
 
 class ResourceCache:
-    """``version`` counts changes, for those who derive something from all objects.
+    """The watch cache of one resource. ``version`` counts changes, to invalidate derived state.
 
-    Recent changes are at most ``ring_max``, those that one watcher is behind ``buffer_max``; either
-    are of ``bytes_max`` at most, but for the last.
+    The history keeps at most ``ring_max`` changes, and a watcher may lag by ``buffer_max``. Each
+    holds at most ``bytes_max`` bytes, apart from the last change.
     """
 
     def __init__(
@@ -53,9 +55,9 @@ class ResourceCache:
         self._ring_max = ring_max
         self._buffer_max = buffer_max
         self._bytes_max = bytes_max
-        self._audiences: dict[Bucket, dict[Hashable, Audience]] = {}
+        self._audiences: dict[Bucket, dict[Hashable, WatcherGroup]] = {}
         self._watcher_count = 0
-        self._followers: list[Follower] = []
+        self._followers: list[CacheEventHandler] = []
         self._indexes: dict[str, Index] = {}
         self._by_node = kind.plural == "pods" and not kind.group
 
@@ -85,14 +87,14 @@ class ResourceCache:
         return map(self._entries.__getitem__, keys)
 
     def count(self, namespace: str) -> int:
-        """Say how many objects are in a namespace, "" meaning all."""
+        """Return the number of objects in a namespace; "" means all namespaces."""
         if not namespace:
             return len(self._entries)
         start = namespace_prefix(self.kind.group, self.kind.plural, namespace)
         return int(self._entries.bisect_left(prefix_end(start)) - self._entries.bisect_left(start))
 
     def within(self, selection: Selection) -> list[Entry]:
-        """Return in key order all that a selection may mean now; ``choose`` looks inside."""
+        """Return a selection's candidates in key order; ``choose`` applies the selectors."""
         by, namespace, value = selection.bucket()
         if by == "name" and (namespace or not getattr(self.kind, "namespaced", True)):
             entry = self.get(namespace, value)
@@ -108,7 +110,7 @@ class ResourceCache:
         return list(self.entries(selection.namespace)) if best is None else best
 
     def _index(self, label: str) -> Index:
-        """Find or begin one; that which was not asked for longest makes room."""
+        """Return or create the index for ``label``, evicting the least recently used one."""
         known = self._indexes.pop(label, None)
         self._indexes[label] = known or Index(
             self._entries,
@@ -119,7 +121,7 @@ class ResourceCache:
         return self._indexes[label]
 
     def reset(self, revision: int, entries: SortedDict) -> None:
-        """Start over with entries by key; every watcher ends and must list again."""
+        """Replace all entries after a relist; every watch ends and its client must list again."""
         self._entries = entries
         self._indexes.clear()
         self._ring.clear()
@@ -131,21 +133,19 @@ class ResourceCache:
         self.end_watches()
 
     def end_watches(self) -> None:
-        """Have every watcher read what it holds and then watch anew."""
+        """End every watch after its buffered events, so that clients reconnect."""
         for audience in self._everybody():
             audience.dismiss()
 
-    def _everybody(self) -> list[Audience]:
+    def _everybody(self) -> list[WatcherGroup]:
         return [each for bucket in self._audiences.values() for each in bucket.values()]
 
-    def follow(self, follower: Follower) -> None:
-        """Tell ``follower`` of every change from now on."""
+    def follow(self, follower: CacheEventHandler) -> None:
+        """Register ``follower`` to be called on every later change."""
         self._followers.append(follower)
 
     def put(self, entry: Entry, woken: dict[Listener, None]) -> None:
-        """Take in a written object and offer the change to its watchers; who has news is added to
-        ``woken``.
-        """
+        """Apply a write and offer it to watchers; those with new events are added to ``woken``."""
         before = self._entries.get(entry.key)
         self._entries[entry.key] = entry
         self._record(Change(entry.revision, before, entry), woken)
@@ -153,7 +153,7 @@ class ResourceCache:
             before.superseded_by(entry)
 
     def delete(self, key: bytes, revision: int, woken: dict[Listener, None]) -> None:
-        """Take in a deletion; one of an object that is not here says nothing."""
+        """Apply a deletion; an unknown key is ignored."""
         before = self._entries.pop(key, None)
         if before is not None:
             self._record(Change(revision, before, None), woken)
@@ -196,7 +196,7 @@ class ResourceCache:
         return buckets
 
     def since(self, revision: int) -> list[Change]:
-        """Return the changes after ``revision``; raises ``StatusError`` 410 when forgotten."""
+        """Return the changes after ``revision``; raises ``StatusError`` 410 if it is too old."""
         if revision < self.ring_start:
             raise errors.too_old(revision, self.ring_start)
         changes: list[Change] = []
@@ -219,20 +219,21 @@ class ResourceCache:
     ) -> Watcher:
         """Open a watch: from the present state (``since`` None) or after a revision.
 
-        Raises ``StatusError`` 410. ``initial_end`` follows the initial events; these are of
-        ``then``, if that is given, which is the state at ``since``.
+        Raises ``StatusError`` 410. ``initial_end`` is sent after the initial events. If ``then`` is
+        given, it is the state at ``since`` and supplies the initial events.
         """
         changes = self.since(since) if since is not None else []
         late = None
         if form.prepare is not None and selection.read is not None:
-            # A change is offered at once; what a webhook makes of its fields is known later.
+            # Changes are offered to watchers at once, but fields are known only after webhook
+            # conversion, so they are filtered later.
             late, selection = selection, selection.without_fields()
-        audience = Audience(
+        audience = WatcherGroup(
             selection, bookmarks=bookmarks, buffer_max=self._buffer_max, bytes_max=self._bytes_max
         )
         initial: list[News] = []
         for change in changes:
-            # Those that come later are from its bucket; these are from everywhere.
+            # Later changes are prefiltered by bucket; these come from the whole history.
             kind = selection.kind_of(change) if selection.covers(change.subject) else None
             if kind is not None:
                 initial.append((kind, change))
@@ -255,7 +256,7 @@ class ResourceCache:
         for watcher in woken:
             watcher.wake()
 
-    def _left(self, audience: Audience) -> None:
+    def _left(self, audience: WatcherGroup) -> None:
         self._watcher_count -= 1
         if not audience:
             key = audience.selection.bucket()
@@ -264,5 +265,5 @@ class ResourceCache:
                 del self._audiences[key]
 
 
-def _wishes(audience: Audience) -> Hashable:
+def _wishes(audience: WatcherGroup) -> Hashable:
     return audience.selection, audience.selection.read, audience.bookmarks

@@ -1,4 +1,4 @@
-"""Every resource's cache behind one revision: what the store's watch has brought so far."""
+"""Watch cache for all resources, at one common revision."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
@@ -7,10 +7,10 @@ import anyio
 from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
-from kube_actors.apiserver.cache.audience import Listener
 from kube_actors.apiserver.cache.change import Bookmark
 from kube_actors.apiserver.cache.entry import Entry, shared_entry
 from kube_actors.apiserver.cache.resource import ResourceCache
+from kube_actors.apiserver.cache.watcher_group import Listener
 from kube_actors.apiserver.objects import split_key
 from kube_actors.store.messages import EventType, KeyValue, Watched
 
@@ -21,7 +21,7 @@ KindOf = Callable[[str, str], errors.Named]
 
 
 class WatchCache:
-    """``revision``: every event up to it is in; 0 until the first listing is in."""
+    """The caches of all resources, complete up to ``revision`` (0 before the first list)."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class WatchCache:
         self._refilled: anyio.Event | None = None
 
     def resource(self, group: str, plural: str) -> ResourceCache:
-        """Return the cache of a resource, made empty when it is first asked for."""
+        """Return the cache of a resource, creating an empty one on first use."""
         found = self._resources.get((group, plural))
         if found is None:
             found = ResourceCache(
@@ -59,13 +59,13 @@ class WatchCache:
         return found
 
     def resources(self) -> list[ResourceCache]:
-        """Return every resource's cache that has been asked for."""
+        """Return all resource caches created so far."""
         return list(self._resources.values())
 
     async def refill(self, revision: int, kvs: Sequence[KeyValue]) -> None:
-        """Replace everything by what the store holds at ``revision``, in order of keys.
+        """Replace the contents with ``kvs``, the store's state at ``revision`` in key order.
 
-        It is made ready beside what is served meanwhile, and takes its place at once.
+        The old contents are served while the new ones are built, then swapped atomically.
         """
         listed: dict[tuple[str, str], SortedDict] = defaultdict(SortedDict)
         for first in range(0, len(kvs), ENTRIES_PER_STEP):
@@ -84,13 +84,13 @@ class WatchCache:
             self._refilled.set()
 
     async def wait_refilled(self) -> None:
-        """Wait for a listing after the first that no earlier call has returned for."""
+        """Wait for a relist that no earlier call has reported; the initial list does not count."""
         assert self._refilled is not None
         await self._refilled.wait()
         self._refilled = anyio.Event()
 
     def apply(self, watched: Watched) -> None:
-        """Take in whole revisions, offer them to watchers, then wake who waited."""
+        """Apply whole revisions, offer them to watchers, then wake the waiters."""
         woken: dict[Listener, None] = {}
         now_s = self._now()
         if not self._moments or now_s >= self._moments[-1][0] + _MOMENT_S:
@@ -110,7 +110,7 @@ class WatchCache:
             watcher.wake()
 
     def revision_ago(self, age_s: float) -> int:
-        """Say how far it was so many seconds ago; at least the last minute is remembered."""
+        """Return the revision of ``age_s`` seconds ago; at least the last minute is retained."""
         then_s = self._now() - age_s
         return next((before for at_s, before in self._moments if at_s > then_s), self.revision)
 
@@ -130,7 +130,7 @@ class WatchCache:
                 event.set()
 
     async def wait_revision(self, revision: int) -> None:
-        """Return once everything up to ``revision`` is in."""
+        """Wait until the cache has reached ``revision``."""
         if self.revision >= revision:
             return
         event = anyio.Event()
@@ -143,7 +143,7 @@ class WatchCache:
                 self._waiting.remove(pair)
 
     def bookmark_all(self) -> None:
-        """Tell every watcher that asked for bookmarks how far it is."""
+        """Send a bookmark to every watcher that requested them."""
         for resource in self._resources.values():
             if resource.watcher_count:
                 version = getattr(resource.kind, "api_version", "v1")

@@ -1,7 +1,7 @@
-"""One watch on one resource: what was there, then its share of an audience's buffer.
+"""Cache watcher: delivers the initial objects, then the events of its group's shared buffer.
 
-The cache offers changes without waiting. A watcher that lets its buffer fill up loses only
-itself: it is closed after what it holds, and its client watches again from where it was.
+The cache never waits for a watcher. One whose buffer fills up is closed after its buffered events,
+without affecting others, and its client resumes the watch from there.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -11,7 +11,6 @@ import orjson
 
 from kube_actors.actor import Blob
 from kube_actors.api import StatusError
-from kube_actors.apiserver.cache.audience import Audience, News
 from kube_actors.apiserver.cache.change import (
     ADDED,
     ERROR,
@@ -20,29 +19,30 @@ from kube_actors.apiserver.cache.change import (
 )
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.selection import Selection
+from kube_actors.apiserver.cache.watcher_group import News, WatcherGroup
 from kube_actors.client import WatchEvent
 
 _BATCH_MAX = 256
 _BATCH_BYTES_MAX = 256 * 1024
-"""Of the initial events, which nobody shares: a slow reader keeps one batch of them."""
+"""The size limit of a batch of initial events; each slow reader holds its own batch."""
 
 
 def _nobody() -> None: ...
 
 
 class Watcher:
-    """Read it with ``next_batch`` until that is empty: then it has ended, if it is ``closed``.
+    """One open watch. Call ``next_batch`` until it is empty; if ``closed``, the watch has ended.
 
-    Nobody waits here. Its door sets ``wake``, which is called when there is more or the end, in the
-    midst of a change: it must be quick, wait for nothing and change nothing in the cache.
-    ``late`` chooses among the audience's news, once the form has prepared them.
+    It never waits for events. The transport sets ``wake``, which is called on new events or the end
+    while a change is applied: it must be quick and must not wait or modify the cache. ``late``
+    filters the group's events after the form has prepared them.
     """
 
     def __init__(
         self,
-        audience: Audience,
+        audience: WatcherGroup,
         form: Form,
-        left: Callable[[Audience], None],
+        left: Callable[[WatcherGroup], None],
         late: Selection | None = None,
     ) -> None:
         self.closed = False
@@ -53,16 +53,16 @@ class Watcher:
         audience.join(self)
 
     def begin(self, present: list[Entry], initial: Sequence[News]) -> None:
-        """Set what is to be read before any change that is offered later.
+        """Set the initial events, which precede any later change.
 
-        ``present`` are objects that may be meant: they are looked into, and encoded, when they are
-        read, so that one that reads slowly keeps no encoded object but its own batch.
+        ``present`` are candidate objects. They are filtered and encoded as they are read, so a slow
+        reader holds only one encoded batch.
         """
         self._present = present[::-1]
         self._own = initial
 
     def end(self) -> None:
-        """Let the reader have what is buffered, then end the watch."""
+        """End the watch; already buffered events can still be read."""
         if not self.closed:
             self.closed = True
             self._own = [*self._own, *self._audience.leave(self)]
@@ -74,7 +74,7 @@ class Watcher:
         """Return the next events in order, [] when there are none now."""
         while True:
             if self._present:
-                # Whoever sends them waits for nobody while its reader is quick.
+                # Sending to a fast reader never blocks, so yield to other tasks.
                 await anyio.lowlevel.checkpoint()
                 news: Sequence[News] = self._next_present()
             elif self._own:
@@ -85,7 +85,7 @@ class Watcher:
                 return events
 
     def _next_present(self) -> list[News]:
-        """Look into the next objects that are there; none of them may be meant."""
+        """Filter the next batch of initial objects; the result may be empty."""
         batch: list[News] = []
         size, selection = 0, self._audience.selection
         for _ in range(min(_BATCH_MAX, len(self._present))):
@@ -99,9 +99,7 @@ class Watcher:
         return batch
 
     async def _events(self, items: Sequence[News]) -> list[WatchEvent]:
-        """Encode them, after what has to be waited for; if that cannot be had, the watch is told
-        so and ends.
-        """
+        """Prepare and encode events; if preparing fails, send an ERROR event and end the watch."""
         if items and self._form.prepare is not None:
             try:
                 await self._form.prepare(entry.value for entry in self._looked_into(items))
@@ -126,8 +124,8 @@ def _chosen(selection: Selection, items: Sequence[News]) -> Iterator[News]:
             yield meant, item
 
 
-class Refusal:
-    """A watch that cannot be: one ERROR event says why, then it has ended."""
+class ErrorWatcher:
+    """A rejected watch: it delivers one ERROR event and ends."""
 
     def __init__(self, error: StatusError) -> None:
         self.closed = True
@@ -140,7 +138,7 @@ class Refusal:
         return events
 
     def end(self) -> None:
-        """Do nothing: it has ended."""
+        """Do nothing, since this watch has already ended."""
 
 
 def _error(error: StatusError) -> WatchEvent:

@@ -1,7 +1,7 @@
-"""ConversionReviews: what a conversion webhook is asked, and what of its answer is believed. Pure.
+"""Build ConversionReview requests and verify the conversion webhook's responses. Pure.
 
-Names, uid and all other metadata stay as they are, whatever the webhook answers: only labels and
-annotations are its to change. Words are those of apiextensions-apiserver's webhook converter.
+A webhook may change only labels and annotations; all other metadata is preserved. Messages are
+those of apiextensions-apiserver's webhook converter.
 """
 
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ _KNOWN = ("v1", "v1beta1")
 
 
 class BadReview(Exception):
-    """The answer cannot be used; the text says why, after ``conversion webhook for … ``."""
+    """The webhook's response is invalid; the message follows ``conversion webhook for … ``."""
 
 
 def request(versions: Sequence[str], objects: Sequence[Object], wanted: str, uid: str) -> bytes:
@@ -36,9 +36,9 @@ def converted(
     try:
         review = load_json(answer)
     except orjson.JSONDecodeError as error:
-        raise BadReview(f"failed: the answer is no JSON: {error}") from None
+        raise BadReview(f"failed: the response is not valid JSON: {error}") from None
     if not isinstance(review, dict):
-        raise BadReview("failed: the answer is no ConversionReview")
+        raise BadReview("failed: the response is not a ConversionReview")
     version = next(each for each in versions if each in _KNOWN)
     found = _successful(review, version, uid)
     if len(found) != len(objects):
@@ -75,7 +75,7 @@ def _told(review: Object) -> str:
 def _checked(old: Object, new: Any, wanted: str, index: int, many: bool) -> Object:
     where = f"returned invalid {'converted ' if many else ''}object at index {index}"
     if not isinstance(new, dict):
-        raise BadReview(f"{where}: it is no object")
+        raise BadReview(f"{where}: it is not an object")
     if new.get("apiVersion") != wanted:
         given = new.get("apiVersion") or ""
         raise BadReview(f"{where}: invalid groupVersion (expected {wanted}, received {given})")

@@ -1,4 +1,4 @@
-"""What becomes of events of a watch while rules stand: a plan that the door carries out. Pure."""
+"""Plan the faults to inject into a watch's events; the transport carries the plan out. Pure."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -9,8 +9,8 @@ import orjson
 from kube_actors.actor import Blob
 from kube_actors.api import BUILTIN, errors
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
 from kube_actors.apiserver.faults.injector import INJECTED, metadata_in, subject_of
+from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.target import parse_target
 from kube_actors.client import INITIAL_EVENTS_END, WatchEvent
@@ -21,30 +21,30 @@ _EXPIRED = errors.expired(f"too old resource version ({INJECTED})")
 
 @attrs.frozen
 class Step:
-    """Send these events once ``held`` lets them go, and then perhaps end.
+    """One step of a watch fault plan: wait for ``held``, send ``events``, close if ``ends``.
 
-    ``cut``: the connection closes in the middle of them.
+    With ``cut``, the connection is closed in the middle of the events.
     """
 
     events: tuple[WatchEvent, ...]
-    held: Standing | None = None
+    held: ActiveRule | None = None
     ends: bool = False
     cut: bool = False
 
 
 def watched(request: Request, user: str) -> Subject:
-    """Return whose watch it is, and of what."""
+    """Return the ``Subject`` of a watch request."""
     target = parse_target(BUILTIN, request.method, request.path, watching=True)
     return subject_of(request, user, target, name="", labels=None)
 
 
-def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[Step]:
-    """Say what happens to the events that are next for ``watch``; without faults it is one step."""
+def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> list[Step]:
+    """Return the steps that send ``events`` with faults injected; one step if none apply."""
     if not any(each.of_events for each in book.standing.values()):
         return [Step(tuple(events))]
     steps: list[Step] = []
     ready: list[WatchEvent] = []
-    held: Standing | None = None
+    held: ActiveRule | None = None
     subjects = [_about(watch, event) for event in events]
     last_of = {(each.namespace, each.name): each for each in subjects}
     for event, subject in zip(events, subjects, strict=True):
@@ -73,9 +73,9 @@ def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[S
 
 
 def trace_events(
-    book: RuleBook, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
+    book: FaultRuleSet, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
 ) -> None:
-    """Tell the book's listeners of events that leave now, and which are not true any more."""
+    """Report outgoing events to the trace listeners, marking those that are already stale."""
     for event in events if book.listeners else ():
         subject, newest = _about(watch, event), 0
         if event.type in ("ADDED", "MODIFIED"):
@@ -88,7 +88,7 @@ def trace_events(
 
 def _possible(event: WatchEvent, last: bool, rule: FaultRule) -> bool:
     if rule.fault == "drop-bookmark":
-        # The one that ends the initial events is promised.
+        # The bookmark that ends the initial events is guaranteed by the API, so never drop it.
         return event.type == "BOOKMARK" and INITIAL_EVENTS_END.encode() not in bytes(event.object)
     if rule.fault == "coalesce-event" and (last or event.type != "MODIFIED"):
         return False

@@ -1,7 +1,7 @@
-"""Carries out what the rules say, at the HTTP door.
+"""Inject faults into HTTP requests and responses.
 
-It stands where a request's body is brought in: who asks, and that he may, is known by then, and
-nothing is done yet. What has to happen to the answer is remembered until the answer is there.
+The injector wraps the reading of the body: after authentication and authorization, and before any
+effect. Faults for the response are remembered until it is ready.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -14,12 +14,12 @@ import orjson
 from kube_actors.api import StatusError, decimal_of, errors
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
-from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
-from kube_actors.apiserver.faults.possible import is_possible, stale_revision
+from kube_actors.apiserver.faults.applicability import is_possible, stale_revision
+from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
 from kube_actors.apiserver.faults.skew import skewed
 from kube_actors.apiserver.http import HALF_A_HEAD
 from kube_actors.apiserver.objects import decode_token, encode_token
-from kube_actors.apiserver.request import Answer, AnyAnswer, Request, User, WatchAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User, WatchResponse
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target, parse_target
 from kube_actors.debug import FaultRule
@@ -28,7 +28,8 @@ Bring = Callable[[Request, User, Target], Awaitable[Request]]
 Send = Callable[[dict[str, Any]], Awaitable[None]]
 
 INJECTED = "a fault was injected here"
-# Made anew each time: an error keeps the frames of all who have raised it, and so their clusters.
+# Factories, not instances: a raised error keeps its traceback's frames, and so their clusters,
+# alive.
 _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
     403: partial(errors.forbidden, None, ""),
     410: lambda why: errors.expired(f"too old resource version ({why})"),
@@ -38,20 +39,20 @@ _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
 
 
 class Injector:
-    """One request while rules stand or somebody listens; asked in the order of its methods."""
+    """The fault injector and tracer for one request: call ``bring``, then ``answered``."""
 
-    def __init__(self, book: RuleBook, server: Server, bring: Bring) -> None:
+    def __init__(self, book: FaultRuleSet, server: Server, bring: Bring) -> None:
         self._book = book
         self._server = server
         self._bring = bring
         self._lost = False
         self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
-        self._slow: Standing | None = None
+        self._slow: ActiveRule | None = None
         self._asked: Subject | None = None
         self._as_of = 0
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
-        """Bring the body in, then let the rules strike; raises ``StatusError`` if one says so."""
+        """Read the body, then apply the rules; raises ``StatusError`` if a rule injects one."""
         request = await self._bring(request, user, target)
         if not target.is_resource:
             self._asked = subject_of(request, user.name, target, name=target.path, labels=None)
@@ -81,17 +82,17 @@ class Injector:
         return subject_of(request, user.name, target, name=name, labels=labels)
 
     async def _brought(self, request: Request) -> tuple[str, Mapping[str, str] | None]:
-        """Return the name and the labels of the object that a body brings, as far as it has."""
+        """Return the name and labels of the object in a request body, if it has them."""
         work = partial(decode_body, request)
         try:
             heavy = is_heavy_body(request)
             found = (await self._server.side_thread.run(work) if heavy else work()).value
         except StatusError:
-            # The verb refuses it in its own words.
+            # The verb handler reports the decoding error.
             return "", None
         return named(found)
 
-    async def _strike(self, standing: Standing, request: Request, target: Target) -> None:
+    async def _strike(self, standing: ActiveRule, request: Request, target: Target) -> None:
         rule = standing.rule
         match rule.fault:
             case "delay":
@@ -117,11 +118,11 @@ class Injector:
                 self._slow = standing
 
     def answered(self, request: Request, answer: AnyAnswer, send: Send) -> Send:
-        """Return how the answer is to be sent; raises ``ConnectionAbortedError`` if not at all."""
+        """Wrap ``send`` with the response faults; raises ``ConnectionAbortedError`` if lost."""
         if self._book.listeners:
             self._trace(request, answer)
         if self._lost:
-            if isinstance(answer, WatchAnswer):
+            if isinstance(answer, WatchResponse):
                 answer.end()
             raise ConnectionAbortedError(INJECTED)
         if self._slow is not None:
@@ -134,7 +135,7 @@ class Injector:
         name, version = subject.name, 0
         if code < 300 and subject.verb == "list":
             version = self._as_of or revision
-        elif code < 300 and subject.resource and isinstance(answer, Answer):
+        elif code < 300 and subject.resource and isinstance(answer, ApiServerResponse):
             metadata = metadata_in(answer.body)
             name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
             version = decimal_of(said) or 0
@@ -143,7 +144,7 @@ class Injector:
 
 
 def _refused(server: Server, request: Request) -> Subject:
-    """Return what was asked by somebody who was not let in."""
+    """Return the ``Subject`` of a request that was rejected before it reached the injector."""
     watching = bool(request.query.flag("watch"))
     target = parse_target(server.kinds, request.method, request.path, watching=watching)
     name = target.name if target.is_resource else target.path
@@ -151,7 +152,7 @@ def _refused(server: Server, request: Request) -> Subject:
 
 
 def metadata_in(body: bytes) -> Mapping[str, Any]:
-    """Return the metadata of the one object in an answer or an event, as JSON or protobuf."""
+    """Return the metadata of the single object in a JSON or protobuf response or event."""
     try:
         obj: Any = protobuf.decode(body) if body.startswith(b"k8s\0") else orjson.loads(body)
         if obj.get("kind") == "Table" and obj.get("rows"):
@@ -161,7 +162,7 @@ def metadata_in(body: bytes) -> Mapping[str, Any]:
         return {}
 
 
-async def _slowly(slow: Standing, send: Send, message: dict[str, Any]) -> None:
+async def _slowly(slow: ActiveRule, send: Send, message: dict[str, Any]) -> None:
     if body := message.get("body"):
         await send({**message, "body": body[: len(body) // 2], "more_body": True})
         await slow.hold()
@@ -171,13 +172,13 @@ async def _slowly(slow: Standing, send: Send, message: dict[str, Any]) -> None:
 
 async def _cut_head(send: Send, message: dict[str, Any]) -> None:
     await send(message)
-    # Another server than ours refuses this, and closes behind the head.
+    # Other ASGI servers reject this message type and close the connection after the headers.
     await send({"type": HALF_A_HEAD})
     raise ConnectionAbortedError(INJECTED)
 
 
 async def cut_short(send: Send, message: dict[str, Any]) -> None:
-    """Send the head and half of the first part of a body."""
+    """Send the headers and half of the first body chunk, then abort the connection."""
     body = message.get("body", b"")
     if message["type"] == "http.response.start":
         await send(message)
@@ -190,7 +191,7 @@ async def cut_short(send: Send, message: dict[str, Any]) -> None:
 def subject_of(
     request: Request, user: str, target: Target, *, name: str, labels: Mapping[str, str] | None
 ) -> Subject:
-    """Return whom and what a request concerns; the nearest address alone is certain."""
+    """Return a request's ``Subject``; its address is the peer's, the only trustworthy one."""
     resource, shown = target.resource, request.credentials.user
     if target.subresource:
         resource = f"{resource}/{target.subresource}"
@@ -209,7 +210,7 @@ def subject_of(
 
 
 def named(obj: Any) -> tuple[str, Mapping[str, str] | None]:
-    """Return an object's name and labels, whatever it may be."""
+    """Return the name and labels of a decoded body, tolerating malformed input."""
     metadata = obj.get("metadata") if isinstance(obj, dict) else None
     if not isinstance(metadata, dict):
         return "", None

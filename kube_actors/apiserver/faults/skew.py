@@ -1,4 +1,4 @@
-"""A request as it would be if the server's clock were ahead of its client's."""
+"""Clock skew fault: treat a request as if the server's clock were ahead of the client's."""
 
 import re
 from contextlib import suppress
@@ -6,10 +6,10 @@ from datetime import datetime, timedelta
 
 import attrs
 
+from kube_actors.apiserver.auth import authenticate
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
-from kube_actors.apiserver.who import authenticate
 
 _STAMP = re.compile(rb'("(?:renew|acquire)Time": ?")([^"]{1,40})')
 

@@ -1,42 +1,42 @@
-"""Requests to an apiserver, counted by what they ask for, and the names of all that it counts."""
+"""API request metrics, and the HELP texts of all apiserver metrics."""
 
 import attrs
 
-from kube_actors.actor import Histogram, Metrics, read_meanings
+from kube_actors.actor import Histogram, Metrics, read_help_texts
 from kube_actors.actor.loop import loop_time
 from kube_actors.api import Kind
 from kube_actors.apiserver.target import VERBS, Target
 
-MEANINGS = read_meanings("""\
-aggregator_unavailable_apiservice Whether the server behind an APIService is away: 1 or 0.
-aggregator_unavailable_apiservice_total How often one was found to be away, by reason.
+MEANINGS = read_help_texts("""\
+aggregator_unavailable_apiservice Whether the server behind an APIService is unavailable: 1 or 0.
+aggregator_unavailable_apiservice_total Times an APIService became unavailable, by reason.
 apiserver_admission_controller_admission_duration_seconds Time that policies or webhooks took.
-apiserver_admission_step_admission_duration_seconds Time that all who change, or judge, took.
-apiserver_admission_webhook_admission_duration_seconds Time until a webhook answered.
-apiserver_admission_webhook_fail_open_count Calls of webhooks that failed and were passed over.
-apiserver_admission_webhook_rejection_count Requests refused by a webhook or for want of one.
+apiserver_admission_step_admission_duration_seconds Duration of an admission phase.
+apiserver_admission_webhook_admission_duration_seconds Duration of a webhook call.
+apiserver_admission_webhook_fail_open_count Webhook calls that failed and were ignored.
+apiserver_admission_webhook_rejection_count Requests rejected by a webhook or its failure.
 apiserver_audit_error_total Events that could not be written to the audit log.
 apiserver_audit_event_total Events written to the audit log.
 apiserver_compactions_failed_total Compactions of the store that failed.
-apiserver_current_inflight_requests Requests being answered, watches excepted.
+apiserver_current_inflight_requests Requests in flight, excluding watches.
 apiserver_flowcontrol_current_executing_seats Seats taken, by priority level.
 apiserver_flowcontrol_current_inqueue_requests Requests that wait for a seat, by priority level.
 apiserver_flowcontrol_dispatched_requests_total Requests that were given their seats.
 apiserver_flowcontrol_nominal_limit_seats The share of all seats that a priority level has.
-apiserver_flowcontrol_rejected_requests_total Requests refused for want of a seat.
+apiserver_flowcontrol_rejected_requests_total Requests rejected because no seat was free.
 apiserver_longrunning_requests Watches that are open.
-apiserver_request_duration_seconds Time until a request was answered, watches excepted.
-apiserver_request_sli_duration_seconds The same without what webhooks, seats and the client took.
-apiserver_request_total Requests that were answered.
-apiserver_requested_deprecated_apis Deprecated kinds that have been asked for; always 1.
+apiserver_request_duration_seconds Request latency, excluding watches.
+apiserver_request_sli_duration_seconds Request latency without webhook, queue and client time.
+apiserver_request_total Completed requests.
+apiserver_requested_deprecated_apis Deprecated kinds that have been requested; always 1.
 apiserver_resource_objects Objects that are stored, by group and resource.
-apiserver_response_sizes Bytes of the answers to gets and lists, before any compression.
-apiserver_stale_reads_total Reads answered without knowing whether they were up to date.
+apiserver_response_sizes Bytes of get and list responses, before compression.
+apiserver_stale_reads_total Reads served without knowing whether they were up to date.
 apiserver_storage_objects Objects that are stored; newer queries use apiserver_resource_objects.
-apiserver_storage_size_bytes What the store keeps, history included.
+apiserver_storage_size_bytes Size of the store, including history.
 apiserver_watch_cache_revision The store's revision that the watch cache has reached.
-etcd_request_duration_seconds Time until the store answered, by operation and resource.
-etcd_request_errors_total Requests that the store refused or did not answer.
+etcd_request_duration_seconds Store request latency, by operation and resource.
+etcd_request_errors_total Store requests that failed or timed out.
 etcd_requests_total Requests to the store, by operation and resource.
 kubernetes_build_info The version of Kubernetes whose API this is; always 1.""")
 
@@ -52,8 +52,8 @@ _READING = frozenset(("get", "list", "watch", "head"))
 
 
 @attrs.define(eq=False)
-class Waited:
-    """How many seconds of one request were not this server's own: those within ``with``."""
+class WaitTimer:
+    """A context manager that sums the seconds a request waits for webhooks, seats or its client."""
 
     seconds: float = 0.0
 
@@ -66,7 +66,7 @@ class Waited:
 
 @attrs.define(eq=False)
 class _Alike:
-    """Requests of one verb for one kind of thing."""
+    """The series for requests of one verb, resource and scope."""
 
     labels: tuple[tuple[str, str], ...]
     durations: tuple[Histogram, Histogram] | None
@@ -75,7 +75,7 @@ class _Alike:
 
 
 class RequestCounts:
-    """``reading`` and ``writing`` are how many are being answered at the moment."""
+    """Request counters and histograms; ``reading`` and ``writing`` count requests in flight."""
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
@@ -85,23 +85,23 @@ class RequestCounts:
         metrics.before["requests"] = self._collect
 
     def begin(self, target: Target) -> None:
-        """A request has come; ``end`` must follow."""
+        """Count a request as in flight; ``end`` must follow."""
         if target.verb in _READING:
             self.reading += 1
         else:
             self.writing += 1
 
     def end(self, target: Target) -> None:
-        """A request has been answered or given up."""
+        """Stop counting a finished or abandoned request as in flight."""
         if target.verb in _READING:
             self.reading -= 1
         else:
             self.writing -= 1
 
     def answered(
-        self, target: Target, code: int, elapsed_s: float, waited: Waited, *, dry_run: bool
+        self, target: Target, code: int, elapsed_s: float, waited: WaitTimer, *, dry_run: bool
     ) -> Histogram | None:
-        """Count an answer; return who is to be told its size, if anybody."""
+        """Count a response; return the histogram for its size, if there is one."""
         alike = self._find(target, dry_run)
         alike.codes[code] = alike.codes.get(code, 0) + 1
         if alike.durations is not None:
@@ -112,7 +112,8 @@ class RequestCounts:
 
     def _find(self, target: Target, dry_run: bool) -> _Alike:
         kind, one, inside = target.kind, bool(target.name), bool(target.namespace)
-        # A series for each name that a stranger thinks of would fill the memory.
+        # Bound the label values: a series for every name that a client invents would exhaust
+        # memory.
         verb = target.verb if target.verb in VERBS else "other"
         subresource = target.subresource if kind and target.subresource in kind.subresources else ""
         key = (verb, kind, subresource, one, inside, dry_run)
@@ -146,7 +147,7 @@ class RequestCounts:
         return found
 
     def _collect(self) -> None:
-        """Put the counts into the metrics."""
+        """Publish the request counts as metrics."""
         metrics = self._metrics
         for kind, requests in (("readOnly", self.reading), ("mutating", self.writing)):
             labels = (("request_kind", kind),)

@@ -1,11 +1,9 @@
-"""How an answer is told: which media type a client likes best of those that can say it, in which
-form objects are, and which warnings go along. Pure.
+"""Response serialization: content negotiation, output formats and warnings. Pure.
 
-Everything is JSON until it leaves; ``encode`` writes it in another syntax.
+Everything is JSON until it is sent; ``encode`` converts it to another media type.
 """
 
-from kube_actors.apiserver.output.accepting import PROTOBUF, plain_type
-from kube_actors.apiserver.output.forms import (
+from kube_actors.apiserver.output.formats import (
     Output,
     binary_form,
     encode,
@@ -15,6 +13,7 @@ from kube_actors.apiserver.output.forms import (
     table,
     table_of_one,
 )
+from kube_actors.apiserver.output.negotiation import PROTOBUF, plain_type
 from kube_actors.apiserver.output.warnings import recorded
 
 __all__ = [

@@ -1,7 +1,7 @@
-"""pods/exec, attach and portforward: the pod's kubelet lets the client talk to a program.
+"""pods/exec, attach and portforward: open a streaming session through the pod's kubelet.
 
-This finds out whom to ask, and whether the client may: over a WebSocket the request is a GET, and
-yet it must be allowed to ``create``, as kube-apiserver has it since 1.35.
+This module finds the kubelet and authorizes the client. A WebSocket request is a GET, yet it needs
+the ``create`` permission, as in kube-apiserver since 1.35.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -10,8 +10,9 @@ from functools import partial
 
 from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import Kind, Object, errors
+from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.apiserver.request import SessionResponse, StreamingSession
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.subresources.kubelets import (
     container_of,
@@ -20,7 +21,6 @@ from kube_actors.apiserver.subresources.kubelets import (
     refusal,
 )
 from kube_actors.apiserver.verbs import connected
-from kube_actors.apiserver.who import Attributes
 from kube_actors.client import (
     KubeletRefused,
     OpenSession,
@@ -29,7 +29,7 @@ from kube_actors.client import (
     SessionOpened,
     SessionOutput,
     SessionSize,
-    say,
+    send_to_session,
 )
 
 _STREAMS = ("stdin", "stdout", "stderr", "tty")
@@ -52,18 +52,18 @@ _ATTACH = _kind("PodAttachOptions", **_OPTIONS)
 _FORWARD = _kind("PodPortForwardOptions", ports={"type": "array", "items": {"type": "integer"}})
 
 
-async def execute(call: Call) -> TalkAnswer:
+async def execute(call: Call) -> SessionResponse:
     """Run a command in a container; raises ``StatusError`` 400, 403 or 404."""
     command = call.request.query.all("command")
     return await _open(call, _EXEC, {"command": list(command)} if command else {})
 
 
-async def attach(call: Call) -> TalkAnswer:
-    """Talk to a container's own program; raises ``StatusError`` 400, 403 or 404."""
+async def attach(call: Call) -> SessionResponse:
+    """Attach to a container's main process; raises ``StatusError`` 400, 403 or 404."""
     return await _open(call, _ATTACH, {})
 
 
-async def forward(call: Call) -> TalkAnswer:
+async def forward(call: Call) -> SessionResponse:
     """Connect to ports of a pod; raises ``StatusError`` 400, 403 or 404."""
     await _authorize(call)
     asked = ",".join(call.request.query.all("ports")).replace(",", " ").split()
@@ -74,7 +74,7 @@ async def forward(call: Call) -> TalkAnswer:
     pod = await find_pod(call)
     talk = partial(_talk, call.server, kubelet_of(call.name, pod))
     message = partial(OpenSession, call.namespace, call.name, "", uid=pod["metadata"]["uid"])
-    return TalkAnswer(
+    return SessionResponse(
         talk(message(only_look=True)),
         talk(message(only_look=True)),
         dial=lambda port: talk(message(stdin=True, stdout=True, port=_port(port))),
@@ -93,7 +93,7 @@ async def _authorize(call: Call) -> None:
     await call.server.authorizer.authorize(call.user, asked, call.server.read_index.wait)
 
 
-async def _open(call: Call, kind: Kind, options: Object) -> TalkAnswer:
+async def _open(call: Call, kind: Kind, options: Object) -> SessionResponse:
     server, query = call.server, call.request.query
     await _authorize(call)
     streams = tuple(each for each in _STREAMS if query.flag(each))
@@ -119,16 +119,18 @@ async def _open(call: Call, kind: Kind, options: Object) -> TalkAnswer:
     )
     kubelet = kubelet_of(call.name, pod)
     look = _talk(server, kubelet, message(only_look=True))
-    return TalkAnswer(_talk(server, kubelet, message()), look, streams)
+    return SessionResponse(_talk(server, kubelet, message()), look, streams)
 
 
 @asynccontextmanager
-async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIterator[Talk]:
+async def _talk(
+    server: Server, kubelet: str, message: OpenSession
+) -> AsyncIterator[StreamingSession]:
     try:
         async with server.open_stream(kubelet, message) as stream:
             opened = await anext(stream)
             assert isinstance(opened, SessionOpened)
-            yield KubeletTalk(server, kubelet, stream, opened.number, message.port)
+            yield KubeletSession(server, kubelet, stream, opened.number, message.port)
     except KubeletRefused as error:
         code, reason = (404, "NotFound") if error.reason == "NotFound" else (500, "")
         raise errors.StatusError(code, reason, error.text, None) from error
@@ -138,8 +140,8 @@ async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIter
         raise errors.StatusError(500, "", text, None) from error
 
 
-class KubeletTalk:
-    """One session of a kubelet, as the client's door holds it."""
+class KubeletSession:
+    """The apiserver's side of one kubelet session."""
 
     def __init__(
         self, server: Server, kubelet: str, stream: StreamReader, number: int, port: int
@@ -150,7 +152,7 @@ class KubeletTalk:
         self._stream = stream
         self._number = number
         self._port = port
-        self._ended = SessionEnded(-1, "the kubelet said nothing of its end")
+        self._ended = SessionEnded(-1, "the kubelet did not report an exit status")
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Give what the program says; raises ``StatusError`` when the kubelet is gone."""
@@ -202,5 +204,5 @@ class KubeletTalk:
 
     async def _say(self, said: SessionInput | SessionSize) -> None:
         # How the session has ended is for its output to say.
-        if not (self._over or await say(self._open, said, self._stream)):
+        if not (self._over or await send_to_session(self._open, said, self._stream)):
             self._over = True

@@ -1,7 +1,8 @@
-"""serviceaccounts/token: a token for a service account, good for a while and for an audience.
+"""serviceaccounts/token: issues a service account token with an expiry and audiences.
 
-It may be bound to a pod that runs as the account, to a secret or to a node: it is refused when that
-object is another one than was meant, and dies with it. Source: the API reference, TokenRequest.
+It may be bound to a pod that runs as the account, a secret or a node. The request is rejected if
+that object's uid differs, and the token is invalid once the object is gone. Source: the API
+reference, TokenRequest.
 """
 
 from datetime import UTC, datetime
@@ -12,11 +13,11 @@ import orjson
 
 from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.apiserver.admission import restrict_token
+from kube_actors.apiserver.auth import Attributes, audiences, service_account_claims
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
-from kube_actors.apiserver.who import Attributes, audiences, service_account_claims
 
 _KIND = Kind(
     group="authentication.k8s.io",
@@ -32,7 +33,7 @@ _MOUNTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600
 _BINDABLE = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
 
 
-async def request_token(call: Call) -> Answer:
+async def request_token(call: Call) -> ApiServerResponse:
     """Answer 201 with the token in the status; raises ``StatusError`` 400, 403, 404, 409 or 422."""
     server = call.server
     signer = server.tokens.signer

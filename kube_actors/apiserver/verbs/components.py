@@ -1,7 +1,7 @@
-"""componentstatuses: what the cluster's parts are like now, made up when asked and never stored.
+"""componentstatuses: control plane health, computed on request and never stored.
 
-The store is healthy while a majority answers; the scheduler and the controllers are while
-somebody holds their Lease. A scheduler without an election is while it answers.
+The store is healthy while a majority responds, the scheduler and the controllers while their Lease
+is held. A scheduler without leader election is healthy while it responds.
 """
 
 from datetime import datetime
@@ -12,10 +12,10 @@ from kube_actors.api import errors
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value, object_key
-from kube_actors.apiserver.request import Answer, AnyAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.verbs.lists import Page, answer_list
-from kube_actors.apiserver.verbs.reading import selection
+from kube_actors.apiserver.verbs.reads import selection
 
 _DEPRECATED = "v1 ComponentStatus is deprecated in v1.19+"
 _PATIENCE_S = 2.0
@@ -29,7 +29,7 @@ async def list_components(call: Call) -> AnyAnswer:
     return answer_list(call, Page(found, call.server.cache.revision))
 
 
-async def get_component(call: Call) -> Answer:
+async def get_component(call: Call) -> ApiServerResponse:
     """Answer one part; raises ``StatusError`` 404."""
     for entry in await _entries(call):
         if entry.name == call.name:

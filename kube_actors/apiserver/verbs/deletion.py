@@ -1,7 +1,7 @@
-"""delete and deletecollection: preconditions, grace, finalizers, and then the removal.
+"""The delete and deletecollection verbs: preconditions, grace periods and finalizers.
 
-An object that something must still be done about is only marked (deletionTimestamp) and goes when
-its last finalizer is taken off, a bound pod when its kubelet says that it has ended (grace 0).
+An object with finalizers only gets a deletionTimestamp, and is removed with its last finalizer. A
+bound pod is removed when its kubelet deletes it with grace period 0.
 """
 
 from collections.abc import Callable
@@ -15,12 +15,13 @@ from kube_actors.api.strategy import graceful_deletion_s
 from kube_actors.apiserver.admission import refuse_immortal, restrict_delete
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.custom import DEFINITIONS
-from kube_actors.apiserver.request import Answer, AnyAnswer, answer_success
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import Plan, Stored, change
-from kube_actors.apiserver.verbs import admitting, allocation, charging
+from kube_actors.apiserver.verbs import admission, allocation
+from kube_actors.apiserver.verbs.admission import resource_quota
 from kube_actors.apiserver.verbs.lists import answer_stored
 from kube_actors.apiserver.verbs.options import DeleteOptions, parse_options
-from kube_actors.apiserver.verbs.reading import listed
+from kube_actors.apiserver.verbs.reads import listed
 
 ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 _ORPHANS_BY_DEFAULT = frozenset((("batch", "jobs"), ("", "replicationcontrollers")))
@@ -32,8 +33,8 @@ _JOB_WARNING = (
 )
 
 
-async def delete(call: Call) -> Answer:
-    """Answer the object that now waits to go, or what went; raises ``StatusError``."""
+async def delete(call: Call) -> ApiServerResponse:
+    """Delete an object and return it or a Status; raises ``StatusError``."""
     options = _options(call)
     if call.kind.plural == "namespaces" and not call.kind.group:
         refuse_immortal(call.name)
@@ -42,7 +43,7 @@ async def delete(call: Call) -> Answer:
         metadata = stored.decode()["metadata"]
         details = {"name": call.name, "group": call.kind.group, "kind": call.kind.plural}
         details["uid"] = metadata.get("uid", "")
-        answer = answer_success({key: value for key, value in details.items() if value})
+        answer = success_response({key: value for key, value in details.items() if value})
         return call.answer_body(answer.body)
     return call.answer(stored, 202 if options.cascades and not gone else 200)
 
@@ -76,7 +77,7 @@ async def delete_object(
         check_preconditions(call.kind, old, options)
         await allocation.refuse_taking(call, old)
         if not call.target.subresource and not _is_crd_cleanup(call):
-            await admitting.judged(call, "DELETE", None, old)
+            await admission.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
         gone = finished(call.kind, new)
         # Watchers see a pod marked before it goes, however short its grace.
@@ -116,7 +117,7 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
 
 def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
     """Return the removal, with all that the object held; ``shown`` is the ``Plan``'s value."""
-    terms = charging.on_delete(call, old)
+    terms = resource_quota.on_delete(call, old)
     held = (*allocation.on_delete(call, old), *terms.writes)
     return Plan(value=shown, delete=True, also=held, guards=terms.guards)
 
@@ -218,7 +219,7 @@ def _finalizers(kind: Kind, given: list[str], propagation: str) -> list[str]:
 
 
 def finished(kind: Kind, new: Object) -> bool:
-    """Whether an object is marked, and waits for nothing any more."""
+    """Check whether an object is marked for deletion and has no finalizers or grace period left."""
     metadata = new["metadata"]
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers"):
         return False

@@ -1,6 +1,6 @@
-"""metrics.k8s.io: what nodes and pods use, asked of the kubelets that are concerned, never stored.
+"""metrics.k8s.io: node and pod resource usage, fetched from the kubelets and never stored.
 
-A kubelet that does not answer in time is left out, as metrics-server leaves it out. See
+As in metrics-server, a kubelet that does not respond in time is omitted. See
 https://github.com/kubernetes/metrics/blob/master/pkg/apis/metrics/v1beta1/types.go.
 """
 
@@ -16,10 +16,10 @@ from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import encode_value, object_key
-from kube_actors.apiserver.request import Answer, AnyAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.verbs.lists import Page, answer_list
-from kube_actors.apiserver.verbs.reading import selection
+from kube_actors.apiserver.verbs.reads import selection
 from kube_actors.client import ContainerUsage, NodeUsage, PodUsage, ReadUsage
 
 PATIENCE_S = 5.0
@@ -34,7 +34,7 @@ async def list_usage(call: Call) -> AnyAnswer:
     return answer_list(call, Page(await _entries(call), call.server.cache.revision))
 
 
-async def get_usage(call: Call) -> Answer:
+async def get_usage(call: Call) -> ApiServerResponse:
     """Answer what one node or pod uses; raises ``StatusError`` 404 if nobody knows."""
     for entry in await _entries(call):
         return call.answer_body(call.form().encode(entry.value, entry.revision))

@@ -1,11 +1,11 @@
-"""Why a webhook could not be asked, in the words of Go's ``net/http`` and of client-go."""
+"""Webhook call errors, with the messages of Go's ``net/http`` and client-go."""
 
 import ssl
 
 import anyio
 
 from kube_actors.api import with_port
-from kube_actors.network import reason_of
+from kube_actors.network import connection_error_reason
 
 _UNTRUSTED = (18, 19, 20, 21)
 _OUT_OF_DATE = (9, 10)
@@ -13,10 +13,9 @@ _OTHER_HOST = (62, 64)
 
 
 class WebhookFailed(Exception):
-    """The hook gave no answer that could be read; ``str()`` of it says why.
+    """A webhook call gave no usable response.
 
-    ``timed_out`` says that the time was over, ``code`` is the HTTP status that was answered, 0 for
-    none.
+    ``timed_out`` marks a timeout; ``code`` is the response's HTTP status, or 0.
     """
 
     def __init__(self, text: str, *, timed_out: bool = False, code: int = 0) -> None:
@@ -25,8 +24,8 @@ class WebhookFailed(Exception):
         self.code = code
 
 
-def told(error: BaseException, host: str, port: int) -> str:
-    """Say what broke a connection to ``host``, at ``port``."""
+def describe_connection_error(error: BaseException, host: str, port: int) -> str:
+    """Return Go's error message for a failed connection to ``host`` and ``port``."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"tls: failed to verify certificate: x509: {_certificate(error, host)}"
     if isinstance(error, ssl.SSLError):
@@ -35,7 +34,7 @@ def told(error: BaseException, host: str, port: int) -> str:
         return f"remote error: tls: {(error.reason or str(error)).lower().replace('_', ' ')}"
     if isinstance(error, anyio.EndOfStream | anyio.BrokenResourceError | anyio.ClosedResourceError):
         return "EOF"
-    return f"dial tcp {with_port(host, port)}: connect: {reason_of(error)}"
+    return f"dial tcp {with_port(host, port)}: connect: {connection_error_reason(error)}"
 
 
 def _certificate(error: ssl.SSLCertVerificationError, host: str) -> str:

@@ -1,4 +1,4 @@
-"""``kube-actors sim`` itself, with one command from each file beside it."""
+"""The ``kube-actors sim`` command group; each subcommand has its own module."""
 
 import click
 
@@ -12,7 +12,7 @@ from kube_actors.cli.sim.shrink import shrink
 
 @click.group()
 def sim() -> None:
-    """Replay whole clusters from a seed, and find what is wrong with them."""
+    """Simulate whole clusters deterministically from a seed, and check their invariants."""
 
 
 for _command in (list_scenarios, run, replay, shrink, check, mutants):

@@ -1,4 +1,4 @@
-"""``kube-actors sim replay``: one seed once more, written down for a person to look at."""
+"""``kube-actors sim replay``: rerun one seed, optionally writing a report and a trace."""
 
 import sys
 from pathlib import Path
@@ -9,7 +9,7 @@ from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sim.findings import run_seed, tell
-from kube_actors.cli.sim.questions import (
+from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     SEED,
     check_writable,
@@ -26,10 +26,24 @@ from kube_actors.cli.sim.questions import (
 @click.argument("seed", type=SEED)
 @scenario_option
 @mutant_option
-@click.option("--schedule", type=InputPath())
-@click.option("--report", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.html")
-@click.option("--trace", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.json")
-@click.option("--faults", is_flag=True, help="Print the schedule, to be changed and given again.")
+@click.option(
+    "--schedule", type=InputPath(), help="Use this fault schedule instead of the seed's own."
+)
+@click.option(
+    "--report",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE.html",
+    help="Write an HTML report here.",
+)
+@click.option(
+    "--trace",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE.json",
+    help="Write a Perfetto trace here.",
+)
+@click.option(
+    "--faults", is_flag=True, help="Print the fault schedule, to edit and pass to --schedule."
+)
 @import_option
 def replay(
     seed: int,
@@ -41,7 +55,7 @@ def replay(
     faults: bool,
     modules: tuple[str, ...],
 ) -> None:
-    """Run one SEED again, and write down what happened."""
+    """Rerun one SEED, optionally writing a report and a trace."""
     from kube_actors.simulation.report import html, perfetto
 
     import_modules(modules)

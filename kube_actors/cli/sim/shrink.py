@@ -10,7 +10,7 @@ from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import InputPath, Limit
 from kube_actors.cli.sim.findings import run_seed
-from kube_actors.cli.sim.questions import (
+from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     SEED,
     check_writable,
@@ -27,9 +27,20 @@ from kube_actors.cli.sim.questions import (
 @click.argument("seed", type=SEED)
 @scenario_option
 @mutant_option
-@click.option("--schedule", type=InputPath())
-@click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="Write it here.")
-@click.option("--time", "time_s", default=60.0, show_default=True, type=Limit())
+@click.option(
+    "--schedule", type=InputPath(), help="Start from this fault schedule instead of the seed's own."
+)
+@click.option(
+    "--out", type=click.Path(dir_okay=False, path_type=Path), help="Write the shrunk schedule here."
+)
+@click.option(
+    "--time",
+    "time_s",
+    default=60.0,
+    show_default=True,
+    type=Limit(),
+    help="Seconds to spend shrinking.",
+)
 @import_option
 def shrink(
     seed: int,
@@ -49,7 +60,9 @@ def shrink(
     if out is not None:
         check_writable(out)
     if not outcome.findings:
-        raise click.UsageError(f"seed {seed} of {scenario} breaks no promise: nothing to shrink")
+        raise click.UsageError(
+            f"seed {seed} of {scenario} violates no invariant: nothing to shrink"
+        )
     smaller = simulation.shrink_schedule(
         outcome,
         lambda other: found.run(seed, schedule=other),

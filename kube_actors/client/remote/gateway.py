@@ -1,4 +1,4 @@
-"""An actor that answers as an API server does, with what one answers it over HTTP."""
+"""Gateway actor: forwards ``ApiRequest`` messages to a remote API server over HTTP."""
 
 import os
 import re
@@ -20,14 +20,14 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.actor.loop import HostClock, only
+from kube_actors.actor.loop import HostClock, unwrap_single
 from kube_actors.api import StatusError, errors
 from kube_actors.client.client import Client
-from kube_actors.client.door import Door
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse, LogChunk, ResponseHead
 from kube_actors.client.remote.access import find_access
 from kube_actors.client.remote.transport import Transport, closing, is_proxied, refusal
 from kube_actors.client.remote.watches import relay_watch
+from kube_actors.client.transport import FailoverTransport
 
 _ADDRESS = Address("apiserver/remote")
 _LOOK_S = 5.0
@@ -40,17 +40,17 @@ _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 async def connect(kubeconfig: str | Path | None = None, context: str = "") -> AsyncIterator[Client]:
     """Open a ``Client`` for the cluster that kubectl would use: ``async with connect() as client``.
 
-    The client always acts as the context's user and defaults to the context's namespace. Of a
-    pod's streams it has logs and ``proxy``, where a status from 400 on is a ``StatusError``. A
-    write whose connection broke is a 504: nobody knows whether it happened.
+    The client always acts as the context's user and defaults to the context's namespace. Of the pod
+    streams it supports logs and ``proxy``, where a status of 400 or more raises ``StatusError``. If
+    the connection breaks during a write, the result is a 504 and the outcome is unknown.
 
     Args:
-        kubeconfig: one file; by default the merged files of $KUBECONFIG, else ``~/.kube/config``,
-            else the service account of the pod in which the program runs.
-        context: the context to use instead of the current-context.
+        kubeconfig: One file. Defaults to the merged files of $KUBECONFIG, then ``~/.kube/config``,
+            then the in-cluster service account.
+        context: The context to use instead of the current-context.
 
     Raises:
-        BadKubeconfig: with the file and the line.
+        BadKubeconfig: The kubeconfig is unusable; the message gives the file and line.
     """
     access = find_access(kubeconfig, context)
     await access.headers()
@@ -64,14 +64,14 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
             system.client("client/remote") as actor,
         ):
             root.start(Child(_ADDRESS, partial(_serve, transport)))
-            # No patience: the transport has made the retries that the server asked for.
-            times = {"attempt_s": _REQUEST_S, "write_s": _REQUEST_S, "patience_s": 0.0}
-            door = Door(
+            # No retries here: the HTTP transport has made those that the server asked for.
+            times = {"attempt_s": _REQUEST_S, "write_s": _REQUEST_S, "retry_s": 0.0}
+            failover = FailoverTransport(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times
             )
-            yield Client(actor, (_ADDRESS,), door=door, namespace=access.config.namespace)
+            yield Client(actor, (_ADDRESS,), transport=failover, namespace=access.config.namespace)
     except ExceptionGroup as group:
-        raise only(group) from None
+        raise unwrap_single(group) from None
 
 
 async def _serve(transport: Transport, actor: Actor) -> None:
@@ -129,4 +129,4 @@ async def _relay_bytes(transport: Transport, request: ApiRequest, delivery: Deli
                 async for piece in body:
                     await writer.send(LogChunk(Blob(piece)))
         except httpx.RequestError:
-            raise errors.service_unavailable("the answer broke off in the middle") from None
+            raise errors.service_unavailable("the response was interrupted") from None

@@ -15,12 +15,12 @@ from attrs import evolve
 
 from kube_actors.actor import Blob, Delivery
 from kube_actors.api import StatusError, errors
-from kube_actors.boundary import trusting
-from kube_actors.client.door import status_of
 from kube_actors.client.messages import STORED, ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.remote.access import Access
-from kube_actors.client.talks import is_passed_on
+from kube_actors.client.streaming import is_forwarded_header
+from kube_actors.client.transport import status_of
 from kube_actors.kubeconfig import BadKubeconfig, without_password
+from kube_actors.serialization import trusting
 
 RETRIES_MAX = 10
 _CONNECT_S = 5.0
@@ -131,7 +131,7 @@ class Transport:
         if not is_proxied(request):
             own[b"content-type"] = request.content_type.encode()
         given = ((name.lower().encode(), value.encode()) for name, value in request.headers)
-        own |= {name: value for name, value in given if is_passed_on(name, value)}
+        own |= {name: value for name, value in given if is_forwarded_header(name, value)}
         return self.http.build_request(
             request.method,
             quote(request.path, safe="/:"),
@@ -194,7 +194,7 @@ async def closing(pieces: AsyncIterator[bytes]) -> AsyncIterator[AsyncIterator[b
 
 
 def _first_cause(error: BaseException) -> BaseException:
-    """On trio httpx has no words for a certificate that is not trusted."""
+    """Return the first cause with a message: on trio, httpx has none for untrusted certificates."""
     while not str(error) and (cause := error.__cause__ or error.__context__):
         error = cause
     return error

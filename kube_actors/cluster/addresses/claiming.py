@@ -1,4 +1,4 @@
-"""A cluster holds a block of this machine's loopback addresses while it lives."""
+"""Reserve a block of the host's loopback addresses for the lifetime of a cluster."""
 
 import logging
 from collections.abc import Iterator
@@ -15,49 +15,51 @@ from kube_actors.cluster.addresses.plan import (
     reclaim_block,
 )
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
-from kube_actors.cluster.directory import keep_number, kept_number
+from kube_actors.cluster.directory import read_stored_number, store_number
 
 logger = logging.getLogger(__name__)
 
-# 240.0.0.0/4 is reserved, and Linux routes it: nobody out there has such an address.
+# 240.0.0.0/4 is reserved, and Linux routes it: no real host has such an address.
 _FIRST = {"loopback": 127, "namespaces": 240}
 
 
 @contextmanager
 def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
-    """Give the addresses of a cluster: those that its directory had last, if they are free.
+    """Reserve and yield the cluster's addresses, reusing the data directory's last block if free.
 
-    Raises NoFreeBlock. Nothing is claimed where every node is simulated.
+    Raises NoFreeBlock. Nothing is reserved if all nodes are simulated.
     """
     version = 6 if (ipv6 := config.ip_family == "ipv6") else 4
     if config.data_dir is None or not (config.data_dir / "store").exists():
-        keep_number(config.data_dir, "ip-version", version)
-    elif (made := kept_number(config.data_dir, "ip-version") or 4) != version:
-        raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: keep to that")
+        store_number(config.data_dir, "ip-version", version)
+    elif (made := read_stored_number(config.data_dir, "ip-version") or 4) != version:
+        raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: use that family")
     if all(node.runtime == "simulated" for node in config.nodes):
         yield SIMULATED_PLAN.in_family(ipv6=ipv6)
         return
-    # Stored Services keep their addresses: so does the cluster that finds them.
-    kept = kept_number(config.data_dir, "block")
+    # Stored Services keep their addresses, so reuse the previous block.
+    kept = read_stored_number(config.data_dir, "block")
     first = _FIRST[config.pod_network]
     if (
         kept is not None
-        and (kept_number(config.data_dir, "network") or _FIRST["loopback"]) != first
+        and (read_stored_number(config.data_dir, "network") or _FIRST["loopback"]) != first
     ):
-        raise InvalidConfig(f"{config.data_dir} was made with the other pod network: keep to that")
+        raise InvalidConfig(f"{config.data_dir} was made with the other pod network: use that one")
     claim = _claim(kept, seed)
     try:
         if claim.block != kept:
             if config.pod_network != "loopback":
-                keep_number(config.data_dir, "network", first)
-            keep_number(config.data_dir, "block", claim.block)
+                store_number(config.data_dir, "network", first)
+            store_number(config.data_dir, "block", claim.block)
         yield real_plan(claim.block, first).in_family(ipv6=ipv6)
     finally:
         claim.close()
 
 
 def _claim(kept: int | None, seed: int) -> BlockClaim:
-    """Hold the kept block, or else a free one, to which the apiservers move what is stored."""
+    """Reserve the previous block, or else a free one; the API servers then migrate the
+    addresses.
+    """
     if kept is not None:
         try:
             return reclaim_block(kept)

@@ -1,7 +1,7 @@
-"""The cluster's DNS: its port, its place in ``kube-system``, and the actor that answers.
+"""Cluster DNS: its sockets, its objects in ``kube-system``, and the server actor.
 
-The actor holds the Service's address itself, as a node-local cache does elsewhere: no proxy comes
-between, which would open a socket for every question. ``service-proxy-name`` tells them so.
+The actor binds the Service's address itself, like a node-local DNS cache, because a proxy in
+between would open a socket per query. The ``service-proxy-name`` label makes proxies skip it.
 """
 
 import logging
@@ -33,7 +33,7 @@ def dns_sockets(
     try:
         sockets = open_sockets(plan.dns_address, make)
     except OSError as error:
-        logger.warning("the cluster's names are not answered: %s: %s", plan.dns_address, error)
+        logger.warning("cluster DNS is not available: %s: %s", plan.dns_address, error)
         yield None
         return
     try:
@@ -43,14 +43,14 @@ def dns_sockets(
 
 
 def shared_socket(kind: int) -> socket.socket:
-    """Make one whose port the masters of a machine share: who dies takes only his own along."""
+    """Create a SO_REUSEPORT socket, so that DNS survives the death of one master on a host."""
     made = socket.socket(socket.AF_INET, kind)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
     return made
 
 
-async def answering_dns(plan: AddressPlan) -> tuple[str, ...]:
-    """Return the servers that pods can ask, if another process of this machine is one."""
+async def probe_cluster_dns(plan: AddressPlan) -> tuple[str, ...]:
+    """Return the pods' nameservers if another process on this host serves cluster DNS."""
     try:
         await (await anyio.connect_tcp(plan.dns_address, PORT)).aclose()
     except OSError:
@@ -59,11 +59,11 @@ async def answering_dns(plan: AddressPlan) -> tuple[str, ...]:
 
 
 def pods_dns(sockets: DnsSockets | None) -> tuple[str, ...]:
-    """Return the servers that pods can ask: what they read has no place for another port."""
+    """Return the pods' nameservers; none unless on port 53, since resolv.conf has no ports."""
     return (sockets.address,) if sockets is not None and sockets.port == PORT else ()
 
 
-def dns_place(sockets: DnsSockets | None) -> str:
+def dns_endpoint(sockets: DnsSockets | None) -> str:
     """Return address and port, "" without a server."""
     return with_port(sockets.address, sockets.port) if sockets is not None else ""
 
@@ -71,24 +71,24 @@ def dns_place(sockets: DnsSockets | None) -> str:
 async def run_cluster_dns(
     root: Supervisor, client: Client, address: str, sockets: DnsSockets | None, name: str = "dns"
 ) -> None:
-    """Put Service and account where everybody looks for them, and have the actor started."""
+    """Create the DNS Service and service account, then start the DNS actor."""
     await announce_dns(client, address, sockets.port if sockets else PORT)
 
     async def dns(actor: Actor) -> None:
         servers = machine_servers(address) if sockets else ()
-        await run_dns(actor, DnsConfig(sockets, client.door.apiservers, upstreams=servers))
+        await run_dns(actor, DnsConfig(sockets, client.transport.apiservers, upstreams=servers))
 
     root.start(Child(name, dns))
 
 
 async def announce_dns(client: Client, address: str, port: int) -> None:
-    """Bring the API's objects of cluster DNS to this address."""
+    """Create or update the API objects of cluster DNS for this address."""
     for wanted in dns_objects(address, port):
-        await insist(client, wanted)
+        await apply_with_retry(client, wanted)
 
 
-async def insist(client: Client, wanted: Object) -> None:
-    """Try until the API takes it; what it refuses for good is told, and the others go on."""
+async def apply_with_retry(client: Client, wanted: Object) -> None:
+    """Apply an object, retrying until it succeeds. A permanent rejection is only logged."""
     name, namespace = wanted["metadata"]["name"], wanted["metadata"].get("namespace")
     replaced = False
     while True:
@@ -97,15 +97,13 @@ async def insist(client: Client, wanted: Object) -> None:
             return
         except StatusError as error:
             if error.code == 422 and not replaced:
-                # As in a snapshot of a cluster that had other addresses: these never change.
+                # Addresses are immutable, and a restored snapshot may have other ones.
                 replaced = True
                 with suppress(StatusError, ActorError):
                     await client.delete(await client.kind_of(wanted), name, namespace)
                 continue
             if 400 <= error.code < 500 and error.code not in (408, 409, 429):
-                logger.warning(
-                    "the cluster goes without its %s %s: %s", wanted["kind"], name, error
-                )
+                logger.warning("continuing without the %s %s: %s", wanted["kind"], name, error)
                 return
         except ActorError:
             pass

@@ -1,9 +1,9 @@
-"""Which addresses a cluster uses for its nodes, pods and services, without root and without asking.
+"""CIDR allocation for nodes, pods and Services, without root or configuration.
 
-On Linux every 127.x.y.z can be bound unconfigured, so a cluster whose pods are real processes takes
-one free block 127.N.0.0/16 and holds it by a bound socket: two clusters on one machine, in one
-process or in several, never meet, and a killed process gives its block back. A cluster of simulated
-pods only needs numbers nobody will dial: it takes them from 10.0.0.0/8 and claims nothing.
+On Linux any 127.x.y.z can be bound without setup. A cluster whose pods are real processes takes a
+free block 127.N.0.0/16 and reserves it with a bound socket, so clusters on one host never collide
+and a killed process releases its block. Nobody connects to simulated pods, so a simulated cluster
+uses 10.0.0.0/8 and reserves nothing.
 """
 
 import ipaddress
@@ -11,7 +11,7 @@ import socket
 
 import attrs
 
-from kube_actors.api import twin
+from kube_actors.api import ipv6_counterpart
 from kube_actors.host import close_on_fork
 
 FIRST_BLOCK = 16
@@ -25,11 +25,11 @@ class NoFreeBlock(OSError):
 
 @attrs.frozen
 class AddressPlan:
-    """CIDRs as text. ``real`` says whether the addresses can be bound.
+    """The CIDRs of a cluster, as strings. ``real`` is True if the addresses can be bound.
 
-    A real plan's block N: services 127.N.0.0/20, node addresses 127.N.16.0/20, pods from
-    127.N.32.0 on in /25 (448 nodes of 126 addresses). A simulated plan: services 10.0.0.0/16, nodes
-    10.1.0.0/16, pods from 10.64.0.0 on in /24.
+    A real plan in block N has Services in 127.N.0.0/20, nodes in 127.N.16.0/20, and a /25 of pods
+    per node from 127.N.32.0 (448 nodes of 126 addresses). A simulated plan has Services in
+    10.0.0.0/16, nodes in 10.1.0.0/16, and a /24 of pods per node from 10.64.0.0.
     """
 
     services: str
@@ -45,7 +45,7 @@ class AddressPlan:
 
     @property
     def dns_address(self) -> str:
-        """The address of the ``kube-dns`` Service: the tenth, as everywhere."""
+        """The address of the ``kube-dns`` Service: by convention the tenth of the range."""
         return str(ipaddress.ip_network(self.services)[10])
 
     def node_address(self, number: int) -> str:
@@ -60,16 +60,18 @@ class AddressPlan:
         limit = ipaddress.IPv4Network((self.pods_from, 16 if self.real else 8), strict=False)
         if not block.subnet_of(limit):
             raise ValueError(f"no pod addresses left for node {number}: use fewer nodes")
-        return twin(str(block)) if self.ipv6 else str(block)
+        return ipv6_counterpart(str(block)) if self.ipv6 else str(block)
 
     @property
     def ipv6(self) -> bool:
-        """Whether it has nothing but twins."""
+        """True if the plan is IPv6-only."""
         return ":" in self.services
 
     def in_family(self, *, ipv6: bool) -> "AddressPlan":
-        """Return itself, or for ``ipv6`` the plan of its addresses' twins."""
-        twins = attrs.evolve(self, services=twin(self.services), nodes=twin(self.nodes))
+        """Return this plan, or with ``ipv6`` its IPv6 counterpart."""
+        twins = attrs.evolve(
+            self, services=ipv6_counterpart(self.services), nodes=ipv6_counterpart(self.nodes)
+        )
         return twins if ipv6 else self
 
 
@@ -83,7 +85,7 @@ def real_plan(block: int, first: int = 127) -> AddressPlan:
 
 
 class BlockClaim:
-    """A held loopback block; ``close`` gives it back."""
+    """A reserved loopback block; ``close`` releases it."""
 
     def __init__(self, block: int, holder: socket.socket) -> None:
         self.block = block
@@ -96,7 +98,7 @@ class BlockClaim:
 
 
 def claim_block(start: int = 0) -> BlockClaim:
-    """Hold the first free block, looking from ``start`` on; raises NoFreeBlock."""
+    """Reserve the first free block, searching from ``start``; raises NoFreeBlock."""
     span = LAST_BLOCK - FIRST_BLOCK + 1
     last: OSError | None = None
     for offset in range(span):

@@ -1,4 +1,4 @@
-"""What a cluster has for its pods' traffic, on loopback addresses or in a network of its own."""
+"""Pod network setup, on loopback addresses or in separate network namespaces."""
 
 import socket
 from collections.abc import AsyncIterator
@@ -15,12 +15,12 @@ from kube_actors.actor import Actor, Child, Supervisor
 from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan
-from kube_actors.cluster.addresses.dns import dns_sockets, insist, run_cluster_dns
+from kube_actors.cluster.addresses.dns import apply_with_retry, dns_sockets, run_cluster_dns
 from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
-from kube_actors.network import Fabric, NodeNetwork, carry_late
+from kube_actors.network import ClusterNetwork, NodeNetwork, forward_delayed
 from kube_actors.proxy import (
     on_loopback,
     run_load_balancer,
@@ -31,7 +31,7 @@ from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443
 _DNS_START_S = 30.0
-_NO_POLICIES = 'NetworkPolicies are not enforced here: that takes the pod network "namespaces"'
+_NO_POLICIES = 'NetworkPolicies are not enforced here: that needs the pod network "namespaces"'
 _RIGHTS = f"""
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -49,17 +49,18 @@ subjects: [{{kind: User, name: "{USER}"}}]
 
 
 @define
-class Wiring:
-    """``api`` is where pods find the API, at the ``listener`` if there is a ``fabric``.
+class PodNetwork:
+    """The pod networking resources of one cluster.
 
-    ``suffix`` ends the names of its actors, where each master has them.
+    ``api`` is the address at which pods reach the API, served by ``listener`` if there is a
+    ``fabric``. ``suffix`` is appended to actor names when each master runs its own set.
     """
 
     plan: AddressPlan
     api: tuple[str, int]
     dual_stack: bool = False
     dns: DnsSockets | None = None
-    fabric: Fabric | None = None
+    fabric: ClusterNetwork | None = None
     listener: SocketListener | None = None
     nodes: dict[str, NodeNetwork] = Factory(dict)
     suffix: str = ""
@@ -68,27 +69,29 @@ class Wiring:
 
     @property
     def unenforced(self) -> dict[str, str]:
-        """What the API is to warn of, where there is traffic at all."""
+        """API warnings, by resource, for objects that have no effect on this real network."""
         return {"networkpolicies": _NO_POLICIES} if self.plan.real and not self.fabric else {}
 
     def plan_of(self, node: NodeSpec) -> AddressPlan:
-        """Return the plan of a node's addresses; a simulated node's exist nowhere."""
+        """Return the address plan for a node; a simulated node gets fake addresses."""
         if node.runtime == "simulated":
             return SIMULATED_PLAN.in_family(ipv6=self.plan.ipv6)
         return self.plan
 
     def start_services(self, tasks: TaskGroup, root: Supervisor, client: Client) -> None:
-        """Start who answers names, and who lets this machine in."""
+        """Start cluster DNS and the controller for LoadBalancer Services."""
         tasks.start_soon(self._start_dns, root, client)
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
-            balancer = partial(run_load_balancer, apiservers=client.door.apiservers, nodes=nodes)
+            balancer = partial(
+                run_load_balancer, apiservers=client.transport.apiservers, nodes=nodes
+            )
         else:
-            balancer = partial(run_simulated_load_balancer, apiservers=client.door.apiservers)
+            balancer = partial(run_simulated_load_balancer, apiservers=client.transport.apiservers)
         root.start(Child(f"load-balancer{self.suffix}", balancer))
 
     def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
-        """Start those, and who keeps pods apart."""
+        """Start the services and, with network namespaces, NetworkPolicies and link faults."""
         self.start_services(tasks, root, client)
         if self.fabric is not None:
             tasks.start_soon(self._start_policies, root, client)
@@ -103,20 +106,22 @@ class Wiring:
 
     async def _start_dns(self, root: Supervisor, client: Client) -> None:
         if self.dns is None:
-            # No pod can ask, and most such clusters are asked by nobody else.
+            # No pod can query DNS, so start it only on the first ``resolve``.
             await self._asked.wait()
         await run_cluster_dns(root, client, self.plan.dns_address, self.dns, f"dns{self.suffix}")
         self._answering.set()
 
     async def _start_policies(self, root: Supervisor, client: Client) -> None:
         for each in objects_of(_RIGHTS):
-            await insist(client, each)
+            await apply_with_retry(client, each)
         # Every policy that restricts egress lets DNS through by these.
         dns = Peer(ip_address(self.plan.dns_address), "kube-system", {"k8s-app": "kube-dns"})
         known = partial(run_network_policies, nodes=list(self.nodes.values()), others=(dns,))
-        root.start(Child("network-policies", partial(known, apiservers=client.door.apiservers)))
+        root.start(
+            Child("network-policies", partial(known, apiservers=client.transport.apiservers))
+        )
 
-    async def _follow(self, fabric: Fabric, faults: Faults, actor: Actor) -> None:
+    async def _follow(self, fabric: ClusterNetwork, faults: Faults, actor: Actor) -> None:
         def delay_s(source: str, target: str) -> float:
             loss, late_s = links.get((source, target), (0.0, 0.0))
             return late_s if actor.random.random() >= loss else 0.0
@@ -131,7 +136,7 @@ class Wiring:
             }
             async with anyio.create_task_group() as tasks:
                 if any(late_s for _, late_s in links.values()):
-                    tasks.start_soon(carry_late, fabric, list(self.nodes.values()), delay_s)
+                    tasks.start_soon(forward_delayed, fabric, list(self.nodes.values()), delay_s)
                 await fabric.disturb(
                     {
                         way: 1 if late_s else loss
@@ -144,10 +149,12 @@ class Wiring:
 
 
 @asynccontextmanager
-async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> AsyncIterator[Wiring]:
-    """Hold it for as long as the cluster lives. Raises InvalidConfig, NoFreeBlock."""
+async def open_pod_network(
+    config: ClusterConfig, seed: int, api: tuple[str, int]
+) -> AsyncIterator[PodNetwork]:
+    """Set up the pod network for the cluster's lifetime. Raises InvalidConfig, NoFreeBlock."""
     async with AsyncExitStack() as stack:
-        wiring = Wiring(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
+        wiring = PodNetwork(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
         try:
             if config.pod_network == "namespaces":
                 await _build(wiring, config, stack)
@@ -158,10 +165,10 @@ async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> Async
         yield wiring
 
 
-async def _build(wiring: Wiring, config: ClusterConfig, stack: AsyncExitStack) -> None:
+async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStack) -> None:
     plan = wiring.plan
     wiring.fabric = fabric = stack.enter_context(
-        closing(Fabric(plan.node_address(0), dual_stack=config.dual_stack))
+        closing(ClusterNetwork(plan.node_address(0), dual_stack=config.dual_stack))
     )
     own = (
         f"address add {each} dev lo"

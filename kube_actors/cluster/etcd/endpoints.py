@@ -14,10 +14,10 @@ import anyio
 
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.apiserver.http import Limits, serve_connection
-from kube_actors.boundary import make_private_directory, write_private
 from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.keys import ClusterKeys
 from kube_actors.cluster.processes import PkiDirectory
+from kube_actors.serialization import make_private_directory, write_private
 from kube_actors.store import member_address
 from kube_actors.store.messages import ROOT, GetStatus, MemberNotFound, UpdateMember
 
@@ -101,13 +101,13 @@ def issue_certificates(
 ) -> "ClientCertificates":
     """Write ``ca.crt`` and the client ``etcd-root`` to ``directory``; return the server's TLS.
 
-    Raises PkiRefused.
+    Raises PkiError.
     """
     pki = PkiDirectory(directory)
     make_private_directory(directory)
     write_private(directory / "ca.crt", keys.authority.certificate_pem)
     for suffix in ("crt", "key"):
-        # Made anew each time, as the server's: it must not run out while nobody looks.
+        # Reissued on every start, like the server's, so that it does not expire unnoticed.
         (directory / f"etcd-{ROOT}.{suffix}").unlink(missing_ok=True)
     pki.issue_etcd_client(ROOT, now_s=time.time(), entropy=os.urandom)
     with tempfile.TemporaryDirectory() as scratch:

@@ -5,7 +5,7 @@ from typing import Any, Self
 
 import anyio
 
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.debug import FaultHit
 from kube_actors.faults import Fault
 
@@ -100,7 +100,7 @@ class FaultHandle:
 class AddedRules:
     """API fault rules that apply until ``heal``, or until their ``with`` block ends."""
 
-    def __init__(self, book: RuleBook, names: tuple[str, ...]) -> None:
+    def __init__(self, book: FaultRuleSet, names: tuple[str, ...]) -> None:
         self._book = book
         self.names = names
 

@@ -11,7 +11,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor import ActorSystem, MemoryNetwork, Supervisor, log_event
 from kube_actors.actor.loop import Timer
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.client import Client
 from kube_actors.cluster.faults.clocks import Clocks
 from kube_actors.cluster.faults.disks import ERASING, Disks
@@ -30,6 +30,7 @@ from kube_actors.faults import (
     LastingPodFault,
     LinkFault,
     OomKill,
+    Pause,
     PodKill,
     Selector,
     Target,
@@ -60,7 +61,7 @@ class Injector:
         leader: Returns the number of the master whose store member leads; 0 if none does.
     """
 
-    def __init__(self, root: Supervisor, network: MemoryNetwork, api: RuleBook) -> None:
+    def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
         system = root.runtime
         assert isinstance(system, ActorSystem)
         self._root = root
@@ -119,6 +120,9 @@ class Injector:
                 handle = self._begin(fault, *self._resolve(fault), for_s)
             finally:
                 self._pods.known.clear()
+        return self._expire(handle, for_s)
+
+    def _expire(self, handle: FaultHandle, for_s: float | None) -> FaultHandle:
         if for_s is not None:
             handle.for_s = for_s
             self._timers[handle.id] = self._system.timers.after(for_s, handle.heal)
@@ -215,6 +219,8 @@ class Injector:
             return "it runs no member of the embedded store"
         if spec.group == "process" and self._processes.supervisor_of(name) is None:
             return "it has no supervisor"
+        if isinstance(fault, Pause) and name in self.machines and self.machines[name].uses_cri:
+            return "it uses a CRI runtime, which cannot pause its pods"
         if isinstance(fault, Crash) and not self._processes.is_running(name):
             return "it is not running"
         return ""

@@ -22,6 +22,7 @@ class Machine:
         trouble: Why its disk cannot be used, according to the last attempt.
         shut_down: For a node that is up: ends its pods, then calls its argument.
         labels: A node's configured labels.
+        uses_cri: Whether it is a node whose pods run in a CRI engine.
         runtime: A node's container runtime while it is up.
         cache: The watch cache of a master's latest API server.
     """
@@ -31,6 +32,7 @@ class Machine:
     trouble: str = ""
     shut_down: Callable[[Callable[[], None]], None] | None = None
     labels: Mapping[str, str] = attrs.field(factory=dict)
+    uses_cri: bool = False
     runtime: ContainerRuntime | None = None
     pods: PodFaults = attrs.field(factory=PodFaults)
     cache: WatchCache | None = None

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import kube_actors.faults as kinds
 from kube_actors.actor import MemoryNetwork, Supervisor, log_event
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.cluster.faults.disks import ERASING
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import Injector
@@ -32,7 +32,7 @@ class Faults(Injector):
     A target is a selector or a list of them; ``kube_actors.faults`` describes both.
     """
 
-    def __init__(self, root: Supervisor, network: MemoryNetwork, api: RuleBook) -> None:
+    def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
         super().__init__(root, network, api)
         self._settings: dict[tuple[str, tuple[str, ...]], FaultHandle] = {}
 
@@ -56,8 +56,14 @@ class Faults(Injector):
         return self._begin(fault, (running,))
 
     def pause(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Hold all that the target sends and receives; a node's pods stop too."""
-        return self.inject(kinds.Pause(target), for_s)
+        """Hold all that the target sends and receives; a node's pods stop too.
+
+        Unlike ``inject``, this accepts a node with a CRI runtime, whose pods keep running.
+        """
+        fault = kinds.Pause(target)
+        kinds.check_duration(fault, for_s)
+        groups, _ = self._resolve(kinds.Kill(target))
+        return self._expire(self._begin(fault, groups, (), for_s), for_s)
 
     def shutdown(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
         """Have a node end its pods and power off. Raises ValueError unless it is a node and up."""

@@ -1,12 +1,12 @@
-"""Masters and nodes in processes of their own: how they know each other, and what runs in each.
+"""Multi-process clusters: each master and node runs in its own process.
 
-The same actors as in one process, over TCP with certificates from one directory.
+The actors are the same as in one process, connected over TCP with certificates from one directory.
 """
 
 from kube_actors.cluster.processes.join import parse_endpoint, parse_join
 from kube_actors.cluster.processes.master import MasterOptions, MasterProcess
 from kube_actors.cluster.processes.node import NodeOptions, NodeProcess
-from kube_actors.cluster.processes.pki_directory import PkiDirectory, PkiRefused
+from kube_actors.cluster.processes.pki_directory import PkiDirectory, PkiError
 
 __all__ = [
     "MasterOptions",
@@ -14,7 +14,7 @@ __all__ = [
     "NodeOptions",
     "NodeProcess",
     "PkiDirectory",
-    "PkiRefused",
+    "PkiError",
     "parse_endpoint",
     "parse_join",
 ]

@@ -19,14 +19,13 @@ from kube_actors.actor.loop import HostClock
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
+from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.apiserver.who import kubeconfig, server_context
-from kube_actors.boundary import make_private_directory
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import (
-    Wiring,
-    dns_place,
+    PodNetwork,
+    dns_endpoint,
     dns_sockets,
     real_plan,
     run_api_endpoint,
@@ -39,46 +38,48 @@ from kube_actors.cluster.config import (
     InvalidConfig,
     Timings,
     check_election,
-    masters_refused,
+    master_count_error,
 )
+from kube_actors.cluster.dashboard import InspectionHandler
 from kube_actors.cluster.directory import (
-    DirectoryRefused,
+    DataDirectoryError,
     cluster_directory,
-    keep_masters,
-    keep_number,
-    kept_number,
+    read_stored_number,
+    record_master_count,
+    store_number,
 )
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.front_door import FrontDoor, dialled, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
-from kube_actors.cluster.looking import Lookout
+from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, connect_host
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.join import Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
-from kube_actors.cluster.processes.refusals import refusals
+from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ClusterStatus, MasterState, Nothing
 from kube_actors.scheduler import SchedulerConfiguration
+from kube_actors.serialization import make_private_directory
 from kube_actors.store import FileDisk
 from kube_actors.store.disk import Identity, IdentityFile
 
 READY_POLL_S = 0.02
 DISK_LOOP_S = 0.005
-"""How long a write may keep this process waiting before the disk is given a thread."""
+"""How long a disk write may block the event loop before writes move to a thread."""
 COMMIT_NOTICE_S = 0.003
-"""What other masters may learn later of a write, for half the messages of a busy store."""
+"""Delay of commit notifications to followers; it halves the messages of a busy store."""
 
 
 @attrs.frozen(kw_only=True)
 class MasterOptions:
-    """``listen`` is where the API is served; ``data_dir`` is this master's alone.
+    """Options of a master process.
 
-    A master that joins a running cluster votes as soon as it has caught up, a ``learner`` when
-    somebody promotes it. ``client_urls`` is where it serves etcd's API. Over ``quota_bytes`` the
-    store takes nothing more (0: no limit).
+    ``listen`` is the API address; ``data_dir`` must not be shared. A master that joins a running
+    cluster becomes a voter once it has caught up; a ``learner`` only when it is promoted.
+    ``client_urls`` is where it serves etcd's API. Above ``quota_bytes`` the store rejects writes
+    (0: no limit).
     """
 
     name: str
@@ -97,10 +98,10 @@ class MasterOptions:
 
 
 class MasterProcess:
-    """``async with MasterProcess(options) as master: await master.ready()``.
+    """A master that runs in its own process.
 
-    Raises InvalidConfig, PkiRefused and DirectoryRefused when it cannot be built as asked, OSError
-    when an address cannot be bound.
+    Use ``async with MasterProcess(options) as master: await master.ready()``. Raises InvalidConfig,
+    PkiError or DataDirectoryError for unusable options, and OSError if an address cannot be bound.
     """
 
     def __init__(self, options: MasterOptions) -> None:
@@ -112,15 +113,15 @@ class MasterProcess:
         self.network: TcpNetwork
         self.client: Client
         self.health: Health
-        self.app: FrontDoor
+        self.app: ApiLoadBalancer
         self.url = ""
         self.removed = anyio.Event()
-        """The group has removed this master: it has nothing more to do."""
+        """Set when the Raft group has removed this master."""
         self._joined = anyio.Event()
         self._machine = Machine(f"master/{self.number}")
         self._reached_at: tuple[str, int]
         self._keys: ClusterKeys
-        self._wiring: Wiring
+        self._wiring: PodNetwork
 
     async def __aenter__(self) -> "MasterProcess":
         self._life = self._live()
@@ -131,12 +132,12 @@ class MasterProcess:
 
     @property
     def cluster(self) -> int:
-        """The number of the cluster, which no other one has."""
+        """The cluster's unique id."""
         return cluster_number(self._keys.authority)
 
     @property
     def masters(self) -> int:
-        """How many there are, as far as this one knows."""
+        """The number of masters that this one knows of."""
         return len(self.master_list.places)
 
     async def ready(self) -> None:
@@ -146,7 +147,7 @@ class MasterProcess:
             await self.health.refresh()
 
     def missing(self) -> str:
-        """Say what is not there yet; "" when everything is."""
+        """Return why this master is not ready, or "" if it is."""
         if self._machine.trouble:
             return self._machine.trouble
         if not self.health.leader:
@@ -175,7 +176,7 @@ class MasterProcess:
         }
         nodes = await node_states(self.client, self._knows_node)
         return ClusterStatus(
-            self.health.describe(), masters, nodes, dns_place(self._wiring.dns)
+            self.health.describe(), masters, nodes, dns_endpoint(self._wiring.dns)
         ).plain()
 
     def _knows_node(self, name: str) -> bool:
@@ -199,7 +200,7 @@ class MasterProcess:
             _keep_cluster(directory, self.cluster, options.pki)
             _keep_place(directory, options.join, name, promote=not options.learner)
             api = await self._listen()
-            self._wiring = Wiring(plan, options.listen, dns=dns, suffix=f"/{self.number}")
+            self._wiring = PodNetwork(plan, options.listen, dns=dns, suffix=f"/{self.number}")
             async with (
                 api,
                 TcpNetwork(
@@ -234,10 +235,10 @@ class MasterProcess:
 
     def _begin(self, system: ActorSystem, root: Supervisor, directory: Path) -> None:
         actor = self.actor
-        # Its own alone: another one may be stopped, and would keep the status waiting.
+        # Use only the local API server: a stopped peer would block the status.
         apiservers = (Address(f"apiserver/{self.number}"),)
-        self.app = FrontDoor(ADMIN_GROUP, self._keys.admin_token, self._debug)
-        self._lookout = Lookout(actor, self.app, None)
+        self.app = ApiLoadBalancer(ADMIN_GROUP, self._keys.admin_token, self._debug)
+        self._lookout = InspectionHandler(actor, self.app, None)
         self._administration = StoreAdministration(actor, self.masters, _refuse_rebuild)
         self.client = Client(actor, apiservers, user=ADMIN_USER, groups=(ADMIN_GROUP,))
         self.health = Health(actor, self.masters, self.app)
@@ -247,7 +248,7 @@ class MasterProcess:
         plan = MasterPlan(
             number=self.number,
             masters=max(self.options.join.places),
-            founders=kept_number(directory, "masters") or 0,
+            founders=read_stored_number(directory, "masters") or 0,
             timings=self.options.timings,
             disk=lambda: disk,
             api=self._api_config(),
@@ -293,8 +294,8 @@ class MasterProcess:
     async def _listen(self) -> Any:
         host, port = self.options.listen
         listener = await anyio.create_tcp_listener(local_host=host, local_port=port, backlog=1024)
-        self._reached_at = reached_at(listener)
-        self.url = f"https://{with_port(dialled(host), self._reached_at[1])}"
+        self._reached_at = advertised_address(listener)
+        self.url = f"https://{with_port(connect_host(host), self._reached_at[1])}"
         return listener
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
@@ -303,7 +304,7 @@ class MasterProcess:
             return await self.status()
         if what.startswith("store/"):
             return await self._administration.answer(what.removeprefix("store/"), asked)
-        if what in Lookout.QUESTIONS:
+        if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)
         if what == "chaos":
             raise ValueError(
@@ -313,42 +314,42 @@ class MasterProcess:
 
 
 def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
-    """Keep whose data this is; raises DirectoryRefused when it is another cluster's.
+    """Record the cluster id; raises DataDirectoryError if the directory is another cluster's.
 
-    A member that found itself among strangers would take their log for the sequel of its own.
+    Otherwise a member could mistake another cluster's log for the continuation of its own.
     """
-    kept = kept_number(directory, "cluster")
+    kept = read_stored_number(directory, "cluster")
     if kept is None:
-        keep_number(directory, "cluster", cluster)
+        store_number(directory, "cluster", cluster)
     elif kept != cluster:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} holds the data of another cluster than that of {pki.path}/ca.crt: give "
             "the --data-dir or the --pki that belongs here, or an empty --data-dir"
         )
 
 
 def _keep_place(directory: Path, join: Join, name: str, *, promote: bool) -> None:
-    """Keep which member's log this is; raises DirectoryRefused when it is another's.
+    """Record the master number; raises DataDirectoryError if the directory is another master's.
 
-    In a new directory of a master that joins a running cluster the store begins empty, as the
-    member that the group has added.
+    A master that joins a running cluster with a new directory starts with an empty store, as the
+    member that the group added.
     """
     number, founders = join.number(name), len(join.founders)
-    kept = kept_number(directory, "number")
+    kept = read_stored_number(directory, "number")
     joining = kept is None and name in join.numbers
     if not join.numbers:
-        keep_masters(directory, founders)
+        record_master_count(directory, founders)
     elif kept is None and not joining:
         if founders not in MASTER_COUNTS:
-            raise InvalidConfig(masters_refused(founders))
-        keep_masters(directory, founders)
+            raise InvalidConfig(master_count_error(founders))
+        record_master_count(directory, founders)
     if kept is None:
         if joining:
             # Before the number, which says that this is done.
             _join_as(directory / "store", number, promote=promote)
-        keep_number(directory, "number", number)
+        store_number(directory, "number", number)
     elif kept != number:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} holds the data of master {kept}, this is master {number}: every master "
             f"has a directory of its own, and keeps its number: --join {name}@{kept}=HOST:PORT"
         )
@@ -360,7 +361,7 @@ def _join_as(store: Path, number: int, *, promote: bool) -> None:
 
 
 def _check_host(options: MasterOptions) -> None:
-    host = dialled(options.listen[0])
+    host = connect_host(options.listen[0])
     hosts = options.pki.hosts(options.name)
     if host not in hosts:
         raise InvalidConfig(

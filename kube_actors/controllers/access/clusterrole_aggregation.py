@@ -1,7 +1,7 @@
-"""Fills ClusterRoles that have an ``aggregationRule`` with the rules of those they choose.
+"""ClusterRole aggregation controller: fills in the rules of roles with an ``aggregationRule``.
 
-Any role may be chosen by any other, so every change wakes all that gather; there are few. A role
-that gathers may be gathered itself: its own write wakes those above it. Source:
+Any role may be selected by any other, so every change enqueues all aggregating roles; there are
+few. Aggregation can nest: a role's own update enqueues the roles that select it. Source:
 pkg/controller/clusterroleaggregation.
 """
 
@@ -37,15 +37,15 @@ class RoleRecord(Record):
 
 
 @frozen
-class Gathering:
-    """A role that gathers others, and the rules that it should have."""
+class AggregationState:
+    """An aggregating ClusterRole and its desired rules."""
 
     role: RoleRecord
     wanted: bytes
 
 
 def role_record(obj: Object) -> RoleRecord:
-    """Keep what a role gives and what it gathers."""
+    """Cache a role's labels, rules and aggregation selectors."""
     rule = obj.get("aggregationRule")
     selectors = kept_json(rule.get("clusterRoleSelectors") or []) if rule is not None else b""
     return RoleRecord(*identity(obj), labels_of(obj), kept_json(obj.get("rules") or []), selectors)
@@ -56,27 +56,27 @@ def _gathers(role: RoleRecord) -> tuple[str, ...]:
 
 
 def gathering_keys(view: View, old: RoleRecord | None, new: RoleRecord | None) -> tuple[Key, ...]:
-    """Wake every role that gathers, unless nothing changed."""
+    """Enqueue every aggregating role, unless nothing changed."""
     if old == new:
         return ()
     return tuple(role.name for role in view.indexed("clusterroles", "gathers", "yes"))
 
 
-def gather(view: View, key: Key) -> Gathering | None:
-    """Put together what one role should have."""
+def gather(view: View, key: Key) -> AggregationState | None:
+    """Compute one role's aggregated rules."""
     role = view.get("clusterroles", "", key)
     if role is None or not role.selectors:
         return None
     known = (
         (each.name, each.labels, orjson.loads(each.rules)) for each in view.values("clusterroles")
     )
-    return Gathering(
+    return AggregationState(
         role, kept_json(aggregated_rules(role.name, orjson.loads(role.selectors), known))
     )
 
 
-def reconcile(state: Gathering, _round: Round) -> tuple[Effect, ...]:
-    """Replace the role's rules if they are others."""
+def reconcile(state: AggregationState, _round: Round) -> tuple[Effect, ...]:
+    """Replace the role's rules if they differ from the aggregated ones."""
     role = state.role
     if role.rules == state.wanted:
         return ()
@@ -84,7 +84,7 @@ def reconcile(state: Gathering, _round: Round) -> tuple[Effect, ...]:
     return (Patch("ClusterRole", "", role.name, body, gone_ok=True),)
 
 
-CLUSTERROLE_AGGREGATION: Controller[Gathering] = Controller(
+CLUSTERROLE_AGGREGATION: Controller[AggregationState] = Controller(
     name="clusterrole-aggregation",
     account="clusterrole-aggregation-controller",
     watches=(Watch("clusterroles", role_record, gathering_keys, {"gathers": _gathers}),),

@@ -1,6 +1,6 @@
-"""Says in the status of every ValidatingAdmissionPolicy what its expressions get wrong.
+"""ValidatingAdmissionPolicy status controller: reports CEL type-checking warnings.
 
-Checked are those about built-in kinds, once for each generation. Source:
+Expressions on built-in kinds are checked once per generation. Source:
 pkg/controller/validatingadmissionpolicystatus.
 """
 
@@ -26,7 +26,7 @@ _PLURAL = "validatingadmissionpolicies"
 
 @frozen
 class PolicyRecord(Record):
-    """A policy's generation, and what its status says of it; None once that is up to date."""
+    """A policy's generation and type warnings; ``warnings`` is None if the status is current."""
 
     generation: int
     warnings: tuple[tuple[str, str], ...] | None
@@ -43,7 +43,7 @@ def policy_record(obj: Object) -> PolicyRecord:
 
 
 def policy_keys(_view: View, _: PolicyRecord | None, new: PolicyRecord | None) -> tuple[Key, ...]:
-    """Wake a policy whose status is behind."""
+    """Enqueue a policy whose status is behind."""
     return (new.name,) if new is not None and new.warnings is not None else ()
 
 

@@ -1,9 +1,8 @@
-"""Fills Secrets of type ``kubernetes.io/service-account-token``, and takes them with their account.
+"""Tokens controller: populates ``kubernetes.io/service-account-token`` Secrets.
 
-Each names its account by an annotation and gets a token that lasts as long as it does, the
-cluster's certificate and its namespace. A view may be behind: an account that it does not show is
-looked up live before its Secret is deleted. Source: ``pkg/controller/serviceaccount``, the tokens
-controller.
+Each Secret names its account in an annotation, and gets the CA certificate, its namespace and a
+token valid for the Secret's lifetime. It is deleted with its account, after a live lookup because
+the cache may be stale. Source: ``pkg/controller/serviceaccount``.
 """
 
 import base64
@@ -36,7 +35,7 @@ ACCOUNT, UID = "kubernetes.io/service-account.name", "kubernetes.io/service-acco
 
 @frozen
 class TokenSecret(Record):
-    """Whose token a Secret is for; of what it holds, what is not secret, and whether it has one."""
+    """A token Secret: its account, its non-secret data, and whether it holds a token."""
 
     account: str
     account_uid: str
@@ -51,8 +50,8 @@ class TokenSecret(Record):
 
 
 @frozen
-class Kept:
-    """A Secret, the uid of its account as the view shows it, and what it should hold."""
+class TokenSecretState:
+    """Reconcile input: a Secret, its account's cached UID, the CA certificate and the signer."""
 
     secret: TokenSecret
     uid: str
@@ -61,7 +60,7 @@ class Kept:
 
 
 def token_secret(obj: Object) -> TokenSecret:
-    """Keep what tells whether a Secret is complete."""
+    """Cache what tells whether a Secret is complete."""
     told = obj["metadata"].get("annotations") or {}
     data = obj.get("data") or {}
     return TokenSecret(
@@ -74,7 +73,7 @@ def token_secret(obj: Object) -> TokenSecret:
     )
 
 
-def reconcile(state: Kept, round_: Round) -> tuple[Effect, ...]:
+def reconcile(state: TokenSecretState, round_: Round) -> tuple[Effect, ...]:
     """Fill a Secret, or delete the one of an account that is gone."""
     secret, uid = state.secret, state.uid
     if not uid or secret.account_uid not in ("", uid):
@@ -113,15 +112,17 @@ def _keys_of_account(view: View, old: Record | None, new: Record | None) -> list
     return [key_of(secret.namespace, secret.name) for secret in found]
 
 
-def secret_tokens(sign: SignToken | None, certificate: str) -> Controller[Kept]:
-    """Make the controller; ``certificate`` is the cluster's CA as PEM."""
+def secret_tokens(sign: SignToken | None, certificate: str) -> Controller[TokenSecretState]:
+    """Create the controller; ``certificate`` is the cluster's CA as PEM."""
 
-    def gather(view: View, key: str) -> Kept | None:
+    def gather(view: View, key: str) -> TokenSecretState | None:
         secret = view.get("secrets", *split_key(key))
         if secret is None:
             return None
         account = view.get("serviceaccounts", secret.namespace, secret.account)
-        return Kept(secret, account.uid if account is not None else "", certificate, sign)
+        return TokenSecretState(
+            secret, account.uid if account is not None else "", certificate, sign
+        )
 
     return Controller(
         name="serviceaccount-token",

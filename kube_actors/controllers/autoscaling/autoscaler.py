@@ -1,7 +1,7 @@
 """The HorizontalPodAutoscaler controller: reads a workload's scale and metrics, and resizes it.
 
-Each autoscaler is judged every fifteen seconds. Of several metrics the one that wants the most pods
-decides; one that cannot be read stops it from shrinking. Reasons and messages are Kubernetes'
+Each HPA is reconciled every 15 seconds. The metric that proposes the most replicas wins; an
+unreadable metric prevents scaling down. Reasons and messages are Kubernetes'
 (pkg/controller/podautoscaler/horizontal.go).
 """
 
@@ -20,6 +20,13 @@ from kube_actors.api import (
 )
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import parse_label_selector
+from kube_actors.controllers.autoscaling.behavior import (
+    Moment,
+    ScaleHistory,
+    limit,
+    longest_s,
+    stabilize,
+)
 from kube_actors.controllers.autoscaling.metrics import (
     NoProposal,
     Proposal,
@@ -28,7 +35,6 @@ from kube_actors.controllers.autoscaling.metrics import (
     propose,
     questions,
 )
-from kube_actors.controllers.autoscaling.pace import Moment, Past, limit, longest_s, stabilize
 from kube_actors.controllers.autoscaling.replicas import NoReading, Tolerance
 from kube_actors.controllers.loop import (
     Announce,
@@ -59,21 +65,21 @@ PERIOD_S = 15.0
 
 @frozen
 class Autoscaler(Whole):
-    """An autoscaler kept whole, and its ``spec`` as JSON: its status wakes nobody."""
+    """A cached HPA, with its ``spec`` as JSON so that status-only changes can be ignored."""
 
     spec: bytes
 
 
 @frozen
 class Scaling:
-    """An autoscaler, and the names of all that are about the same workload."""
+    """An HPA and the names of all HPAs that target the same workload."""
 
     autoscaler: Object
     rivals: tuple[str, ...] = ()
 
 
 class Stopped(Exception):
-    """This round ends here, with ``condition`` False and ``events``."""
+    """Aborts this reconcile, setting ``condition`` to False and emitting ``events``."""
 
     def __init__(self, condition: str, reason: str, message: str, *, event: str = "") -> None:
         super().__init__(message)
@@ -82,18 +88,18 @@ class Stopped(Exception):
 
 
 class _Judgement:
-    """One round about one autoscaler: gathers what its status is going to say."""
+    """One reconcile of one HPA; accumulates its new status."""
 
     def __init__(self, scaling: Scaling, round_: Round) -> None:
         autoscaler, self.rivals = scaling.autoscaler, scaling.rivals
         self.spec, self.round = autoscaler["spec"], round_
         self.owner: Reference = reference_to(autoscaler)
         self.status: dict[str, Any] = {"desiredReplicas": 0, **(autoscaler.get("status") or {})}
-        self.past: Past = round_.memory or Past()
+        self.past: ScaleHistory = round_.memory or ScaleHistory()
         self.refusal = next((each.message for each in round_.failures("update", kind="Scale")), "")
         if self.refusal:
             # What was remembered as a change has not come about.
-            self.past = Past(self.past.recommended, self.past.changed[:-1])
+            self.past = ScaleHistory(self.past.recommended, self.past.changed[:-1])
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition."""
@@ -137,7 +143,7 @@ class _Judgement:
         return Tolerance(**shares)
 
     def by_metrics(self, scale: Scale) -> tuple[int, str, list[Effect]]:
-        """Give what the metrics call for, the one that decides, and events; raises Stopped."""
+        """Return what the metrics call for, the one that decides, and events; raises Stopped."""
         if not scale.selector:
             text = "the HPA target's scale is missing a selector"
             raise Stopped("ScalingActive", "InvalidSelector", text, event="selector is required")
@@ -193,13 +199,13 @@ class _Judgement:
         return judged
 
     def paced(self, current: int, wanted: int, bounds: tuple[int, int]) -> int:
-        """Slow a change down, and remember what was recommended."""
+        """Apply stabilization and rate limits, and record the recommendation."""
         behavior, now_s = self.spec.get("behavior") or {}, self.round.now_s
         known = self.past.since(now_s - longest_s(behavior))
         recommended = known.recommended or (Moment(now_s, current),)
-        known = Past(recommended, known.changed)
+        known = ScaleHistory(recommended, known.changed)
         stable = stabilize(behavior, current, wanted, known, now_s)
-        self.past = Past((*recommended, Moment(now_s, wanted)), known.changed)
+        self.past = ScaleHistory((*recommended, Moment(now_s, wanted)), known.changed)
         self.say("AbleToScale", "True", stable.reason, stable.message)
         found = limit(behavior, current, stable.replicas, bounds, known, now_s)
         limited = "False" if found.replicas == stable.replicas else "True"
@@ -208,7 +214,7 @@ class _Judgement:
 
 
 def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
-    """Judge an autoscaler, and resize its workload."""
+    """Evaluate an HPA's metrics and scale its target."""
     autoscaler = scaling.autoscaler
     if autoscaler["metadata"].get("deletionTimestamp"):
         return ()
@@ -265,7 +271,7 @@ def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str)
         judged.say("AbleToScale", "True", "SucceededRescale", text)
         judged.status["lastScaleTime"] = judged.round.timestamp
     moment = Moment(judged.round.now_s, wanted - current)
-    judged.past = Past(judged.past.recommended, (*judged.past.changed, moment))
+    judged.past = ScaleHistory(judged.past.recommended, (*judged.past.changed, moment))
     said = f"New size: {wanted}; reason: {why}"
     told = Announce(
         judged.owner, "SuccessfulRescale", said, "FailedRescale", said + "; error: {error}"
@@ -277,7 +283,7 @@ def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str)
 
 
 def autoscaler_record(obj: Object) -> Autoscaler:
-    """Keep an autoscaler whole."""
+    """Cache an autoscaler whole."""
     kept = whole(obj)
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return Autoscaler(*where, kept.blob, kept_json(obj.get("spec") or {}))
@@ -292,7 +298,7 @@ def _target(autoscaler: Autoscaler) -> tuple[str, ...]:
 
 
 def gather(view: View, key: str) -> Scaling | None:
-    """Give the autoscaler, and who else is about the same workload."""
+    """Return the HPA and the names of all HPAs with the same target."""
     record: Autoscaler | None = view.get("horizontalpodautoscalers", *split_key(key))
     about = () if record is None else _target(record)
     if record is None or not about:

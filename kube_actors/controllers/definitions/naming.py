@@ -1,6 +1,6 @@
-"""Accepts the names of CustomResourceDefinitions, a whole group in one decision.
+"""CRD naming controller: accepts the names of a whole API group in one reconcile.
 
-So two definitions never get one name, and a name that is freed goes at once to who waits for it.
+Two CRDs therefore never get the same name, and a freed name passes at once to a waiting CRD.
 """
 
 from attrs import frozen
@@ -23,7 +23,7 @@ def _groups(record: Whole) -> tuple[str, ...]:
 
 
 def group_keys(_view: View, old: Whole | None, new: Whole | None) -> tuple[Key, ...]:
-    """Wake the group of a definition that came, changed or went."""
+    """Enqueue the group of a definition that came, changed or went."""
     record = new if new is not None else old
     return () if record is None or old == new else _groups(record)
 

@@ -1,9 +1,8 @@
-"""Carries out effects through the API server and turns its errors into policy.
+"""Effect executor: sends a reconcile's effects to the API server and classifies errors.
 
-The taxonomy is the policy: gone already is done; a conflict or a name that something else has means
-the view was old, so the key is asked again; a namespace on its way out takes no new objects and
-needs none; anything else is a failure that is remembered, told by an event, and tried again with
-backoff. What was written is reported so that the loop can wait until its view shows it.
+Already deleted counts as success. A conflict or a taken name means a stale cache, so the key is
+retried. Creates in a terminating namespace are dropped. Any other error is recorded, reported as an
+event and retried with backoff. Writes are returned so that the loop can wait for its cache.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -44,7 +43,7 @@ from kube_actors.controllers.loop.effects import (
     Update,
     Write,
 )
-from kube_actors.controllers.loop.fences import Written
+from kube_actors.controllers.loop.expectations import Written
 from kube_actors.controllers.loop.records import controller_uid
 
 _APPLY = {"merge": merge_patch, "json": json_patch}
@@ -55,13 +54,13 @@ _FAILURES = (StatusError, ActorError, UnknownKind)
 
 
 class Api(Protocol):
-    """What execution needs of the client."""
+    """The client methods that the executor uses."""
 
     async def raw(self, request: ApiRequest) -> ApiResponse:
         """Send any request; the response may be a failure."""
 
     async def discover(self) -> Kinds:
-        """Give every kind that is served now."""
+        """Return every kind that is served now."""
 
     async def list(
         self,
@@ -71,7 +70,9 @@ class Api(Protocol):
         field_selector: str = "",
         limit: int = 0,
     ) -> Object:
-        """Give the List of a kind, its first ``limit`` objects; no namespace means all of them."""
+        """Return the List of a kind, its first ``limit`` objects; no namespace means all
+        of them.
+        """
 
     async def create(self, obj: Object) -> Object:
         """Make an object; raises StatusError (AlreadyExists) for a name that is taken."""
@@ -109,10 +110,10 @@ class Api(Protocol):
 
 
 class Shown(Protocol):
-    """What execution needs of the view: the objects that are written by update."""
+    """The cache methods that the executor uses to turn patches into updates."""
 
     def updated(self, kind: str) -> bool:
-        """Tell whether patches of a kind go out as updates."""
+        """Check whether patches of a kind go out as updates."""
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
         """Give an object of such a kind, None if the view does not show it."""
@@ -124,7 +125,9 @@ Record = Callable[[Reference, str, str, str], None]
 
 @define
 class Outcome:
-    """What came of some effects; ``stale``: a failure casts doubt on the whole decision."""
+    """The result of executing effects; ``stale`` means a failure invalidates the whole
+    reconcile.
+    """
 
     failures: list[Failure] = Factory(list)
     stale: bool = False
@@ -378,7 +381,7 @@ def _described(effect: Write) -> tuple[str, str, str]:
 
 
 def _is_settled(effect: Write, error: Exception) -> bool:
-    """Tell whether the error says that nothing is left to do."""
+    """Check whether the error says that nothing is left to do."""
     if not isinstance(error, StatusError):
         return False
     if isinstance(effect, Create):

@@ -1,9 +1,8 @@
-"""The one loop that serves every controller: events → keys → queue → decide → effects.
+"""The reconcile loop of every controller: events → keys → work queue → reconcile → effects.
 
-It promises that a key is decided by one worker at a time, that it is not decided again before the
-view shows what it wrote, that a failed key is tried again with growing delay, and that no events
-make a key go faster than its pace. It is level-triggered: a decision sees the state, never the
-event. Anything a controller raises crashes the actor; its supervisor starts it anew.
+One worker at a time handles a key. A key is not reconciled again before the cache shows its writes,
+is retried with backoff on failure, and is rate limited. The loop is level-triggered: a reconcile
+sees state, never the event. An exception crashes the actor, and its supervisor restarts it.
 """
 
 from collections.abc import Callable
@@ -27,9 +26,9 @@ from kube_actors.controllers.loop.controller import Controller, Failure, Key, Ro
 from kube_actors.controllers.loop.custom_kinds import CustomKinds
 from kube_actors.controllers.loop.effects import Question, Reference, Remember
 from kube_actors.controllers.loop.execution import Executor, Outcome, resource_of
-from kube_actors.controllers.loop.fences import Fences
+from kube_actors.controllers.loop.expectations import Expectations
 from kube_actors.controllers.loop.informer_view import InformerView
-from kube_actors.controllers.loop.pace import Pace
+from kube_actors.controllers.loop.rate_limiter import KeyRateLimiter
 
 QUESTION_ROUNDS_MAX = 8
 _REQUEUE_AFTER_FAILURE_S_MIN = 1.0
@@ -52,9 +51,13 @@ class Loop:
         self._queue = queue
         self._executor = executor
         self._clock = clock
-        self._fences = Fences(view.by_resource, patience_s)
+        self._fences = Expectations(view.by_resource, patience_s)
         self._failures: dict[Key, Failure] = {}
-        self._pace = Pace(controller.interval_s, burst=1) if controller.interval_s else Pace()
+        self._pace = (
+            KeyRateLimiter(controller.interval_s, burst=1)
+            if controller.interval_s
+            else KeyRateLimiter()
+        )
         self._deferred: dict[Key, None] = {}
         self._gone: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}
@@ -80,7 +83,7 @@ class Loop:
             self.enqueue(key)
 
     def enqueue(self, key: Key) -> None:
-        """Queue a key now, or for when its pace allows."""
+        """Queue a key now, or when its rate limit allows."""
         self.needed.set()
         wait_s = self._pace.wait_s(key, self._clock.monotonic())
         if wait_s <= 0:
@@ -116,7 +119,7 @@ class Loop:
         self._settle(key, outcome)
 
     async def _decide(self, key: Key) -> Outcome | None:
-        """Decide and execute until no question is open; None when there is nothing to decide."""
+        """Reconcile and execute until no live read is pending; None if there is nothing to do."""
         total = Outcome()
         for _ in range(QUESTION_ROUNDS_MAX):
             state = self._controller.gather(self._view, key)
@@ -180,7 +183,7 @@ class Loop:
 async def run_controller(
     actor: Actor, controller: Controller[Any], config: ControllersConfig, metrics: Metrics
 ) -> None:
-    """Serve one controller until cancelled; its queue is told to ``metrics``."""
+    """Run one controller until cancelled, reporting its work queue to ``metrics``."""
     watcher = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     client = watcher
     if controller.account:

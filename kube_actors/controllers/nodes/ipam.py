@@ -1,7 +1,7 @@
-"""Gives a block of pods' addresses to each Node that comes without one (pkg/controller/nodeipam).
+"""Node IPAM controller: assigns a pod CIDR to each Node without one (pkg/controller/nodeipam).
 
-Our kubelets bring theirs, from the cluster's plan; these are from a range beside it. The search
-begins at a hash of the node's name, so it costs the same however many blocks are given.
+Our kubelets register with their own CIDR; these come from a separate range. The search starts at a
+hash of the node's name, so its cost does not grow with the number of assigned CIDRs.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -12,7 +12,7 @@ from zlib import crc32
 
 from attrs import frozen
 
-from kube_actors.api import Object, stacked, twin, untwinned
+from kube_actors.api import Object, ipv6_counterpart, stacked, untwinned
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -46,7 +46,7 @@ class NodeBlocks(Record):
 
 @frozen
 class Allocation:
-    """Nodes that wait, and how many others hold the block of these leading bits."""
+    """Nodes waiting for a CIDR, and a count of the nodes that hold a given bit prefix."""
 
     waiting: Sequence[NodeBlocks]
     holders: Callable[[str], int]
@@ -59,7 +59,7 @@ def _bits(block: IPv4Network) -> str:
 
 
 def node_blocks(obj: Object) -> NodeBlocks:
-    """Keep what a Node takes of the range."""
+    """Cache what a Node takes of the range."""
     given, held = (obj.get("spec") or {}).get("podCIDRs") or (), []
     for text in given:
         with suppress(ValueError):
@@ -69,9 +69,10 @@ def node_blocks(obj: Object) -> NodeBlocks:
 
 
 def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
-    """Give some of those that wait a block each; what that changes brings on the next.
+    """Assign CIDRs to a batch of waiting nodes; the resulting events trigger the next batch.
 
-    One that was tried stays that node's while it waits: a write without an answer may yet show.
+    A CIDR stays reserved for its node while that waits: a write with a lost response may still
+    appear.
     """
     tried: dict[str, IPv4Network] = dict(round_.memory or ())
     given = {n.uid: b for n in state.waiting if (b := tried.get(n.uid)) and _is_free(state, b)}
@@ -86,7 +87,7 @@ def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
             break
         given[node.uid] = block
         taken.add(block)
-        first = twin(str(block)) if state.ipv6_alone else str(block)
+        first = ipv6_counterpart(str(block)) if state.ipv6_alone else str(block)
         spec = {"podCIDR": first, "podCIDRs": stacked(first, state.dual_stack)}
         body = {"metadata": {"uid": node.uid}, "spec": spec}
         patches.append(Patch("Node", "", node.name, body, gone_ok=True))
@@ -99,7 +100,7 @@ def _is_free(state: Allocation, block: IPv4Network) -> bool:
 
 
 def first_block(name: str) -> int:
-    """Give the number of the block that a node of this name gets, if it is free."""
+    """Return the number of the block that a node of this name gets, if it is free."""
     return crc32(name.encode()) % _BLOCKS
 
 
@@ -114,7 +115,7 @@ def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
 
 
 def gather(dual_stack: bool, ipv6_alone: bool, view: View, _key: Key) -> Allocation | None:
-    """Collect who waits."""
+    """Collect the nodes that have no pod CIDR."""
     waiting = view.indexed("nodes", "held", _NONE)
     return (
         Allocation(waiting, lambda bits: view.count("nodes", "held", bits), dual_stack, ipv6_alone)
@@ -129,7 +130,7 @@ def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[K
 
 
 def node_ipam(dual_stack: bool, ipv6_alone: bool) -> Controller[Allocation]:
-    """Make the controller; a block comes with its twin, or as that alone, if it is told so."""
+    """Create the controller; it assigns IPv4, dual-stack or IPv6-only CIDRs."""
     return Controller(
         name="node-ipam",
         source="cidrAllocator",

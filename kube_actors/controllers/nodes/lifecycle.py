@@ -1,9 +1,8 @@
-"""Says on a node that it is dead, keeps new pods away, and marks its pods not ready.
+"""Node lifecycle controller: marks dead nodes, taints them and marks their pods not ready.
 
-That it is dead is decided in ``liveness``. Signs of life are timed by when *this* controller saw
-them: clocks of nodes do not matter, and a controller that has just taken over gives every node its
-full grace period. When pods have to leave is decided in ``zones``; deleting them is
-``taint_eviction``'s, cleaning up after deleted nodes ``pod_garbage``'s.
+Heartbeats are timed by when *this* controller saw them, so node clocks do not matter and a new
+leader gives every node a full grace period. See ``liveness`` for detection, ``zones`` and
+``taint_eviction`` for eviction, and ``pod_garbage`` for deleted nodes.
 """
 
 from collections.abc import Sequence
@@ -111,7 +110,7 @@ def _node_keys(_view: View, old: NodeRecord | None, new: NodeRecord | None) -> t
 def _lease_keys(
     view: View, _old: NodeLeaseRecord | None, new: NodeLeaseRecord | None
 ) -> tuple[str, ...]:
-    """Wake only a node that is not well: others are looked at when their grace has passed."""
+    """Enqueue only a node that is not well: others are looked at when their grace has passed."""
     if new is None:
         return ()
     node = view.get("nodes", "", new.name)
@@ -123,7 +122,7 @@ def _ready_on(pod: PodRecord) -> tuple[str, ...]:
 
 
 def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple[str, ...]:
-    """Wake the node of a ready pod if that node is lost."""
+    """Enqueue the node of a ready pod if that node is lost."""
     if new is None or old == new or not new.ready or not new.node:
         return ()
     node = view.get("nodes", "", new.node)
@@ -131,7 +130,7 @@ def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple
 
 
 def node_lifecycle(grace: Grace) -> Controller[NodeState]:
-    """Make the controller with its grace periods."""
+    """Create the controller with its grace periods."""
 
     def gather(view: View, key: str) -> NodeState | None:
         node: NodeRecord | None = view.get("nodes", "", key)

@@ -1,9 +1,8 @@
-"""Decides that a node is dead: how long one may be silent, and what is then said of it.
+"""Node health monitoring: heartbeat grace periods and the conditions of an unresponsive node.
 
-A node gives a sign of life when its kubelet renews its Lease or posts its status. ``dead_at_s`` is
-the one place that says when silence has lasted too long; ``lifecycle`` asks it, writes the
-``Unknown`` conditions given here and has the node tainted. Reasons and messages are Kubernetes'
-(monitorNodeHealth in pkg/controller/nodelifecycle).
+A heartbeat is a Lease renewal or a status update. ``dead_at_s`` computes the deadline;
+``lifecycle`` then writes the ``Unknown`` conditions and taints the node. Reasons and messages are
+Kubernetes' (monitorNodeHealth in pkg/controller/nodelifecycle).
 """
 
 from collections.abc import Mapping
@@ -25,9 +24,9 @@ HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure"
 
 @frozen
 class Grace:
-    """How long a node may be silent, and how long one that never spoke may take to begin.
+    """Heartbeat grace periods for running and for newly registered nodes.
 
-    A node that is not well is looked at every ``monitor_s`` even if nothing happens.
+    An unhealthy node is rechecked every ``monitor_s`` even without events.
     """
 
     node_s: float = NODE_MONITOR_GRACE_S
@@ -55,7 +54,9 @@ class NodeRecord(Record):
 
     @property
     def ready_changed_s(self) -> float:
-        """When the Ready condition last changed its status, in unix seconds; 0 if unknown."""
+        """Return when the Ready condition last changed its status, in unix seconds; 0 if
+        unknown.
+        """
         found = find_condition(self.conditions, "Ready") or {}
         return seconds(found.get("lastTransitionTime")) or 0.0
 
@@ -68,7 +69,7 @@ class NodeLeaseRecord(Record):
 
 
 def node_record(obj: Object) -> NodeRecord:
-    """Keep what judging a node needs."""
+    """Cache what judging a node needs."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     reported = (obj.get("status") or {}).get("conditions") or ()
     conditions = tuple(shared_condition(condition) for condition in reported)
@@ -86,12 +87,12 @@ def node_record(obj: Object) -> NodeRecord:
 
 
 def node_lease_record(obj: Object) -> NodeLeaseRecord:
-    """Keep a node's last sign of life."""
+    """Cache a node's last sign of life."""
     return NodeLeaseRecord(*identity(obj), heartbeat=(obj.get("spec") or {}).get("renewTime") or "")
 
 
 def dead_at_s(node: NodeRecord, heard_s: float, grace: Grace) -> float | None:
-    """Tell when a node counts as dead unless it is heard of before; None once it does.
+    """Return when a node counts as dead unless it is heard of before; None once it does.
 
     ``heard_s`` is when this controller last saw a sign of life, by its own clock. A node whose
     kubelet never posted a Ready condition has ``startup_s`` from its creation.
@@ -103,7 +104,7 @@ def dead_at_s(node: NodeRecord, heard_s: float, grace: Grace) -> float | None:
 
 
 def silent_conditions(node: NodeRecord, timestamp: str) -> list[Condition]:
-    """Give the conditions of a node that is not heard of any more."""
+    """Return the conditions of a node whose heartbeats have stopped."""
     result = list(node.conditions)
     for type_ in HEARTBEAT_CONDITIONS:
         old = find_condition(result, type_)

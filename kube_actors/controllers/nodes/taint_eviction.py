@@ -1,4 +1,4 @@
-"""Deletes pods from nodes with NoExecute taints, each after as long as it tolerates them.
+"""Taint eviction controller: deletes pods from NoExecute-tainted nodes as tolerations expire.
 
 A pod that does not tolerate a taint goes at once; one that tolerates it for a time goes when that
 time has passed since the taint was added, or first seen if it does not say (``kubectl taint``). A
@@ -49,7 +49,7 @@ class TaintedNode(Record):
 
 @readonly
 class TolerantPod(Record):
-    """Where a pod is, "" while it is nowhere, and what it tolerates there."""
+    """A pod's node ("" if unscheduled) and its tolerations."""
 
     node: str
     tolerations: tuple[Toleration, ...]
@@ -63,15 +63,15 @@ class TolerantPod(Record):
 
 
 @frozen
-class Exposure:
-    """A pod and what it is exposed to."""
+class EvictionState:
+    """A pod and the NoExecute taints of its node."""
 
     pod: TolerantPod
     taints: tuple[NoExecuteTaint, ...]
 
 
 def tolerant_pod(obj: Object) -> TolerantPod:
-    """Keep where a pod is and what it tolerates there."""
+    """Cache where a pod is and what it tolerates there."""
     spec = obj.get("spec") or {}
     return TolerantPod(
         *identity(obj),
@@ -83,7 +83,7 @@ def tolerant_pod(obj: Object) -> TolerantPod:
 
 
 def tainted_node(obj: Object) -> TaintedNode:
-    """Keep a node's NoExecute taints."""
+    """Cache a node's NoExecute taints."""
     written = (obj.get("spec") or {}).get("taints") or ()
     taints = tuple(
         NoExecuteTaint(taint, seconds(each.get("timeAdded")))
@@ -94,9 +94,9 @@ def tainted_node(obj: Object) -> TaintedNode:
 
 
 def eviction_due_s(
-    state: Exposure, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
+    state: EvictionState, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
 ) -> float | None:
-    """Tell when the pod has to go: None never, a time in the past at once."""
+    """Return when the pod has to go: None never, a time in the past at once."""
     due: list[float] = []
     for taint in state.taints:
         fitting = [one for one in state.pod.tolerations if one.tolerates(taint.taint)]
@@ -109,7 +109,7 @@ def eviction_due_s(
     return min(due, default=None)
 
 
-def reconcile(state: Exposure, round_: Round) -> tuple[Effect, ...]:
+def reconcile(state: EvictionState, round_: Round) -> tuple[Effect, ...]:
     """Delete the pod if its time has come, else wait for that time."""
     pod = state.pod
     before = dict(round_.memory or ())
@@ -140,7 +140,7 @@ def reconcile(state: Exposure, round_: Round) -> tuple[Effect, ...]:
     )
 
 
-def gather(view: View, key: str) -> Exposure | None:
+def gather(view: View, key: str) -> EvictionState | None:
     """Find a pod's taints; None when it is on no tainted node."""
     pod: TolerantPod | None = view.get("pods", *split_key(key))
     if pod is None or not pod.node:
@@ -148,7 +148,7 @@ def gather(view: View, key: str) -> Exposure | None:
     node: TaintedNode | None = view.get("nodes", "", pod.node)
     if node is None or not node.taints:
         return None
-    return Exposure(pod, node.taints)
+    return EvictionState(pod, node.taints)
 
 
 def _pod_keys(view: View, old: TolerantPod | None, new: TolerantPod | None) -> tuple[str, ...]:
@@ -164,7 +164,7 @@ def _node_keys(view: View, old: TaintedNode | None, new: TaintedNode | None) -> 
     return tuple(key_of(pod.namespace, pod.name) for pod in view.indexed("pods", "node", new.name))
 
 
-TAINT_EVICTION: Controller[Exposure] = Controller(
+TAINT_EVICTION: Controller[EvictionState] = Controller(
     name="taint-eviction",
     account="node-controller",
     watches=(

@@ -1,8 +1,8 @@
-"""Has pods leave lost nodes zone by zone, and slowly: many deaths at once are often none.
+"""Per-zone eviction rate limiting: adds ``NoExecute`` taints to failed nodes one at a time.
 
-One node of a zone after the other gets its ``NoExecute`` taint; more slowly or not at all where
-most of a zone is lost, and none anywhere while no node is well: then the trouble is probably here.
-Rates are those of pkg/controller/nodelifecycle.
+Eviction slows or stops when most of a zone is unhealthy, and stops everywhere when no node is
+ready, since the fault is then probably in the control plane. Rates are those of
+pkg/controller/nodelifecycle.
 """
 
 import sys
@@ -43,9 +43,9 @@ _PLACE = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 @frozen
 class ZoneNode(Record):
-    """A node: its region and zone, its Ready condition and since when, and its taints.
+    """A node's zone, Ready status with its transition time, and taints.
 
-    One that is ``excluded`` is emptied as others are, but says nothing of how its zone is.
+    An ``excluded`` node is evicted like others but does not count towards its zone's health.
     """
 
     zone: str
@@ -58,9 +58,9 @@ class ZoneNode(Record):
 
 @frozen
 class Zone:
-    """A zone: how many nodes are well, which are not, and whether any is well anywhere.
+    """A zone's healthy node count, its unhealthy nodes, and whether any zone has a healthy node.
 
-    ``waiting`` are lost nodes that pods may stay on, ``emptied`` those that they have to leave.
+    ``waiting`` nodes have no NoExecute taint yet; ``emptied`` ones do.
     """
 
     well: int
@@ -70,7 +70,7 @@ class Zone:
 
 
 def zone_node(obj: Object) -> ZoneNode:
-    """Keep where a node is and whether it is lost."""
+    """Cache where a node is and whether it is lost."""
     meta = obj["metadata"]
     labels = meta.get("labels") or {}
     ready = find_condition((obj.get("status") or {}).get("conditions"), "Ready") or {}
@@ -86,14 +86,14 @@ def zone_node(obj: Object) -> ZoneNode:
 
 
 def pace_s(well: int, lost: int) -> float | None:
-    """Tell how long to wait between two nodes; None: no node is to be emptied now."""
+    """Return how long to wait between two nodes; None: no node is to be emptied now."""
     if well == 0 or lost < LOST_MIN or lost / (well + lost) < LOST_SHARE:
         return EVICTION_S
     return SLOW_EVICTION_S if well + lost > LARGE_ZONE_NODES else None
 
 
 def reconcile(zone: Zone, round_: Round) -> tuple[Effect, ...]:
-    """Have the node that was lost first emptied, if it is time for one."""
+    """Taint the earliest failed node NoExecute, if the zone's rate limit allows."""
     if not zone.well_anywhere:
         spared = tuple(_tainted(node, round_, evict=False) for node in zone.emptied)
         return (Together(spared),) if spared else ()
@@ -144,7 +144,7 @@ def gather(view: View, key: str) -> Zone | None:
 
 
 def _zone_keys(view: View, old: ZoneNode | None, new: ZoneNode | None) -> list[str]:
-    """Wake the zone of a node; the first that is well, or the last, concerns every zone."""
+    """Enqueue the zone of a node; the first that is well, or the last, concerns every zone."""
     before, after = (node is not None and bool(_well(node)) for node in (old, new))
     if old == new:
         return []

@@ -1,8 +1,7 @@
-"""From a controlled object to its owner: which keys an event wakes, and the workload itself.
+"""Event handlers that map a controlled object to its owner's queue key.
 
-A workload is kept whole under its key and by its uid; what it controls stands under ``owner_uid``.
-An event about a controlled object wakes the object that controls it, and the one that did so just
-before; an object that nobody controls wakes every workload that could adopt it.
+Workloads are indexed by UID and their dependents by ``owner_uid``. An event enqueues the current
+and previous controller; an orphan enqueues every workload that could adopt it.
 """
 
 from collections.abc import Callable
@@ -32,13 +31,13 @@ WakeUp = Callable[[View, Any, Any], list[Key]]
 
 @frozen
 class Claimant(Whole):
-    """A workload kept whole that claims pods; its selector is read once, None claims nothing."""
+    """A cached workload that adopts pods, with its parsed selector (None matches nothing)."""
 
     selector: LabelSelector | None
 
 
 def claimant(obj: Object) -> Claimant:
-    """Keep a workload whole, and its selector."""
+    """Cache a workload whole, and its selector."""
     kept, selector = whole(obj), workload_selector((obj.get("spec") or {}).get("selector"))
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return Claimant(*where, kept.blob, selector)
@@ -59,7 +58,7 @@ def workload(view: View, kind: str, key: Key) -> Object | None:
 
 
 def owner_keys(kind: str) -> WakeUp:
-    """Wake the object of ``kind`` (indexed by ``uid``) that controls the changed one, or did."""
+    """Enqueue the object of ``kind`` (indexed by ``uid``) that controls the changed one, or did."""
 
     def keys(view: View, old: Any, new: Any) -> list[Key]:
         if old == new:
@@ -76,7 +75,7 @@ def owner_keys(kind: str) -> WakeUp:
 
 
 def claimant_keys(kind: str) -> WakeUp:
-    """Wake the owner, or for an orphan those of ``kind`` whose selector matches its labels.
+    """Enqueue the owner, or for an orphan those of ``kind`` whose selector matches its labels.
 
     ``kind`` is kept as records with a ``selector``, indexed by ``uid`` and ``namespace``.
     """
@@ -107,6 +106,6 @@ def workload_selector(selector: Any) -> LabelSelector | None:
 
 
 def scale_path(kind: Kind, namespace: str, name: str) -> str:
-    """Give the path of a workload's Scale."""
+    """Return the path of a workload's Scale."""
     group = f"/apis/{kind.group}" if kind.group else "/api"
     return f"{group}/{kind.version}/namespaces/{namespace}/{kind.plural}/{name}/scale"

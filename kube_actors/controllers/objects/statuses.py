@@ -1,4 +1,4 @@
-"""How a controller writes a status: as a guarded change, and only when it differs.
+"""Status updates: patches with preconditions, sent only when the status changed.
 
 A patch names the uid and the resource version the decision was made from, so a stale or deposed
 writer gets 409 instead of overwriting; a controller then needs no full object to write a status.
@@ -56,7 +56,7 @@ def _status_write(about: Reference, body: dict[str, Any]) -> Patch:
 
 
 def _replacing(before: Any, after: Any) -> Any:
-    """Give what makes ``after`` of ``before``: a merge patch keeps keys that it does not name."""
+    """Return what makes ``after`` of ``before``: a merge patch keeps keys that it does not name."""
     if isinstance(before, Mapping) and isinstance(after, Mapping):
         return {**dict.fromkeys(before), **after}
     return after

@@ -1,4 +1,4 @@
-"""Writes the older Endpoints object of each Service: ready addresses, and those not ready.
+"""Endpoints controller: writes each Service's ready and not-ready addresses.
 
 Ports that the same pods serve form one subset (``RepackSubsets``). Terminating pods are left out
 unless the Service publishes not-ready addresses. At most 1000 addresses are written, ready ones
@@ -48,7 +48,7 @@ class EndpointsRecord(Record):
 
 
 def endpoints_record(obj: Object) -> EndpointsRecord:
-    """Keep an Endpoints object."""
+    """Cache an Endpoints object."""
     meta = obj["metadata"]
     return EndpointsRecord(
         *identity(obj),
@@ -123,7 +123,7 @@ def _new(service: ServiceRecord, wanted: list[Any], labels: dict[str, str], over
 
 
 def subsets(service: ServiceRecord, pods: Sequence[BackendPod]) -> tuple[list[Any], str]:
-    """Give the subsets, and "truncated" if not every address found a place."""
+    """Return the subsets, and "truncated" if not every address found a place."""
     family = service.families[0]
     placed = []
     for pod in pods:

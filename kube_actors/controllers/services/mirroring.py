@@ -1,8 +1,7 @@
-"""Mirrors Endpoints that people wrote into EndpointSlices, which is all that proxies read.
+"""EndpointSlice mirroring controller: copies user-written Endpoints into slices for proxies.
 
-Only those of a Service without a selector are mirrored: the others have slices of their own. A
-label asks to be left alone, an annotation tells an old leader election
-(pkg/controller/endpointslicemirroring).
+Only Services without a selector are mirrored. Endpoints with the skip-mirror label or the leader
+election annotation are skipped (pkg/controller/endpointslicemirroring).
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -47,7 +46,7 @@ ADDRESSES_MAX = 1000
 
 
 @frozen
-class HandWritten(Record):
+class MirroredEndpoints(Record):
     """An Endpoints object; ``subsets`` is its list as JSON, empty if it is not to be mirrored."""
 
     labels: Mapping[str, str]
@@ -56,8 +55,8 @@ class HandWritten(Record):
 
 
 @frozen
-class Unselecting(Record):
-    """A Service: whether it has no selector, so that its Endpoints are people's to write."""
+class MirroredService(Record):
+    """A Service; ``unselecting`` means it has no selector, so users write its Endpoints."""
 
     unselecting: bool
 
@@ -66,31 +65,31 @@ class Unselecting(Record):
 class Mirror:
     """An Endpoints object (None: there is nothing to mirror), and the slices that mirror it."""
 
-    endpoints: HandWritten | None
+    endpoints: MirroredEndpoints | None
     slices: Sequence[SliceRecord]
 
 
-def hand_written(obj: Object) -> HandWritten:
-    """Keep what is mirrored of an Endpoints object."""
+def hand_written(obj: Object) -> MirroredEndpoints:
+    """Cache what is mirrored of an Endpoints object."""
     meta = obj["metadata"]
     labels, notes = meta.get("labels") or {}, meta.get("annotations") or {}
     left_alone = labels.get(SKIP) == "true" or LEADER in notes
     subsets = [] if left_alone else obj.get("subsets") or []
     mirrored = {key: text for key, text in notes.items() if key not in NOT_MIRRORED}
-    return HandWritten(*identity(obj), labels, kept_json(subsets), mirrored)
+    return MirroredEndpoints(*identity(obj), labels, kept_json(subsets), mirrored)
 
 
-def unselecting(obj: Object) -> Unselecting:
-    """Keep whether a Service selects pods."""
-    return Unselecting(*identity(obj), not (obj.get("spec") or {}).get("selector"))
+def unselecting(obj: Object) -> MirroredService:
+    """Cache whether a Service selects pods."""
+    return MirroredService(*identity(obj), not (obj.get("spec") or {}).get("selector"))
 
 
 def gather(view: View, key: str) -> Mirror | None:
     """Collect what is to be mirrored under a name, and its slices."""
     namespace, name = split_key(key)
-    service: Unselecting | None = view.get("services", namespace, name)
+    service: MirroredService | None = view.get("services", namespace, name)
     slices = view.indexed("endpointslices", "service", key)
-    endpoints: HandWritten | None = view.get("endpoints", namespace, name)
+    endpoints: MirroredEndpoints | None = view.get("endpoints", namespace, name)
     if service is None or not service.unselecting:
         endpoints = None
     return Mirror(endpoints, slices) if endpoints is not None or slices else None

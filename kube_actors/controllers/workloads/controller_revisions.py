@@ -1,4 +1,4 @@
-"""The recorded templates of a workload that is not made of ReplicaSets.
+"""ControllerRevision history for StatefulSets and DaemonSets.
 
 A ControllerRevision holds one pod template as a patch of its owner, so ``kubectl rollout history``
 and ``undo`` can show and restore it, and a controller can make pods of an older template while an
@@ -43,7 +43,7 @@ class TemplateRevision(Record):
 
 
 def template_revision(obj: Object) -> TemplateRevision:
-    """Keep the template in a ControllerRevision."""
+    """Cache the template in a ControllerRevision."""
     data = obj.get("data")
     spec = (data.get("spec") if isinstance(data, dict) else None) or {}
     template = {key: value for key, value in (spec.get("template") or {}).items() if key[0] != "$"}

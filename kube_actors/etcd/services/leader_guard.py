@@ -1,7 +1,7 @@
-"""What clients mean by ``hasleader: true``: rather no answer than one of a member without a leader.
+"""etcd's require-leader option (``hasleader: true``): fail calls at a member with no leader.
 
-`etcdctl watch` and Kubernetes' apiserver say so of their watches: they would otherwise wait for
-ever at a member that is cut off, while the others go on.
+`etcdctl watch` and Kubernetes' apiserver set it on their watches, which would otherwise hang
+forever at a partitioned member.
 """
 
 from collections.abc import Awaitable, Callable
@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.etcd.failures import NO_LEADER
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.grpc import Code, GrpcError, Headers
@@ -46,7 +46,7 @@ class LeaderGuard:
                     await handler()
                     tasks.cancel_scope.cancel()
             except BaseExceptionGroup as group:
-                raise only(group) from None
+                raise unwrap_single(group) from None
         if scope.cancelled_caught:
             raise GrpcError(Code.UNAVAILABLE, NO_LEADER)
 

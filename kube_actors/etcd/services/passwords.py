@@ -1,4 +1,4 @@
-"""Hashes passwords beside the loop, one at a time: strangers may ask for it."""
+"""Password hashing off the event loop, one at a time, as untrusted clients can trigger it."""
 
 from collections.abc import Callable
 from functools import partial
@@ -8,7 +8,7 @@ import anyio
 from anyio import to_thread
 
 from kube_actors.actor import Overloaded
-from kube_actors.store.access import SALT_BYTES, hash_password, is_password
+from kube_actors.store.auth import SALT_BYTES, hash_password, is_password
 
 Entropy = Callable[[int], bytes]
 """So many bytes that nobody can guess, as ``os.urandom`` gives."""

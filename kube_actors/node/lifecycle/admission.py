@@ -1,8 +1,8 @@
-"""Whether a pod that was bound to the node fits it: the kubelet's own last check. Pure.
+"""Kubelet admission: checks whether a bound pod fits the node. Pure.
 
-The scheduler may have decided on old news, and a pod may name its node itself. A pod that does not
-fit fails at once with the reason (OutOfcpu, NodePorts, NodeAffinity …); a resize that does not fit
-waits. The room that is taken is kept as sums, so the thousandth pod costs what the first did.
+The scheduler may have used stale data, and a pod may set ``nodeName`` itself. A pod that does not
+fit fails at once (OutOfcpu, NodePorts, NodeAffinity …); a resize that does not fit waits. Usage is
+kept as running totals, so the cost does not grow with the pod count.
 """
 
 from collections import Counter
@@ -31,7 +31,7 @@ from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import allows, required_terms
 from kube_actors.node.lifecycle.observation import Rejection
 
-# Those that Kubernetes calls safe: each is a pod's own, and takes nothing from others.
+# Kubernetes' safe sysctls: each is namespaced per pod and cannot affect other pods.
 _SAFE_SYSCTLS = frozenset(
     (
         "kernel.shm_rmid_forced",
@@ -45,8 +45,8 @@ _SAFE_SYSCTLS = frozenset(
 
 
 @frozen
-class Offer:
-    """What a Node says of itself; anybody may have changed that, not only its kubelet."""
+class NodeInfo:
+    """A Node's labels, taints and allocatable resources, which any client may have changed."""
 
     name: str
     labels: Mapping[str, str]
@@ -54,25 +54,25 @@ class Offer:
     allocatable: Mapping[str, int]
 
 
-def offer_of(node: Object) -> Offer:
-    """Read a Node; of its taints only those concern a kubelet that end pods."""
+def offer_of(node: Object) -> NodeInfo:
+    """Build a ``NodeInfo`` from a Node, keeping only its NoExecute taints."""
     meta, allocatable = node["metadata"], (node.get("status") or {}).get("allocatable")
     taints = tuple(each for each in taints_of(node) if each.effect == "NoExecute")
     labels = shared_labels(meta.get("labels"))
-    return Offer(meta["name"], labels, taints, in_units(read_amounts(allocatable)))
+    return NodeInfo(meta["name"], labels, taints, in_units(read_amounts(allocatable)))
 
 
 @frozen
-class Share:
-    """What a pod takes of its node; ``resources`` is how its spec said so, by container."""
+class PodAllocation:
+    """A pod's resource requests and host ports; ``resources`` is its spec's, by container."""
 
     requests: Mapping[str, int]
     ports: tuple[HostPort, ...]
     resources: Mapping[str, Object]
 
 
-def share_of(spec: Object) -> Share:
-    """Read what a pod asks for; the pods of one template get the same object."""
+def share_of(spec: Object) -> PodAllocation:
+    """Return a pod's requests and host ports; cached, so pods of one template share the result."""
     fields = ("name", "resources", "ports", "restartPolicy")
     asked: Object = {
         key: [{field: each.get(field) for field in fields} for each in spec.get(key) or ()]
@@ -82,15 +82,15 @@ def share_of(spec: Object) -> Share:
 
 
 @remembered(2048)
-def _share(asked: bytes) -> Share:
+def _share(asked: bytes) -> PodAllocation:
     spec = orjson.loads(asked)
-    return Share(
+    return PodAllocation(
         {"pods": 1, **in_units(pod_requests(spec))}, host_ports_of(spec), resources_by_name(spec)
     )
 
 
-def unsuited(pod: Object, offer: Offer) -> Rejection | None:
-    """Return why the pod is not for this node, whoever else is there."""
+def unsuited(pod: Object, offer: NodeInfo) -> Rejection | None:
+    """Return why the pod cannot run on this node regardless of other pods, or None."""
     spec = pod["spec"]
     for sysctl in (spec.get("securityContext") or {}).get("sysctls") or ():
         if sysctl["name"].replace("/", ".") not in _SAFE_SYSCTLS:
@@ -112,8 +112,8 @@ def _predicate(name: str, text: str) -> Rejection:
     return Rejection(name, f"Predicate {name} failed: node(s) {text}")
 
 
-class Room:
-    """What the pods that have not ended take together."""
+class NodeAllocation:
+    """The total resources and host ports allocated to the node's non-terminal pods."""
 
     __slots__ = ("_ports", "_used")
 
@@ -121,19 +121,19 @@ class Room:
         self._used: Counter[str] = Counter()
         self._ports: list[HostPort] = []
 
-    def take(self, share: Share) -> None:
-        """Count a share, whether it fits or not."""
+    def take(self, share: PodAllocation) -> None:
+        """Add a pod's resources and host ports to the totals, without checking that they fit."""
         self._used.update(share.requests)
         self._ports += share.ports
 
-    def give_back(self, share: Share) -> None:
-        """Count no more what was taken."""
+    def give_back(self, share: PodAllocation) -> None:
+        """Release a pod's resources and host ports."""
         self._used.subtract(share.requests)
         for port in share.ports:
             self._ports.remove(port)
 
-    def missing(self, share: Share, offer: Offer) -> dict[str, int]:
-        """Return how much more of each resource one more share would need, if any."""
+    def missing(self, share: PodAllocation, offer: NodeInfo) -> dict[str, int]:
+        """Return the shortfall of each resource if this pod were added to the node."""
         return {
             name: more
             for name, asked in share.requests.items()
@@ -142,8 +142,8 @@ class Room:
             and (more := self._used[name] + asked - offer.allocatable[name]) > 0
         }
 
-    def lacking(self, share: Share, offer: Offer) -> Rejection | None:
-        """Return why one more share does not fit; what the node does not know of is not counted."""
+    def lacking(self, share: PodAllocation, offer: NodeInfo) -> Rejection | None:
+        """Return why a pod does not fit, or None; resources the node does not list are ignored."""
         for name in self.missing(share, offer):
             asked, used, capacity = share.requests[name], self._used[name], offer.allocatable[name]
             numbers = f"requested: {asked}, used: {used}, capacity: {capacity}"
@@ -152,12 +152,14 @@ class Room:
             return _predicate("NodePorts", "didn't have free ports for the requested pod ports")
         return None
 
-    def has_taken_ports(self, share: Share) -> bool:
-        """Say whether a share asks for a port of the node that somebody has."""
+    def has_taken_ports(self, share: PodAllocation) -> bool:
+        """Check whether a pod requests a host port that is in use."""
         return any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports)
 
-    def resize(self, held: Share, wanted: Share, offer: Offer) -> Rejection | None:
-        """Exchange one share for the other; or say why never (Infeasible) or not now (Deferred)."""
+    def resize(
+        self, held: PodAllocation, wanted: PodAllocation, offer: NodeInfo
+    ) -> Rejection | None:
+        """Replace ``held`` with ``wanted``, or return an Infeasible or Deferred rejection."""
         for name, asked in wanted.requests.items():
             if asked > (capacity := offer.allocatable.get(name, asked)):
                 numbers = f"requested: {asked}, capacity: {capacity}"

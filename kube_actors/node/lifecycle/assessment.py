@@ -1,7 +1,7 @@
-"""What each container of a pod needs next: start, a pull, patience, or nothing more.
+"""Determines each container's next step: start, pull, wait, or nothing.
 
-One ``Assessment`` per container is the ground on which both the actions and the status stand, so
-that what a pod's status says (CrashLoopBackOff, ImagePullBackOff) is always what is being done.
+Actions and status derive from the same ``Assessment``, so the reported state (CrashLoopBackOff,
+ImagePullBackOff) always matches what the kubelet does.
 """
 
 from collections.abc import Iterator
@@ -26,15 +26,15 @@ ERROR_SHOWN_S = 1.0
 
 
 @frozen
-class Patience:
-    """The delays between restarts and between pulls."""
+class BackoffPolicies:
+    """The backoff policies for container restarts and image pulls."""
 
     restart: BackoffPolicy
     image: BackoffPolicy
 
 
 class Need(StrEnum):
-    """What a container needs; DONE is for good, NOTHING means it is created or runs."""
+    """A container's next step; DONE is final, and NOTHING means it is created or running."""
 
     START = "start"
     PULL = "pull"
@@ -45,9 +45,10 @@ class Need(StrEnum):
 
 @readonly
 class Assessment:
-    """``reason``, ``message``, ``until`` explain a WAIT; DONE is an end without a restart.
+    """One container's next step (``need``), with its latest and previous run.
 
-    A run is ``outlived`` when the whole pod begins anew. ``image`` is what to PULL.
+    ``reason``, ``message`` and ``until`` explain a WAIT; ``image`` is the image to PULL.
+    ``outlived`` marks a run from before the latest restart of all the pod's containers.
     """
 
     container: Container
@@ -69,34 +70,34 @@ class Assessment:
 
     @property
     def running(self) -> bool:
-        """Whether its newest run has been started and has not ended."""
+        """Check whether the container's latest run is running."""
         return self.run is not None and self.run.state is ContainerState.RUNNING
 
     @property
     def alive(self) -> bool:
-        """Whether its newest run has not ended: one that is only created counts."""
+        """Check whether the container's latest run is created or running."""
         return self.run is not None and self.run.state is not ContainerState.EXITED
 
     @property
     def succeeded(self) -> bool:
-        """Whether it ended with 0 and will not be started again."""
+        """Check whether the container exited with 0 and will not be restarted."""
         return self.need is Need.DONE and self.run is not None and self.run.exit_code == 0
 
 
 @readonly
 class Containers:
-    """What each container of a pod needs, in the order of the spec; ``round`` as in ``Origin``."""
+    """The assessments of a pod's containers, in spec order; ``round`` is as in ``Origin``."""
 
     every: tuple[Assessment, ...]
     round: int
 
     def of(self, *wanted: Role) -> list[Assessment]:
-        """Return those with one of these roles."""
+        """Return the assessments of the containers that have one of these roles."""
         return [found for found in self.every if found.role in wanted]
 
 
 def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, str]]:
-    """Give the container's image and those that it mounts, each with its pull policy."""
+    """Yield the container's image and its image volumes, each with its pull policy."""
     own = ImageSpec(container.get("image", ""), bool(container.get("command")))
     yield own, container.get("imagePullPolicy", "")
     for volume in pod["spec"].get("volumes") or ():
@@ -105,8 +106,10 @@ def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, st
             yield ImageSpec(source["reference"], volume=f"volume/{name}"), source["pullPolicy"]
 
 
-def assess_all(pod: Object, observed: Observed, patience: Patience, now: float) -> Containers:
-    """Say what each container needs at ``now`` (unix seconds), not whether its turn has come."""
+def assess_all(
+    pod: Object, observed: Observed, patience: BackoffPolicies, now: float
+) -> Containers:
+    """Determine each container's next step at ``now`` (unix seconds), ignoring start order."""
     every = roles(pod["spec"])
     current = current_round(every, observed)
     return Containers(
@@ -120,7 +123,7 @@ def _assess(
     role: Role,
     current: int,
     observed: Observed,
-    patience: Patience,
+    patience: BackoffPolicies,
     now: float,
 ) -> Assessment:
     name = container["name"]
@@ -151,9 +154,9 @@ def _assess(
 
 
 def _to_start(
-    pod: Object, observed: Observed, patience: Patience, now: float, found: Assessment
+    pod: Object, observed: Observed, patience: BackoffPolicies, now: float, found: Assessment
 ) -> Assessment:
-    """The container should run: what stands between it and its start?"""
+    """Check whether a setup error or a missing image blocks a container that is due to start."""
     problem = observed.problems.get(found.name)
     if problem is not None and problem.retry_at > now:
         return _wait(found, problem.reason, problem.message, problem.retry_at)
@@ -167,7 +170,7 @@ def _to_have(
     spec: ImageSpec,
     policy: str,
     observed: Observed,
-    patience: Patience,
+    patience: BackoffPolicies,
     now: float,
     found: Assessment,
 ) -> Assessment:
@@ -182,7 +185,7 @@ def _to_have(
             return _wait(found, "ErrImageNeverPull", message, float("inf"))
         return evolve(found, need=Need.PULL, image=spec)
     if image.state is ImageState.PRESENT:
-        # Pulls are counted from one start to the next; a volume's for the pod's whole life.
+        # The pull backoff entry lasts until the container starts; a volume's, for the pod's life.
         unasked = policy == "Always" and f"image/{name}" not in observed.backoffs
         return evolve(found, need=Need.PULL, image=spec) if unasked else found
     if image.state is ImageState.PULLING:

@@ -1,6 +1,6 @@
-"""Who goes first when a node is short of something, and who has written more than he may. Pure.
+"""Eviction ranking under node pressure, and ephemeral storage limit checks. Pure.
 
-Kubernetes' "Node-pressure Eviction" and "Local ephemeral storage"; the words are its kubelet's.
+See Kubernetes' "Node-pressure Eviction" and "Local ephemeral storage"; messages are the kubelet's.
 """
 
 from collections.abc import Mapping
@@ -13,10 +13,10 @@ STORAGE = "ephemeral-storage"
 
 
 @frozen
-class Written:
-    """What a pod has on its node's disk; bytes ``in_volumes`` and ``in_containers`` by their names.
+class DiskUsage:
+    """A pod's disk usage, in total and in bytes by volume and by container.
 
-    A container's are its log and what it wrote beside its volumes.
+    A container's usage is its log plus what it wrote outside volumes.
     """
 
     size_bytes: int
@@ -26,16 +26,16 @@ class Written:
 
 
 def eviction_rank(priority: int, used: int, requested: int | None) -> tuple[bool, int, int]:
-    """Who uses more than he asked for goes first, then the least important, then the greediest.
+    """Return the eviction sort key: over its request first, then by priority, then by excess.
 
-    ``requested`` is None for what nobody can ask for: inodes and process numbers.
+    ``requested`` is None for resources that cannot be requested: inodes and PIDs.
     """
     excess = used - (requested or 0)
     return requested is not None and excess <= 0, priority, -excess
 
 
-def exceeded_limit(spec: Object, written: Written) -> str:
-    """Say which limit of local storage a pod is above; "" for none."""
+def exceeded_limit(spec: Object, written: DiskUsage) -> str:
+    """Return a message naming the ephemeral storage limit that a pod exceeds, or "" if none."""
     for volume in spec.get("volumes") or ():
         name, limit = volume["name"], (volume.get("emptyDir") or {}).get("sizeLimit")
         if 0 < parse_quantity(limit or 0).value() < written.in_volumes.get(name, 0):

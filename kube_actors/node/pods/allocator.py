@@ -1,7 +1,7 @@
-"""Gives pods their share of the node, changes it when they are resized, and takes it back.
+"""Allocation manager: admits pods, resizes them in place and releases their resources.
 
-Nobody is refused by what was read of the Node a while ago: a label, a taint or a resource may have
-been given to it since, and the scheduler has seen that. It is read anew first.
+The Node is reread before a pod is rejected: the scheduler may have seen newer labels, taints or
+resources.
 """
 
 import math
@@ -23,12 +23,12 @@ from kube_actors.node.lifecycle import (
     CRITICAL,
     TERMINAL,
     Eviction,
-    Offer,
+    NodeAllocation,
+    NodeInfo,
+    PodAllocation,
+    PreemptionCandidate,
     Rejection,
     Resize,
-    Room,
-    Share,
-    Tenant,
     offer_of,
     preempted,
     share_of,
@@ -43,16 +43,16 @@ _PREEMPTED = "Preempted in order to admit critical pod"
 
 
 class Allocator:
-    """One per kubelet, which keeps ``offer`` up to date."""
+    """A kubelet's resource allocator; the kubelet keeps ``offer`` up to date."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._room = Room()
+        self._room = NodeAllocation()
         self._deferred: dict[str, None] = {}
-        self.offer = Offer(context.config.node_name, {}, (), {})
+        self.offer = NodeInfo(context.config.node_name, {}, (), {})
 
     def accept(self, entry: PodEntry, pod: Object) -> None:
-        """Count a pod that runs already, and admit a new one if nothing speaks against it."""
+        """Account for a pod that has already started, or admit a new one if it fits."""
         status = pod.get("status") or {}
         begun = status.get("containerStatuses") or self._context.runtime.sandbox(entry.uid)
         if status.get("phase") in TERMINAL:
@@ -63,7 +63,7 @@ class Allocator:
             self._admit(entry, pod)
 
     async def settle(self, entry: PodEntry) -> bool:
-        """Admit or reject a pod for good; False while the Node cannot be read or room is made."""
+        """Admit or reject a pod; return False while the Node is unreadable or preemption runs."""
         if entry.share or entry.rejection or entry.over or entry.gone:
             return True
         try:
@@ -80,7 +80,7 @@ class Allocator:
         return True
 
     def _preempts(self, entry: PodEntry) -> bool:
-        """Have lesser pods end if that makes room for a critical one."""
+        """Evict lower-priority pods to fit a critical pod; return whether it will then fit."""
         pod, priority = entry.object(), entry.priority()
         share, leaves = share_of(pod["spec"]), "deletionTimestamp" in pod["metadata"]
         if priority < CRITICAL or leaves or self._room.has_taken_ports(share):
@@ -94,7 +94,7 @@ class Allocator:
                 lacking.subtract(other.share.requests)
             elif other.priority() < priority:
                 quality = quality_of_service(other.object())
-                tenants.append(Tenant(other.uid, quality, other.share.requests))
+                tenants.append(PreemptionCandidate(other.uid, quality, other.share.requests))
         chosen = preempted(+lacking, tenants)
         for tenant in chosen:
             victim = context.pods[tenant.uid]
@@ -125,12 +125,12 @@ class Allocator:
             return None
         return Rejection("Evicted", f"The node had condition: [{' '.join(sorted(troubles))}]. ")
 
-    def _give(self, entry: PodEntry, share: Share) -> None:
+    def _give(self, entry: PodEntry, share: PodAllocation) -> None:
         entry.share = share
         self._room.take(share)
 
     def allocated(self, entry: PodEntry, pod: Object) -> Object:
-        """Resize the pod if it asks for that and there is room; return it with what it has."""
+        """Allocate a requested resize if it fits; return the pod with its allocated resources."""
         held, before, spec = entry.share, entry.unresized, pod["spec"]
         entry.unresized = None
         if held is None or held.resources == resources_by_name(spec):
@@ -151,7 +151,7 @@ class Allocator:
         return {**pod, "spec": with_resources(spec, held.resources)}
 
     def release(self, entry: PodEntry) -> None:
-        """The pod has ended or is gone: as for the scheduler, it holds no room any more."""
+        """Release the resources of a finished or deleted pod, as the scheduler does."""
         if not entry.over and entry.share is not None:
             self._room.give_back(entry.share)
             self._room_was_made()

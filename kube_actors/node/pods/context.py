@@ -1,4 +1,4 @@
-"""What all that makes a node's pods happen has in common, so that none of it knows the kubelet."""
+"""State shared by a node's pod workers, so that they need no reference to the kubelet."""
 
 from attrs import field, frozen
 
@@ -8,14 +8,14 @@ from kube_actors.node.config import KubeletConfig
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
 from kube_actors.node.pods.faults import PodFaults
-from kube_actors.node.pods.numbers import PodNumbers
+from kube_actors.node.pods.metrics import PodWorkerMetrics
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.runtimes import ContainerRuntime
 
 
 @frozen(eq=False)
 class NodeContext:
-    """``pods`` are the node's by uid; what awaits is started in ``tasks`` and ends with them."""
+    """A node's shared state: its pods by UID, and the client, queue and tasks that serve them."""
 
     config: KubeletConfig
     clock: Clock
@@ -24,12 +24,12 @@ class NodeContext:
     pods: dict[str, PodEntry]
     queue: PodQueue
     events: Events
-    numbers: PodNumbers
+    numbers: PodWorkerMetrics
     troubles: set[str]
-    """The Node's conditions that are not as they should be: Ready, and those of pressure."""
+    """The Node's unhealthy condition types: Ready and the pressure conditions."""
     faults: PodFaults = field(factory=PodFaults)
 
     @property
     def runtime(self) -> ContainerRuntime:
-        """The runtime that the kubelet borrows; it may outlive everything here."""
+        """The container runtime, which may outlive the kubelet."""
         return self.config.runtime

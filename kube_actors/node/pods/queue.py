@@ -1,8 +1,7 @@
-"""Which of the node's pods are decided on again: at once, or at a moment.
+"""Pod work queue: schedules pod syncs, immediately or at a given time.
 
-A pod is decided on by one task at a time, which goes round once more for whatever happened
-meanwhile. No task waits here: the first timer of the node or its runtime is one among those of the
-actor's system.
+One task at a time syncs a pod, and repeats if events arrived meanwhile. No task sleeps here: the
+earliest deadline of the node or its runtime is a timer of the actor system.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -19,7 +18,7 @@ Step = Callable[[PodEntry], Awaitable[None]]
 
 
 class PodQueue:
-    """``pods`` are the node's by uid; nothing happens before ``open``."""
+    """Work queue of a node's ``pods``, by UID; idle until ``open`` is called."""
 
     def __init__(
         self,
@@ -40,7 +39,7 @@ class PodQueue:
         self.paused = False
 
     def open(self, step: Step) -> None:
-        """Have ``step`` decide on every pod now, and on each whenever it is to be looked at."""
+        """Sync every pod with ``step`` now, and again whenever it is enqueued."""
         self._step = step
         self.look_at_all()
 
@@ -57,7 +56,7 @@ class PodQueue:
             self.look_at_all()
 
     def look(self, uid: str) -> None:
-        """Decide on the pod again soon; one that is not the node's (any more) is ignored."""
+        """Enqueue a pod for a sync; unknown UIDs are ignored."""
         entry = self._pods.get(uid)
         if entry is None or self._step is None or self.closed or self.paused:
             return
@@ -67,19 +66,19 @@ class PodQueue:
             self._tasks.start_soon(self._decide, self._step, entry)
 
     def look_at(self, entry: PodEntry, when: float) -> None:
-        """Decide again at ``when`` (unix seconds) though nothing happens; the earliest counts."""
+        """Schedule a sync at ``when`` (unix seconds); the earliest time wins."""
         now = self._actor.clock.now()
         if when < entry.timer_at or entry.timer_at <= now:
             entry.timer_at = when
             self.at(when, partial(self._look_again, entry.uid, when))
 
     def at(self, when: float, happen: Callable[[], None]) -> None:
-        """Call ``happen`` once ``when`` (unix seconds) is reached; it must wait for nothing."""
+        """Call ``happen`` at ``when`` (unix seconds); the callback must not block."""
         self._timers.at(when, happen)
         self.nudge()
 
     def nudge(self) -> None:
-        """Set the alarm earlier, if it would ring after what the runtime has just planned."""
+        """Reschedule the timer if the runtime or the node now has an earlier deadline."""
         due_at = min(self._timers.due_at, self._runtime.next_due())
         if due_at < self._alarm_at and self._step is not None and not (self.closed or self.paused):
             if self._alarm is not None:
@@ -89,7 +88,9 @@ class PodQueue:
             self._alarm_at = due_at
 
     def close(self) -> None:
-        """Take in nothing more: a runtime outlives its kubelet and goes on calling."""
+        """Ignore further sync requests, which the runtime may still send after the
+        kubelet stops.
+        """
         self.closed = True
         if self._alarm is not None:
             self._alarm.cancel()
@@ -105,7 +106,7 @@ class PodQueue:
         try:
             self._turn()
         except Exception as error:
-            # In a task, so that it is the kubelet's crash and not the system's.
+            # Re-raise in a task, so that the kubelet crashes rather than the actor system.
             self._tasks.start_soon(_crash, error)
 
     def _turn(self) -> None:

@@ -1,7 +1,7 @@
-"""What the node's pods use: measured when somebody asks, so that nobody asking costs nothing.
+"""Pod resource usage, measured on demand.
 
-CPU is a rate and takes two looks. The first is remembered for whoever asks next; if there is none
-of the last minute, the answer comes a second later. Simulated pods use what they say they do.
+CPU is a rate and needs two samples. Samples are kept for later requests; without one from the last
+minute, the response takes a second. Simulated pods report their declared usage.
 """
 
 from collections.abc import Iterator, Mapping
@@ -36,7 +36,7 @@ class _Look:
 
 
 class UsageMeter:
-    """``read`` may be called by many at once."""
+    """Measures pod CPU and memory usage; ``read`` may be called concurrently."""
 
     def __init__(
         self, runtime: ContainerRuntime, pods: Mapping[str, PodEntry], clock: Clock

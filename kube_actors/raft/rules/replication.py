@@ -1,4 +1,4 @@
-"""How a leader gets its log to the others (paper §5.3, §5.4.2, §7; thesis §10.2).
+"""Log replication and commitment at the leader (paper §5.3, §5.4.2, §7; thesis §10.2).
 
 Appends are made when the caller asks for a ``Ready``, not when a proposal comes, so everything
 that arrived in between shares one message. The leader's own disk is one voter among others: it
@@ -53,7 +53,7 @@ def broadcast_heartbeat(state: RaftState) -> None:
     """Send a heartbeat of the newest read round to every other member."""
     state.heartbeat_elapsed = 0
     me, term, committed, number = state.id, state.term, state.log.committed, state.reads.round
-    lazy = not state.config.tell_commits
+    lazy = not state.config.broadcast_commits
     for member, progress in state.progress.items():
         if member != me:
             # Not beyond what is stored there: it may not have those entries yet.
@@ -68,7 +68,7 @@ def flush(state: RaftState) -> None:
     slices: Slices = {}
     log = state.log
     me, committed, last_index = state.id, log.committed, log.last_index
-    lazy = not state.config.tell_commits
+    lazy = not state.config.broadcast_commits
     for member, progress in state.progress.items():
         if member == me:
             continue
@@ -90,7 +90,7 @@ def _send_append(state: RaftState, member: int, progress: Progress, slices: Slic
     last_index = log.last_index
     committed = log.committed
     told = progress.sent_commit >= committed or progress.sent_commit >= previous
-    if not (told or progress.tell_commit or state.config.tell_commits):
+    if not (told or progress.tell_commit or state.config.broadcast_commits):
         told = True
     if told and previous >= last_index and not progress.must_send:
         return False
@@ -192,7 +192,8 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
     if news and index > log.committed:
         maybe_commit(state)
     if progress.next_index <= log.last_index or (
-        progress.sent_commit < log.committed and (state.config.tell_commits or progress.tell_commit)
+        progress.sent_commit < log.committed
+        and (state.config.broadcast_commits or progress.tell_commit)
     ):
         state.dirty = True
     if state.transferee == message.source:

@@ -1,4 +1,4 @@
-"""A snapshot on its way in pieces: the two messages, and where the pieces are read from.
+"""Chunked snapshot transfer: the chunk and reply messages, and snapshot sources.
 
 One ``InstallSnapshot`` with all of a state in it would hold up every heartbeat behind it and start
 from nothing after each loss. The thesis (§5.1, figure 5.3) therefore sends it in chunks by offset.
@@ -20,7 +20,7 @@ from kube_actors.raft.messages import SnapshotMetadata
 CHECKSUM_BYTES: Final = 32
 
 
-class ChunkRefusal(IntEnum):
+class ChunkRejection(IntEnum):
     """Why a receiver will take nothing more of a transfer.
 
     SUPERSEDED: it knows a newer term or a newer attempt. DAMAGED: all bytes came and their
@@ -67,7 +67,7 @@ class SnapshotChunkReply:
     attempt: int
     offset: int
     window_bytes: int
-    refused: ChunkRefusal = ChunkRefusal.NO
+    refused: ChunkRejection = ChunkRejection.NO
 
 
 class SnapshotSource(Protocol):

@@ -76,7 +76,9 @@ class _Search:
     def _ways(
         self, claim: DeviceClaim, name: str, choice: Object, grants: list[_Grant]
     ) -> Iterator[_Grant]:
-        """Yield every set of devices that could satisfy ``choice``, given the earlier ``grants``."""
+        """Yield every set of devices that could satisfy ``choice``, given the earlier
+        ``grants``.
+        """
         suited, own = self._suited(name, choice), [g for g in grants if g.claim is claim]
         count = choice.get("count", len(suited) if self._whole else 0)
         if not 0 < count <= RESULTS_MAX - sum(len(each.devices) for each in own):
@@ -121,7 +123,7 @@ def _selects(text: str, device: Device) -> bool:
             raise Unallocatable(expression.error)
         value, _, error = expression.program.evaluate({"device": device.value}, _COST_MAX)
         if not isinstance(value, bool):
-            raise Unallocatable(f"CEL runtime error: {error or 'the result is no bool'}")
+            raise Unallocatable(f"CEL runtime error: {error or 'the result is not a bool'}")
         if len(device.verdicts) >= _VERDICTS_MAX:
             device.verdicts.clear()
         device.verdicts[text] = value

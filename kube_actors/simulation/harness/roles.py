@@ -7,7 +7,7 @@ follower. This does not change the run.
 from typing import Final
 
 from kube_actors.actor import MalformedMessage
-from kube_actors.actor.talk import KINDS, Envelope, decode
+from kube_actors.actor.messaging import KINDS, Envelope, decode
 from kube_actors.simulation.recording import Recording
 
 ROLES: Final = {

@@ -14,7 +14,7 @@ from kube_actors.raft import (
     InvalidChange,
     MemberChange,
     ProposalDropped,
-    TransferRefused,
+    TransferRejected,
     Transition,
     changed,
 )
@@ -107,7 +107,7 @@ class Administrator:
         if member is not None and member.raft is not None:
             try:
                 member.raft.transfer_leadership(target)
-            except TransferRefused:
+            except TransferRejected:
                 return
             self.settle(member)
 

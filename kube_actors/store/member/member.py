@@ -17,7 +17,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors import raft
 from kube_actors.actor import Actor, Delivery, ReadMetrics, log_event
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.raft import ConfigState, InstallSnapshot, Raft, RaftConfig
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import Disk, DiskError, ForgetfulKeeper, KeepsIdentity, Recovered
@@ -26,10 +26,10 @@ from kube_actors.store.group import (
     Change,
     Greeted,
     Greeting,
-    Greetings,
     Incarnation,
     LeaderWatch,
     Membership,
+    PeerHandshakes,
     Peers,
     Relayed,
     Replica,
@@ -42,10 +42,11 @@ from kube_actors.store.group import (
     seek_promotion,
     signed,
 )
-from kube_actors.store.member.applying import Applier, ReadRequest
+from kube_actors.store.member.apply_loop import Applier, ReadRequest
 from kube_actors.store.member.commit_notices import CommitNotices
 from kube_actors.store.member.forwarding import Forward
-from kube_actors.store.member.metrics import MemberNumbers
+from kube_actors.store.member.maintenance import Chore, Maintenance
+from kube_actors.store.member.metrics import MemberMetrics
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.proposer import Proposer
 from kube_actors.store.member.raft_wire import carry, is_rafts, received
@@ -53,7 +54,6 @@ from kube_actors.store.member.reads import Reads
 from kube_actors.store.member.requests import Requests
 from kube_actors.store.member.snapshot_transfers import SnapshotTransfers
 from kube_actors.store.member.ticker import Ticker
-from kube_actors.store.member.upkeep import Chore, Upkeep
 from kube_actors.store.member.writer import Writer
 from kube_actors.store.messages import (
     GetStatus,
@@ -121,7 +121,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     except BaseExceptionGroup as group:
         # A disk that fails does so for the log and a snapshot at once; the first says why.
         of_disk = all(isinstance(each, DiskError) for each in group.exceptions)
-        failure = group.exceptions[0] if of_disk else only(group)
+        failure = group.exceptions[0] if of_disk else unwrap_single(group)
     finally:
         if member is not None:
             member.release()
@@ -149,7 +149,7 @@ def recovered_raft(actor: Actor, config: MemberConfig, recovered: Recovered) -> 
             election_ticks=config.election_ticks,
             heartbeat_ticks=config.heartbeat_ticks,
             forward_proposals=False,
-            tell_commits=not config.commit_notice_s,
+            broadcast_commits=not config.commit_notice_s,
         ),
         random=actor.random,
         members=config.founders,
@@ -190,7 +190,7 @@ class Member:
         self._status = partial(describe_member, replica, peers, disk)
         # The group.
         self.membership = Membership(replica, peers, addresses, self._status)
-        self.greetings = Greetings(
+        self.greetings = PeerHandshakes(
             replica,
             peers,
             addresses,
@@ -204,7 +204,7 @@ class Member:
         life = incarnation.life
         self.proposals = Proposals(config.member, life, config.pending_max)
         self.reads = Reads(life)
-        self.numbers = MemberNumbers(self._status, self.proposals, disk)
+        self.numbers = MemberMetrics(self._status, self.proposals, disk)
         self.applier = Applier(
             config,
             applied,
@@ -222,7 +222,7 @@ class Member:
             self.notices = CommitNotices(self._raft, config.commit_notice_s, self.pump)
         # Client request handling.
         waiting = (self.proposals, self.reads, self.applier)
-        self.upkeep = Upkeep(
+        self.upkeep = Maintenance(
             replica, peers, addresses, incarnation, self.proposals, self.writer, self._status
         )
         self.requests = Requests(replica, peers, addresses, *waiting, self.upkeep)
@@ -318,7 +318,7 @@ class Member:
         message = delivery.message
         found = received(message)
         if found is None:
-            delivery.fail(InvalidRequest(f"{type(message).__name__} is no request to the store"))
+            delivery.fail(InvalidRequest(f"{type(message).__name__} is not a store request"))
             return
         if self.greetings.holds_back(delivery):
             return

@@ -14,11 +14,11 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from kube_actors.actor import Address, Blob, Frame, MalformedMessage, Overloaded, TcpConfig, Tls
-from kube_actors.actor.talk import TELL, Envelope
+from kube_actors.actor.messaging import TELL, Envelope
 from kube_actors.actor.tcp.frames import HELD, HELLO, REFUSED, FrameReader, to_bytes
 from kube_actors.actor.tcp.handshake import Hello
 from kube_actors.actor.tcp.schema import schema_digests
-from tests.actor.talk.wire_messages import Leaf, Node
+from tests.actor.messaging.wire_messages import Leaf, Node
 from tests.actor.tcp.worlds import PATIENT, Certificates, End, answer_of, process, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -76,8 +76,8 @@ def stranger(certificates: Certificates, directory: Path, pair: Any) -> ssl.SSLC
 
 REFUSED_BECAUSE = {
     "none": "peer did not return a certificate",
-    "another authority": "its certificate is refused: unable to get local issuer certificate",
-    "expired": "its certificate is refused: certificate has expired",
+    "another authority": "its certificate was rejected: unable to get local issuer certificate",
+    "expired": "its certificate was rejected: certificate has expired",
     "wrong name": "it calls itself c, but its certificate is for d",
 }
 
@@ -186,7 +186,7 @@ async def test_foreign_bytes_are_hung_up_on(data: bytes, secure: bool, tmp_path:
     [
         (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "it sent a frame of 542393671 bytes"),
         (to_bytes(Envelope(TELL, Address("a"), Address("b"))), "something else before its hello"),
-        (b"\0\0", "it did not say who it is in time"),
+        (b"\0\0", "it did not complete the handshake in time"),
     ],
 )
 async def test_the_reason_is_logged(

@@ -15,10 +15,10 @@ from anyio.streams.tls import TLSListener, TLSStream
 
 from kube_actors.actor import Clock
 from kube_actors.api.errors import Resource
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import encode_value, object_key
 from kube_actors.apiserver.webhooks import Hook, WebhookClient, WebhookFailed
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
 from kube_actors.store.messages import Event, EventType, KeyValue, Watched
 from tests.apiserver.webhooks.hooks import webhook
 
@@ -147,7 +147,7 @@ async def test_a_hook_that_is_slow_fails_or_says_too_much_is_told_as_client_go_d
         assert await said(1) == prevented + "succeeding"
         assert await said(2) == "the server could not find the requested resource"
         assert "responded with the status code 302" in await said(3)
-        assert await said(4) == place + "the answer is larger than 1000 bytes"
+        assert await said(4) == place + "the response is larger than 1000 bytes"
         assert [value for value in site.heard if value] == [1, 2, 3, 4]
 
 

@@ -19,6 +19,7 @@ from kube_actors.faults import (
     Fault,
     Kill,
     Loss,
+    Pause,
     PodKill,
     Shutdown,
     UnsupportedFault,
@@ -179,3 +180,16 @@ async def test_api_rules_are_active_faults_however_they_were_added() -> None:
         await timed.wait()
         assert not cluster.app.faults.standing
         assert not cluster.faults.active
+
+
+async def test_a_cri_node_rejects_the_pause_fault_but_accepts_the_pause_verb() -> None:
+    async with simulated() as cluster:
+        faults = cluster.faults
+        faults.machines["node/node-1"].uses_cri = True
+        with pytest.raises(UnsupportedFault, match=r"node/node-1 .* fault pause: .* CRI runtime"):
+            faults.inject(Pause("node/*"))
+        assert not faults.active
+        faults.inject(Pause("kubelet/node-1")).heal()
+        await faults.pause("node/node-1", for_s=1).wait()
+        faults.carry_out("pause", [["node/node-1"]])
+        assert [str(each) for each in faults.active] == ["pause node/node-1"]

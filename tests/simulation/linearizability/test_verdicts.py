@@ -238,9 +238,14 @@ def test_the_checker_and_recordings_stand_alone(part: str) -> None:
     done = subprocess.run(
         [sys.executable, "-c", script], capture_output=True, text=True, check=True, timeout=500
     )
-    ours = {"kube_actors", "kube_actors.simulation", module}
+    ours = {
+        "kube_actors",
+        "kube_actors._compat_finder",
+        "kube_actors._compat_hooks",
+        "kube_actors.simulation",
+    }
     # Histories and recordings are data at rest: they are read at a boundary.
-    alone = (module, "kube_actors.boundary", "kube_actors.host")
+    alone = (module, "kube_actors.serialization", "kube_actors.host")
     others = [
         name for name in done.stdout.split() if name not in ours and not name.startswith(alone)
     ]

@@ -35,7 +35,7 @@ def test_a_planted_bug_is_found(mutant: Mutant) -> None:
 OF_ITS_OWN = {
     mutant.scenario.name: mutant.scenario for mutant in MUTANTS if mutant.name not in RARE
 }
-"""Where the others are found. What ships is run without a bug in ``test_world.py``."""
+"""Where the others are found. What ships is run without a bug in ``test_simulator.py``."""
 
 
 @pytest.mark.parametrize("scenario", OF_ITS_OWN.values(), ids=OF_ITS_OWN)

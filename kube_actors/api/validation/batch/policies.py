@@ -1,12 +1,12 @@
-"""Checks of what a Job's policies say about failed pods and about success.
+"""Validation of a Job's ``podFailurePolicy`` and ``successPolicy``.
 
 The rules are ``validatePodFailurePolicy`` and ``validateSuccessPolicy`` in pkg/apis/batch.
 """
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause, quote
+from kube_actors.api.causes import Cause, Causes, Tree, quote
 from kube_actors.api.names import decimal_of
-from kube_actors.api.validation.numbers import Causes, Tree, not_negative
+from kube_actors.api.validation.numbers import not_negative
 
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 _OPERATORS = ("In", "NotIn")

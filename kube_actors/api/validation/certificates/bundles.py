@@ -1,4 +1,4 @@
-"""Checks of ClusterTrustBundles and of volumes that show them (KEP-3257)."""
+"""Validation of ClusterTrustBundles and of volumes that show them (KEP-3257)."""
 
 import base64
 import re
@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from cryptography import x509
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.certificates.requests import signer_name
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree, required, unchanged
+from kube_actors.api.validation.numbers import required, unchanged
 
 BUNDLE_BYTES_MAX = 1 << 20
 _FAULTS_MAX = 20
@@ -39,7 +39,7 @@ def trust_bundle(obj: Tree) -> Causes:
 
 
 def trust_bundle_update(new: Tree, old: Tree) -> Causes:
-    """Keep a bundle to its signer."""
+    """Check that ``signerName`` is unchanged."""
     now, was = (each["spec"].get("signerName", "") for each in (new, old))
     yield from unchanged(now, was, "spec.signerName")
 

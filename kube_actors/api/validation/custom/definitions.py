@@ -1,17 +1,17 @@
-"""Checks of a CustomResourceDefinition, in apiextensions-apiserver's order and words.
+"""Validation of a CustomResourceDefinition, with apiextensions-apiserver's order and messages.
 
-What all versions have alike (their schema, subresources, columns, selectable fields) is told once,
-at the place where the API had it before there were versions: ``spec.validation`` and its like.
+Errors in parts that all versions share (schema, subresources, columns, selectable fields) are
+reported once, at the legacy top-level path such as ``spec.validation``.
 """
 
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.definitions import approval, is_protected, is_true
 from kube_actors.api.validation.client_configs import client_config
 from kube_actors.api.validation.custom.versions import has_defaults, parts_of, version_faults
-from kube_actors.api.validation.numbers import Causes, Tree, one_of, unchanged
+from kube_actors.api.validation.numbers import one_of, unchanged
 
 _REVIEWS = ("v1", "v1beta1")
 _APPROVED = "metadata.annotations[api-approved.kubernetes.io]"

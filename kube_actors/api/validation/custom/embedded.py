@@ -1,17 +1,16 @@
-"""Objects within custom objects: each says what it is, and has metadata that an object may have."""
+"""Validation of embedded resources in custom objects: apiVersion, kind and metadata."""
 
 from collections.abc import Mapping
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.kinds import Kind
 from kube_actors.api.validation.metadata import metadata_on_create
-from kube_actors.api.validation.numbers import Causes
 
 Schema = Mapping[str, Any]
 _ANY = Kind(group="rbac.authorization.k8s.io", version="v1", kind="Role", plural="", singular="")
-"""Its names only have to survive in a URL: so may an embedded object's."""
+"""A kind whose names need only be valid URL path segments, like an embedded object's."""
 
 
 def embedded_objects(schema: Schema, value: Any, path: str = "") -> Causes:

@@ -1,10 +1,9 @@
-"""Lists that a custom kind's schema calls sets or maps: no item, or key, twice."""
+"""Uniqueness checks for ``x-kubernetes-list-type`` set and map in custom resources."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause, show
-from kube_actors.api.validation.numbers import Causes
+from kube_actors.api.causes import Cause, Causes, show
 
 Schema = Mapping[str, Any]
 

@@ -1,16 +1,14 @@
-"""Checks of Services and of what they lead to: Endpoints and EndpointSlices."""
+"""Validation of Services, Endpoints and EndpointSlices."""
 
 import ipaddress
 from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.addresses import ip_family
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import labels
 from kube_actors.api.validation.networking.families import families, headless
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     each_at,
     named,
     once,
@@ -32,7 +30,7 @@ _DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 
 def service(obj: Tree) -> Causes:
-    """Apply ``ValidateService``, behind what the allocation of addresses refuses first."""
+    """Apply ``ValidateService``, after the IP allocator's checks."""
     spec = obj.get("spec") or {}
     refused = list(families(spec))
     yield from refused
@@ -156,7 +154,7 @@ def _load_balancer(spec: Tree, notes: Tree) -> Causes:
 
 
 def is_exposed(spec: Tree) -> bool:
-    """Say whether a Service is reached from outside, and so has a policy for that traffic."""
+    """Check whether a Service is externally accessible, and so has an external traffic policy."""
     kind = spec.get("type")
     return kind in _OUTSIDE or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
 

@@ -2,9 +2,8 @@
 
 import re
 
-from kube_actors.api.causes import Cause, quote
+from kube_actors.api.causes import Cause, Causes, Tree, quote
 from kube_actors.api.containers import containers_at
-from kube_actors.api.validation.numbers import Causes, Tree
 from kube_actors.api.validation.pods.mounts import relative_path
 
 MIRROR = "kubernetes.io/config.mirror"
@@ -46,7 +45,7 @@ def as_their_fields(notes: Tree, spec: Tree, path: str) -> Causes:
 
 
 def pod_annotations(notes: Tree, spec: Tree, path: str) -> Causes:
-    """Check those of a pod or a template; ``path`` is theirs."""
+    """Check the annotations, at ``path``, of a pod or a template."""
     if MIRROR in notes and not spec.get("nodeName"):
         detail = "must set spec.nodeName if mirror pod annotation is set"
         yield Cause.invalid(f"{path}[{MIRROR}]", notes[MIRROR], detail)
@@ -73,11 +72,11 @@ def _seccomp(value: str, path: str) -> Causes:
 
 
 def annotations_update(new: Tree, old: Tree) -> Causes:
-    """Check a change: whether a pod is a mirror, and how it is confined, is said once."""
+    """Check an update: the mirror pod and security profile annotations are immutable."""
     notes, before = (each["metadata"].get("annotations") or {} for each in (new, old))
     if notes == before:
         return
-    # What an earlier version took is no reason to refuse every change of the pod.
+    # Values that an earlier version accepted must not block every update of the pod.
     changed = {key: value for key, value in notes.items() if before.get(key) != value}
     for key in (*changed, *(key for key in before if key not in notes)):
         if key == MIRROR or key.startswith(APP_ARMOR):

@@ -1,12 +1,10 @@
-"""Checks of containers: names, images, ports, environment, probes, restarts."""
+"""Validation of containers: names, images, ports, environment, probes, restarts."""
 
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     at_most,
     each_at,
     none_negative,
@@ -92,10 +90,10 @@ def _image(image: Any, path: str) -> Causes:
         yield Cause.invalid(path, image, "must not have leading or trailing whitespace")
 
 
-def lively(tree: Tree, path: str, grace_s: int | None) -> Causes:
-    """Check what only containers that keep running may have: probes and hooks.
+def probes_and_hooks(tree: Tree, path: str, grace_s: int | None) -> Causes:
+    """Check probes and lifecycle hooks, which only long-running containers may have.
 
-    ``grace_s`` is how long the pod may take to end, None if that is not said.
+    ``grace_s`` is the pod's termination grace period, None if unset.
     """
     for key in ("livenessProbe", "readinessProbe", "startupProbe"):
         if key in tree:

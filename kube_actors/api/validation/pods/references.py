@@ -1,15 +1,10 @@
-"""Checks of how a pod refers to its own fields, to ConfigMaps and to Secrets."""
+"""Validation of how a pod refers to its own fields, to ConfigMaps and to Secrets."""
 
 import re
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    named,
-    required,
-)
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import named, required
 from kube_actors.api.validation.pods.mounts import Volumes
 
 _SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")

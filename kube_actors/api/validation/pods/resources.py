@@ -1,20 +1,13 @@
-"""Checks of what a pod and its containers ask for: requests, limits, devices, and their changes."""
+"""Validation of pod and container resources: requests, limits, device claims and resizes."""
 
 from kube_actors.api import names
 from kube_actors.api.amounts import of_pod, pod_amounts, quality_of_service, read_amounts
-from kube_actors.api.causes import Cause, shortened
+from kube_actors.api.causes import Cause, Causes, Tree, shortened
 from kube_actors.api.containers import containers_at, containers_of
 from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.quantities import Quantity, amount_of
 from kube_actors.api.validation.limits import container_name, is_extended, may_overcommit
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-    once,
-    quantity,
-)
+from kube_actors.api.validation.numbers import each_at, named, once, quantity
 from kube_actors.api.validation.pods.annotations import MIRROR
 
 _RESIZED, _RESIZE_POLICIES = ("cpu", "memory"), ("NotRequired", "RestartContainer")
@@ -89,7 +82,7 @@ def whole_resources(spec: Tree, path: str) -> Causes:
 
 
 def resize_policies(policies: list[Tree], path: str, pod_policy: str) -> Causes:
-    """Apply ``validateResizePolicy``: what never restarts does not for a resize either."""
+    """Apply ``validateResizePolicy``: a pod that never restarts cannot restart to resize."""
     yield from once([each["resourceName"] for each in policies], path)
     for policy in policies:
         for key, allowed in (("resourceName", _RESIZED), ("restartPolicy", _RESIZE_POLICIES)):

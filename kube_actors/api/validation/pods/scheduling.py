@@ -1,19 +1,11 @@
-"""Checks of where a pod may run: tolerations, affinity, spreading, taints."""
+"""Validation of scheduling constraints: tolerations, affinity, topology spread and taints."""
 
 from collections import Counter
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import label_selector, set_operator
-from kube_actors.api.validation.numbers import (
-    POSITIVE,
-    Causes,
-    Tree,
-    each_at,
-    named,
-    one_of,
-    required,
-)
+from kube_actors.api.validation.numbers import POSITIVE, each_at, named, one_of, required
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -99,7 +91,7 @@ def _pod_term(term: Tree, path: str) -> Causes:
 
 
 def _label_keys(term: Tree, path: str) -> Causes:
-    """Check the keys whose values a pod gives to its own selector, where each stands once."""
+    """Check ``matchLabelKeys`` and ``mismatchLabelKeys``; each key may occur only once."""
     selector = term.get("labelSelector")
     for field in ("matchLabelKeys", "mismatchLabelKeys"):
         if field in term and selector is None:

@@ -1,19 +1,12 @@
-"""What may change in a pod that exists: images, deadlines, added tolerations, little else."""
+"""Validation of pod updates: images, deadlines, added tolerations and little else may change."""
 
 import json
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.copy_on_write import dropped
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-    repeated,
-    unchanged,
-)
+from kube_actors.api.validation.numbers import each_at, named, repeated, unchanged
 from kube_actors.api.validation.pods.annotations import MIRROR, annotations_update
 from kube_actors.api.validation.pods.pods import pod_spec
 from kube_actors.api.validation.pods.resources import resized
@@ -74,7 +67,7 @@ def _munged(spec: Tree, before: Tree) -> Tree:
 
 
 def _narrowed(spec: Tree, before: Tree) -> Causes:
-    """A pod that is held back by gates may still be told more narrowly where to run."""
+    """Check that a pod with scheduling gates only narrows its node selection."""
     selector, only = (
         spec.get("nodeSelector"),
         "only additions{} are allowed (no mutations or deletions)",

@@ -1,12 +1,12 @@
-"""Addresses in an unusual spelling, and fields that a Service of its type ignores."""
+"""Warnings for non-canonical IP addresses, and for fields that a Service's type ignores."""
 
 import ipaddress
 import re
 from collections.abc import Iterator
 
-from kube_actors.api.causes import quote
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.kinds import Object
-from kube_actors.api.validation.numbers import Tree, each_at
+from kube_actors.api.validation.numbers import each_at
 
 _HINTS, _MODE = "service.kubernetes.io/topology-aware-hints", "service.kubernetes.io/topology-mode"
 _CLASS = "kubernetes.io/ingress.class"
@@ -41,7 +41,7 @@ def addresses(tree: Tree, key: str, path: str) -> Iterator[str]:
 
 
 def service(obj: Object) -> Iterator[str]:
-    """Warn of what has no effect."""
+    """Warn of Service settings that have no effect."""
     spec = obj["spec"]
     if _HINTS in (obj["metadata"].get("annotations") or {}):
         yield f"annotation {_HINTS} is deprecated, please use {_MODE} instead"
@@ -96,7 +96,7 @@ def policy(obj: Object) -> Iterator[str]:
 
 
 def node(obj: Object) -> Iterator[str]:
-    """Warn of what nobody reads any more, and of its blocks."""
+    """Warn of a Node's deprecated fields and non-canonical CIDRs."""
     spec = obj.get("spec") or {}
     if "externalID" in spec:
         yield "spec.externalID: this field is deprecated, and is unused by Kubernetes"

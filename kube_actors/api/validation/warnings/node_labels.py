@@ -1,8 +1,9 @@
-"""Labels of nodes that have successors."""
+"""Warnings for deprecated node labels."""
 
 from collections.abc import Iterator
 
-from kube_actors.api.validation.numbers import Tree, each_at
+from kube_actors.api.causes import Tree
+from kube_actors.api.validation.numbers import each_at
 
 _SINCE = {
     "beta.kubernetes.io/arch": ("v1.14", "kubernetes.io/arch"),

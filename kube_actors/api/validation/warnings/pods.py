@@ -1,11 +1,11 @@
-"""Pods and their templates (``pkg/api/pod/warnings.go``)."""
+"""Warnings for pods and pod templates (``pkg/api/pod/warnings.go``)."""
 
 from collections.abc import Iterator
 
 from kube_actors.api import names
-from kube_actors.api.causes import quote
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.containers import containers_at
-from kube_actors.api.validation.numbers import Tree, each_at, repeated
+from kube_actors.api.validation.numbers import each_at, repeated
 from kube_actors.api.validation.pods import APP_ARMOR, SECCOMP, SECCOMP_OF_POD
 from kube_actors.api.validation.warnings import networking, node_labels, storage, volumes
 
@@ -22,7 +22,7 @@ _DEAD = {
     "security.alpha.kubernetes.io/unsafe-sysctls": _SYSCTLS,
 }
 _COMPARED_MAX = 16
-"""A port is held against so many before it of the same number: the work stays linear."""
+"""How many earlier ports with the same number a port is compared to; keeps the work linear."""
 
 
 def pod(tree: Tree, prefix: str) -> Iterator[str]:

@@ -1,9 +1,8 @@
-"""A pod's volumes: files that hide each other."""
+"""Warnings for a pod's volumes: overlapping file paths."""
 
 from collections.abc import Iterator
 
-from kube_actors.api.causes import quote
-from kube_actors.api.validation.numbers import Tree
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.validation.warnings import storage
 
 _NOUNS = {
@@ -14,7 +13,7 @@ _NOUNS = {
     "clusterTrustBundle": "ClusterTrustBundle",
 }
 _COMPARED_MAX = 64
-"""Files are held against each other up to so many: the work stays linear."""
+"""The most files that are compared with each other; keeps the work linear."""
 
 
 def volume(tree: Tree, path: str) -> Iterator[str]:
@@ -35,7 +34,7 @@ def volume(tree: Tree, path: str) -> Iterator[str]:
 
 
 def _files(holder: Tree) -> Iterator[tuple[str, str]]:
-    """Give the paths that a volume or a projection names, each with where it is from."""
+    """Return the paths that a volume or a projection names, each with where it is from."""
     for key, source in holder.items():
         if key in _NOUNS:
             name = source.get("name") or source.get("secretName")

@@ -1,8 +1,7 @@
-"""A new node is tainted as not ready until it was seen to be (TaintNodesByCondition).
+"""TaintNodesByCondition admission plugin: taints a new node as not ready.
 
-Otherwise pods could be bound to it before the node lifecycle controller, which takes the taint away
-again, has looked at it. A node that is ready from the first, as our kubelets' are, is spared the
-detour.
+Otherwise pods could be bound to it before the node lifecycle controller, which removes the taint,
+has checked it. A node that registers as ready, as our kubelets' nodes do, is not tainted.
 """
 
 from kube_actors.api import NOT_READY, Object
@@ -11,7 +10,7 @@ _TAINT = {"key": NOT_READY, "effect": "NoSchedule"}
 
 
 def admit(node: Object) -> None:
-    """Add the taint unless it is there, or the node says that it is ready."""
+    """Add the not-ready taint, unless the node already has it or reports Ready."""
     conditions = (node.get("status") or {}).get("conditions") or ()
     if any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions):
         return

@@ -1,6 +1,6 @@
-"""A resize that the pod's node could not give even if it were empty is refused at once.
+"""PodResizeValidator admission plugin: rejects a resize that exceeds the node's allocatable.
 
-Rules and words are those of kube-apiserver's PodResizeValidator plugin (on since 1.36).
+Rules and messages are those of kube-apiserver's plugin (enabled since 1.36).
 """
 
 import attrs
@@ -12,7 +12,7 @@ _PODS = errors.Resource("", "pods", "Pod")
 
 
 def judge(cache: WatchCache, pod: Object, old: Object) -> None:
-    """Raise ``StatusError`` 403 if the node is not there, not of Linux, or too small."""
+    """Raise ``StatusError`` 403 if the pod's node is missing, not Linux, or too small."""
     spec = pod["spec"]
     name = spec.get("nodeName")
     if not name or spec == old["spec"]:

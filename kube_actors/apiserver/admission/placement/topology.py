@@ -1,6 +1,6 @@
-"""A pod is told where it runs: it gets its node's zone and region as labels, once.
+"""PodTopologyLabels admission plugin: copies the node's zone and region labels to a pod, once.
 
-Rules are those of kube-apiserver's PodTopologyLabels plugin (KEP-4742, on since 1.35).
+Rules are those of kube-apiserver's plugin (KEP-4742, enabled since 1.35).
 """
 
 from kube_actors.api import Object
@@ -10,9 +10,9 @@ _LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
 def labelled(cache: WatchCache, metadata: Object, node: str) -> Object:
-    """Return a pod's or a binding's ``metadata`` with the node's labels over its own.
+    """Return a pod's or binding's ``metadata`` with the node's topology labels added.
 
-    A node that is not there has none.
+    They override existing labels. Nothing is added if the node does not exist.
     """
     entry = cache.resource("", "nodes").get("", node)
     labels = entry.labels if entry is not None else {}

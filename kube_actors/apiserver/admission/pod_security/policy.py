@@ -1,4 +1,4 @@
-"""Which standard a namespace demands of its pods: a level and a version for each of three modes."""
+"""A namespace's Pod Security policy: a level and a version for enforce, audit and warn."""
 
 import re
 from collections.abc import Mapping
@@ -10,7 +10,7 @@ from kube_actors.api import Cause
 
 PREFIX = "pod-security.kubernetes.io/"
 LEVELS = ("privileged", "baseline", "restricted")
-"""The laxest first."""
+"""The Pod Security levels, from least to most strict."""
 LATEST = 1 << 30
 _MODES = ("enforce", "audit", "warn")
 _LABELS = tuple(f"{PREFIX}{mode}{part}" for mode in _MODES for part in ("", "-version"))
@@ -18,8 +18,8 @@ _VERSION = re.compile(r"v1\.(0|[1-9][0-9]{0,8})", re.ASCII)
 
 
 @frozen
-class Demand:
-    """A level of the standards as one version had it; ``minor`` is ``LATEST`` or that of v1.x."""
+class LevelVersion:
+    """A Pod Security level and version; ``minor`` is ``LATEST`` or the x of v1.x."""
 
     level: str = "privileged"
     minor: int = LATEST
@@ -27,27 +27,27 @@ class Demand:
     def __str__(self) -> str:
         return f"{self.level}:{'latest' if self.minor == LATEST else f'v1.{self.minor}'}"
 
-    def is_stricter(self, other: "Demand") -> bool:
-        """Whether the level is; versions are not compared."""
+    def is_stricter(self, other: "LevelVersion") -> bool:
+        """Check whether this level is stricter than ``other``'s; versions are not compared."""
         return LEVELS.index(self.level) > LEVELS.index(other.level)
 
 
 @frozen
 class Policy:
-    """What is refused, what is noted in the audit log, what is warned of.
+    """The levels for the enforce, audit and warn modes.
 
-    ``faults`` are labels that say nothing; where one names no level, nothing passes that
-    ``restricted`` forbids, and nothing is noted or warned of.
+    ``faults`` lists invalid labels. An invalid level counts as ``restricted`` for enforce, and as
+    ``privileged`` for audit and warn.
     """
 
-    enforce: Demand = Demand()
-    audit: Demand = Demand()
-    warn: Demand = Demand()
+    enforce: LevelVersion = LevelVersion()
+    audit: LevelVersion = LevelVersion()
+    warn: LevelVersion = LevelVersion()
     faults: tuple[Cause, ...] = ()
 
     @property
     def only_enforces(self) -> bool:
-        """Whether there is nothing to note or to warn of."""
+        """True if the policy produces no audit annotations and no warnings."""
         return not self.faults and self.audit.level == self.warn.level == "privileged"
 
 
@@ -55,7 +55,7 @@ PRIVILEGED = Policy()
 
 
 def policy_of(labels: Mapping[str, str]) -> Policy:
-    """Read the labels of a namespace."""
+    """Parse a namespace's labels into its Pod Security policy."""
     for key in labels:
         if key.startswith(PREFIX):
             return _policy(tuple(map(labels.get, _LABELS)))
@@ -65,15 +65,15 @@ def policy_of(labels: Mapping[str, str]) -> Policy:
 @lru_cache(maxsize=1024)
 def _policy(values: tuple[str | None, ...]) -> Policy:
     faults: list[Cause] = []
-    found: list[Demand] = []
+    found: list[LevelVersion] = []
     for number, mode in enumerate(_MODES):
         level, version = values[2 * number : 2 * number + 2]
-        demand = Demand()
+        demand = LevelVersion()
         if level in LEVELS:
             demand = evolve(demand, level=level)
         elif level is not None:
             faults.append(_fault(mode, level, f"must be one of {', '.join(LEVELS)}"))
-            demand = Demand("restricted" if mode == "enforce" else "privileged")
+            demand = LevelVersion("restricted" if mode == "enforce" else "privileged")
         if version is not None and version != "latest":
             match = _VERSION.fullmatch(version)
             if match is None:
@@ -84,7 +84,7 @@ def _policy(values: tuple[str | None, ...]) -> Policy:
     enforce, audit, warn = found
     enforced, (level, version) = values[0], values[4:]
     if level is None and enforced in LEVELS and enforce.is_stricter(warn):
-        # Who enforces a level is warned of it for workloads, which are not refused.
+        # Warn at the enforced level by default, since workloads are never rejected.
         warn = enforce if version is None else evolve(warn, level=enforce.level)
     return Policy(enforce, audit, warn, tuple(faults))
 

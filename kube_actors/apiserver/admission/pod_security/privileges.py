@@ -1,9 +1,9 @@
-"""Controls of what the processes of a pod may do: who they are, and what they can become."""
+"""Pod Security controls for process privileges: users, capabilities and escalation."""
 
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.apiserver.admission.pod_security.offenders import (
+from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
     containers_of,
     counted,
@@ -39,7 +39,7 @@ def privileged(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def escalation(_metadata: Object, spec: Object) -> Finding | None:
-    """Demand that no process gains more than its parent has."""
+    """Require ``allowPrivilegeEscalation: false``."""
     key = "allowPrivilegeEscalation"
     found = in_containers(spec, lambda each: None if _context(each).get(key) is False else ())
     text = f"{found} must set securityContext.{key}=false"
@@ -47,14 +47,14 @@ def escalation(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def capabilities(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid capabilities that container runtimes do not give by themselves."""
+    """Forbid capabilities beyond the container runtimes' default set."""
     found = in_containers(spec, lambda each: _added(each, _DEFAULT_CAPABILITIES))
     text = f"{found} must not include {quoted(found.values)} in securityContext.capabilities.add"
     return Finding("non-default capabilities", text) if found else None
 
 
 def few_capabilities(_metadata: Object, spec: Object) -> Finding | None:
-    """Demand that all are dropped; the one for ports below 1024 may be added."""
+    """Require dropping ALL capabilities; only NET_BIND_SERVICE may be added."""
     keeping = in_containers(
         spec, lambda each: None if "ALL" in (_capabilities(each).get("drop") or ()) else ()
     )
@@ -69,7 +69,7 @@ def few_capabilities(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def not_root(_metadata: Object, spec: Object) -> Finding | None:
-    """Demand ``runAsNonRoot`` of the pod or of every container."""
+    """Require ``runAsNonRoot`` on the pod or on every container."""
     key, reason = "runAsNonRoot", "runAsNonRoot != true"
     found = in_contexts(spec, lambda context: () if context.get(key) is False else None)
     if found:
@@ -82,7 +82,7 @@ def not_root(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def not_user_zero(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid the user 0."""
+    """Forbid ``runAsUser: 0``."""
     found = in_contexts(spec, lambda context: () if context.get("runAsUser") == 0 else None)
     return Finding("runAsUser=0", f"{found} must not set runAsUser=0") if found else None
 

@@ -1,10 +1,10 @@
-"""Controls of what the kernel keeps from a pod: AppArmor, SELinux, seccomp, /proc, sysctls."""
+"""Pod Security controls for kernel confinement: AppArmor, SELinux, seccomp, /proc, sysctls."""
 
 from collections.abc import Callable, Collection
 from typing import Any
 
 from kube_actors.api import Object, quote
-from kube_actors.apiserver.admission.pod_security.offenders import (
+from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
     containers_of,
     counted,
@@ -39,7 +39,7 @@ Check = Callable[[Object, Object], Finding | None]
 
 
 def app_armor(metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that the runtime's profile is switched off, by field or by annotation."""
+    """Forbid disabling AppArmor, whether by field or by annotation."""
     found = in_contexts(spec, _other_kind("appArmorProfile"))
     given = _annotations(metadata).items()
     annotations = sorted(
@@ -60,7 +60,7 @@ def app_armor(metadata: Object, spec: Object) -> Finding | None:
 
 
 def seccomp_annotations(metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that seccomp is switched off, as it was said before there were fields."""
+    """Forbid disabling seccomp through the legacy annotations."""
     annotations = _annotations(metadata)
     keys = {_SECCOMP_POD, *(_SECCOMP + each.get("name", "") for each in containers_of(spec))}
     found = sorted(
@@ -75,14 +75,14 @@ def seccomp_annotations(metadata: Object, spec: Object) -> Finding | None:
 
 
 def seccomp(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that seccomp is switched off."""
+    """Forbid disabling seccomp."""
     found = in_contexts(spec, _other_kind("seccompProfile"))
     text = f"{found} must not set securityContext.seccompProfile.type to {quoted(found.values)}"
     return Finding("seccompProfile", text) if found else None
 
 
 def seccomp_set(metadata: Object, spec: Object) -> Finding | None:
-    """Demand a seccomp profile of the pod or of every container."""
+    """Require a seccomp profile on the pod or on every container."""
     found = seccomp(metadata, spec)
     if found is not None or (spec.get("securityContext") or {}).get("seccompProfile"):
         return found
@@ -99,7 +99,7 @@ def seccomp_set(metadata: Object, spec: Object) -> Finding | None:
 
 
 def proc_mount(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that all of /proc is shown."""
+    """Forbid a non-default ``procMount``."""
 
     def look(container: dict[str, Any]) -> tuple[str] | None:
         given = (container.get("securityContext") or {}).get("procMount")
@@ -116,7 +116,7 @@ def _selinux(types: Collection[str]) -> Check:
             options = context.get("seLinuxOptions") or {}
             wrong = [key for key in ("user", "role") if options.get(key)]
             kind = options.get("type") or ""
-            # A type sorts before what is said of users and roles.
+            # In the message, types come before users and roles.
             return [f"type {kind}"] * (kind not in types) + wrong or None
 
         found = in_contexts(spec, look)

@@ -1,4 +1,4 @@
-"""Every control of the Pod Security Standards, since which version, and at which level."""
+"""Table of the Pod Security Standards' controls, by level and version."""
 
 from collections.abc import Callable
 from functools import lru_cache
@@ -7,14 +7,14 @@ from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.pod_security import host, privileges, profiles
-from kube_actors.apiserver.admission.pod_security.offenders import Finding
-from kube_actors.apiserver.admission.pod_security.policy import Demand
+from kube_actors.apiserver.admission.pod_security.policy import LevelVersion
+from kube_actors.apiserver.admission.pod_security.violation_details import Finding
 
 Check = Callable[[Object, Object], Finding | None]
 
 
 def _but_windows(check: Check) -> Check:
-    """Spare pods that say they run on Windows, where the API lets nobody set the field."""
+    """Exempt Windows pods, for which the API does not allow setting the field."""
 
     def checked(metadata: Object, spec: Object) -> Finding | None:
         return None if (spec.get("os") or {}).get("name") == "windows" else check(metadata, spec)
@@ -23,7 +23,7 @@ def _but_windows(check: Check) -> Check:
 
 
 def _but_own_users(check: Check) -> Check:
-    """Spare pods in a user namespace: who is root there is nobody on the machine."""
+    """Exempt pods in a user namespace, whose root is unprivileged on the host."""
 
     def checked(metadata: Object, spec: Object) -> Finding | None:
         return None if spec.get("hostUsers") is False else check(metadata, spec)
@@ -33,14 +33,17 @@ def _but_own_users(check: Check) -> Check:
 
 @frozen
 class Control:
-    """``since`` gives the check from each minor version on; ``instead_of`` names a weaker one."""
+    """A Pod Security control; ``since`` maps minor versions to the check used from then on.
+
+    ``instead_of`` names the baseline control that this one replaces.
+    """
 
     name: str
     since: dict[int, Check]
     instead_of: str = ""
 
     def at(self, minor: int) -> Check | None:
-        """Return the check that a version of the standards has, if any."""
+        """Return this control's check for a minor version of the standards, or None."""
         found = [check for first, check in self.since.items() if first <= minor]
         return found[-1] if found else None
 
@@ -92,8 +95,8 @@ RESTRICTED = (
 
 
 @lru_cache(maxsize=256)
-def checks(demand: Demand) -> tuple[Check, ...]:
-    """Return what is checked, in the order in which it is told."""
+def checks(demand: LevelVersion) -> tuple[Check, ...]:
+    """Return the checks of a level and version, in reporting order."""
     if demand.level == "privileged":
         return ()
     more = RESTRICTED if demand.level == "restricted" else ()
@@ -103,7 +106,7 @@ def checks(demand: Demand) -> tuple[Check, ...]:
     return tuple(check for check in found if check is not None)
 
 
-def findings(demand: Demand, metadata: Object, spec: Object) -> tuple[Finding, ...]:
-    """Return why a pod does not meet a demand; nothing if it does."""
+def findings(demand: LevelVersion, metadata: Object, spec: Object) -> tuple[Finding, ...]:
+    """Return a pod's violations of ``demand``; empty if it complies."""
     found = (check(metadata, spec) for check in checks(demand))
     return tuple(each for each in found if each is not None)

@@ -1,8 +1,9 @@
-"""Policies in CEL: ValidatingAdmissionPolicy and MutatingAdmissionPolicy, with bindings and params.
+"""CEL admission policies: ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
-``Policies`` holds what is in force; ``invocations`` finds what a request meets, ``mutate`` changes
-the object and ``judge`` says whether it is taken. Everything here is pure; whoever calls reads
-objects and parameters at the version that is wanted. Behaviour and words are kube-apiserver's.
+``Policies`` holds the active policies; ``invocations`` finds those that match a request, with their
+bindings and params; ``mutate`` changes the object and ``judge`` validates it. Everything here is
+pure: the caller converts objects and params to the required version. Behaviour and messages are
+kube-apiserver's.
 """
 
 from attrs import field, frozen
@@ -14,12 +15,12 @@ from kube_actors.apiserver.admission.policies.invocation import (
 )
 from kube_actors.apiserver.admission.policies.mutating import (
     MutatingPolicy,
-    Refusal,
+    MutationDenial,
     check,
     misconfigured,
     mutate,
 )
-from kube_actors.apiserver.admission.policies.registered import Registered
+from kube_actors.apiserver.admission.policies.registered import PolicySource
 from kube_actors.apiserver.admission.policies.validating import (
     ValidatingPolicy,
     Values,
@@ -28,22 +29,22 @@ from kube_actors.apiserver.admission.policies.validating import (
 )
 
 
-def _validating() -> Registered[ValidatingPolicy]:
+def _validating() -> PolicySource[ValidatingPolicy]:
     names = "validatingadmissionpolicies", "validatingadmissionpolicybindings"
-    return Registered(*names, ValidatingPolicy.of)
+    return PolicySource(*names, ValidatingPolicy.of)
 
 
-def _mutating() -> Registered[MutatingPolicy]:
+def _mutating() -> PolicySource[MutatingPolicy]:
     names = "mutatingadmissionpolicies", "mutatingadmissionpolicybindings"
-    return Registered(*names, MutatingPolicy.of)
+    return PolicySource(*names, MutatingPolicy.of)
 
 
 @frozen(eq=False)
 class Policies:
     """The policies of one apiserver."""
 
-    mutating: Registered[MutatingPolicy] = field(factory=_mutating)
-    validating: Registered[ValidatingPolicy] = field(factory=_validating)
+    mutating: PolicySource[MutatingPolicy] = field(factory=_mutating)
+    validating: PolicySource[ValidatingPolicy] = field(factory=_validating)
 
 
 __all__ = [
@@ -51,7 +52,7 @@ __all__ = [
     "Misconfigured",
     "MutatingPolicy",
     "Policies",
-    "Refusal",
+    "MutationDenial",
     "Values",
     "Verdict",
     "check",

@@ -1,4 +1,4 @@
-"""Which policies a request meets, by which binding, and with which parameters."""
+"""Find the admission policies, bindings and params that match a request."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Generic, Protocol, TypeVar
@@ -7,20 +7,20 @@ from attrs import frozen
 
 from kube_actors.api import Kind, Kinds, Object, errors
 from kube_actors.api.selectors import from_label_selector
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.cache import Entry, WatchCache
 
 
 class Policy(Protocol):
-    """What policies of both kinds have."""
+    """The interface shared by validating and mutating policies."""
 
     @property
     def name(self) -> str:
-        """Its own name."""
+        """The policy's name."""
 
     @property
-    def criteria(self) -> Criteria:
-        """What it is about."""
+    def criteria(self) -> MatchCriteria:
+        """The policy's ``matchConstraints``."""
 
     @property
     def param_kind(self) -> Mapping[str, Any] | None:
@@ -32,23 +32,23 @@ P = TypeVar("P", bound=Policy)
 
 @frozen
 class Binding:
-    """``criteria`` is None if it is about all that its policy is about."""
+    """A policy binding; ``criteria`` is None if it matches everything that its policy matches."""
 
     name: str
     policy: str
-    criteria: Criteria | None
+    criteria: MatchCriteria | None
     param_ref: Mapping[str, Any] | None
     actions: tuple[str, ...]
 
     @classmethod
     def of(cls, obj: Object) -> "Binding":
-        """Read a binding of either kind as it is stored."""
+        """Parse a stored validating or mutating policy binding."""
         spec = obj["spec"]
         resources = spec.get("matchResources")
         return cls(
             obj["metadata"]["name"],
             spec["policyName"],
-            None if resources is None else Criteria.of_policy(resources),
+            None if resources is None else MatchCriteria.of_policy(resources),
             spec.get("paramRef"),
             tuple(spec.get("validationActions") or ()),
         )
@@ -56,7 +56,7 @@ class Binding:
 
 @frozen
 class Bound(Generic[P]):
-    """A policy with its bindings; it has no effect without."""
+    """A policy with its bindings; a policy without bindings has no effect."""
 
     policy: P
     bindings: tuple[Binding, ...]
@@ -64,7 +64,7 @@ class Bound(Generic[P]):
 
 @frozen
 class Invocation(Generic[P]):
-    """A policy to ask: about an object at the version of ``kind``, with ``param`` if it has one."""
+    """One policy call: on an object at the version of ``kind``, with an optional ``param``."""
 
     policy: P
     binding: Binding
@@ -75,7 +75,7 @@ class Invocation(Generic[P]):
 
 @frozen
 class Misconfigured(Generic[P]):
-    """A policy that cannot be asked, which counts by its failure policy."""
+    """A policy that cannot be evaluated; its failure policy decides the outcome."""
 
     policy: P
     binding: Binding | None
@@ -83,13 +83,13 @@ class Misconfigured(Generic[P]):
 
 
 class _Wrong(Exception):
-    """What is wrong with how parameters are configured."""
+    """A binding's params are misconfigured."""
 
 
 def invocations(
     bound: Iterable[Bound[P]], request: AdmissionRequest, kinds: Kinds, cache: WatchCache
 ) -> Iterator[Invocation[P] | Misconfigured[P]]:
-    """Find what a request meets, in the order of policies and bindings."""
+    """Yield the invocations that match a request, in the order of policies and bindings."""
     for each in bound:
         policy = each.policy
         try:
@@ -145,7 +145,7 @@ def _bound(
 def _params(
     kind: Kind, stored: Kind, ref: Mapping[str, Any], namespace: str, cache: WatchCache
 ) -> list[Entry]:
-    """Return the objects that a binding refers to."""
+    """Return the param objects that a binding's ``paramRef`` selects."""
     given = ref.get("namespace") or ""
     if not kind.namespaced:
         if given:

@@ -1,8 +1,8 @@
-"""MutatingAdmissionPolicy: what its expressions make of an object.
+"""MutatingAdmissionPolicy: compile policies and apply their mutations to an object.
 
-An expression gives either a configuration, ``Object{...}``, that is merged as an apply would, or a
-list of JSON patch operations. Order, words and codes are those of kube-apiserver's
-``admission/plugin/policy/mutating``.
+An expression returns either an apply configuration, ``Object{...}``, which is merged as in
+server-side apply, or a list of JSON patch operations. Order, messages and status codes are those of
+kube-apiserver's ``admission/plugin/policy/mutating``.
 """
 
 from collections.abc import Mapping, Sequence
@@ -26,8 +26,8 @@ from kube_actors.api.cel.admission import (
 from kube_actors.api.defaults import apply_defaults
 from kube_actors.api.patches import json_patch
 from kube_actors.api.schema import decoding_error, strict_error, validate_structure
-from kube_actors.apiserver.admission.expressions import Conditions, Unmatched
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.expressions import Conditions, MatchConditionError
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.admission.policies.composition import (
     Evaluation,
     Failed,
@@ -40,7 +40,7 @@ _UNTESTED = "test failed"
 
 @frozen
 class Mutation:
-    """One expression; ``merges`` says that it gives a configuration."""
+    """One mutation; ``merges`` is true for an apply configuration, false for a JSON patch."""
 
     expression: Expression
     merges: bool
@@ -48,10 +48,10 @@ class Mutation:
 
 @frozen(eq=False)
 class MutatingPolicy:
-    """A compiled policy. ``again`` says that it wants to see what others changed after it."""
+    """A compiled policy. ``again`` is true for ``reinvocationPolicy: IfNeeded``."""
 
     name: str
-    criteria: Criteria
+    criteria: MatchCriteria
     param_kind: Mapping[str, Any] | None
     ignores_failure: bool
     again: bool
@@ -61,7 +61,7 @@ class MutatingPolicy:
 
     @classmethod
     def of(cls, obj: Object) -> "MutatingPolicy":
-        """Compile a policy as it is stored."""
+        """Compile a stored MutatingAdmissionPolicy."""
         spec = obj["spec"]
         base = POLICY if spec.get("paramKind") is None else POLICY_WITH_PARAMS
         environment, variables = with_variables(base, spec.get("variables") or ())
@@ -77,7 +77,7 @@ class MutatingPolicy:
 
         return cls(
             obj["metadata"]["name"],
-            Criteria.of_policy(spec.get("matchConstraints") or {}),
+            MatchCriteria.of_policy(spec.get("matchConstraints") or {}),
             spec.get("paramKind"),
             failure == "Ignore",
             spec.get("reinvocationPolicy") == "IfNeeded",
@@ -88,8 +88,8 @@ class MutatingPolicy:
 
 
 @frozen
-class Refusal:
-    """Why a policy keeps a request from going on; ``reason`` is that of the ``StatusError``."""
+class MutationDenial:
+    """A policy's denial of a request; ``reason`` becomes the ``StatusError``'s reason."""
 
     text: str
     reason: str
@@ -97,23 +97,23 @@ class Refusal:
     @classmethod
     def by(
         cls, policy: MutatingPolicy, binding: Binding | None, why: str, reason: str = "Invalid"
-    ) -> "Refusal":
-        """Say who refuses, and why."""
+    ) -> "MutationDenial":
+        """Build a denial whose message names the policy and the binding."""
         who = f"policy {quote(policy.name)}"
         if binding is not None:
             who = f"policy '{policy.name}' with binding '{binding.name}'"
         return cls(f"{who} denied request: {why}", reason)
 
 
-def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[Refusal]:
-    """Return what comes of a policy that cannot be asked."""
+def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[MutationDenial]:
+    """Return the denial for a misconfigured policy, unless it ignores failures."""
     if found.policy.ignores_failure:
         return []
-    return [Refusal.by(found.policy, found.binding, found.message, "Forbidden")]
+    return [MutationDenial.by(found.policy, found.binding, found.message, "Forbidden")]
 
 
-def check(request: AdmissionRequest, refusals: Sequence[Refusal]) -> None:
-    """Raise the ``StatusError`` 403 that tells all ``refusals``, if there are any."""
+def check(request: AdmissionRequest, refusals: Sequence[MutationDenial]) -> None:
+    """Raise a ``StatusError`` 403 that lists all ``refusals``, if there are any."""
     if not refusals:
         return
     metadata = (request.obj or {}).get("metadata") or {}
@@ -126,28 +126,28 @@ def check(request: AdmissionRequest, refusals: Sequence[Refusal]) -> None:
 
 @frozen
 class Mutated:
-    """What one invocation made of an object; ``met`` says that its conditions hold."""
+    """The result of one invocation; ``met`` is true if its match conditions held."""
 
     obj: Object
     met: bool
-    refusals: tuple[Refusal, ...] = ()
+    refusals: tuple[MutationDenial, ...] = ()
 
 
 def mutate(
     invocation: Invocation[MutatingPolicy], obj: Object, values: Mapping[str, Any]
 ) -> Mutated:
-    """Apply a policy's mutations, one after the other, to ``obj``, which is of the kind it matched.
+    """Apply a policy's mutations in order to ``obj``, which is at the matched version.
 
-    ``values`` are the variables, of which ``object`` follows what is done. Raises ``StatusError``
-    500 for a patch that leaves no object of its kind.
+    ``values`` are the CEL variables; ``object`` is updated after each mutation. Raises
+    ``StatusError`` 500 if a patch does not produce an object of this kind.
     """
     policy = invocation.policy
     try:
         evaluation = Evaluation(policy.variables, {**values, "object": obj})
         if not policy.conditions.match({**evaluation.values, "namespaceObject": None}):
             return Mutated(obj, met=False)
-    except Unmatched as error:
-        return Mutated(obj, False, (Refusal.by(policy, invocation.binding, str(error)),))
+    except MatchConditionError as error:
+        return Mutated(obj, False, (MutationDenial.by(policy, invocation.binding, str(error)),))
     refusals = []
     for mutation in policy.mutations:
         evaluation = Evaluation(policy.variables, {**values, "object": obj})
@@ -155,7 +155,7 @@ def mutate(
             obj = apply_defaults(invocation.kind, _made(mutation, evaluation, invocation.kind, obj))
         except Failed as error:
             if not policy.ignores_failure:
-                refusals.append(Refusal.by(policy, invocation.binding, str(error)))
+                refusals.append(MutationDenial.by(policy, invocation.binding, str(error)))
     return Mutated(obj, True, tuple(refusals))
 
 
@@ -181,7 +181,7 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
     except errors.StatusError as error:
         why = next((cause.message for cause in error.causes), error.message)
         if why.endswith(_UNTESTED):
-            # A patch whose test fails is not meant for this object.
+            # A failed ``test`` operation means that the patch does not apply to this object.
             return obj
         raise Failed(f"JSON Patch: {why}") from None
     found = validate_structure(kind, made, strict="Strict")
@@ -192,7 +192,7 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
 
 
 def _check_types(value: Any, path: str) -> None:
-    """Check that what was made is named after its place; "" takes the name that it has."""
+    """Check that each object's CEL type name matches its field path; "" accepts any name."""
     if isinstance(value, Made):
         path = path or value.cel_type
         if value.cel_type != path:
@@ -208,7 +208,7 @@ def _check_types(value: Any, path: str) -> None:
 
 
 def _json(value: Any) -> Any:
-    """Return what an expression made as JSON has it."""
+    """Convert a CEL value to a JSON value."""
     if isinstance(value, dict):
         return {str(key): _json(child) for key, child in value.items()}
     if isinstance(value, list):

@@ -1,4 +1,4 @@
-"""The policies in force: those that a binding names, compiled whenever they are written."""
+"""The active admission policies: those with a binding, recompiled when they change."""
 
 from collections.abc import Callable
 from typing import Generic
@@ -10,8 +10,8 @@ from kube_actors.apiserver.cache import WatchCache
 _GROUP = "admissionregistration.k8s.io"
 
 
-class Registered(Generic[P]):
-    """The policies of one kind, as an apiserver's cache has them."""
+class PolicySource(Generic[P]):
+    """The compiled validating or mutating policies, kept in sync with the watch cache."""
 
     def __init__(self, policies: str, bindings: str, compile_policy: Callable[[Object], P]) -> None:
         self._policies, self._bindings = policies, bindings
@@ -21,7 +21,7 @@ class Registered(Generic[P]):
         self._bound: tuple[Bound[P], ...] = ()
 
     def current(self, cache: WatchCache) -> tuple[Bound[P], ...]:
-        """Return them by name, each with its bindings by theirs."""
+        """Return the bound policies and their bindings, both sorted by name."""
         policies = cache.resource(_GROUP, self._policies)
         if not len(policies):
             return ()

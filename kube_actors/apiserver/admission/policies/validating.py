@@ -1,6 +1,7 @@
-"""ValidatingAdmissionPolicy: what its expressions say of a request, and what comes of that.
+"""ValidatingAdmissionPolicy: compile policies, evaluate them and apply validation actions.
 
-Order, words and codes are those of kube-apiserver's ``admission/plugin/policy/validating``.
+Order, messages and status codes are those of kube-apiserver's
+``admission/plugin/policy/validating``.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -19,8 +20,8 @@ from kube_actors.api.cel.admission import (
     with_variables,
     without_authorizer,
 )
-from kube_actors.apiserver.admission.expressions import Conditions, Unmatched
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.expressions import Conditions, MatchConditionError
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.admission.policies.composition import (
     Evaluation,
     Failed,
@@ -39,12 +40,12 @@ _FAILURES = "validation.policy.admission.k8s.io/validation_failure"
 _CODES = {"Forbidden": 403, "RequestEntityTooLarge": 413}
 
 Values = Callable[[Invocation[Any]], Mapping[str, Any]]
-"""Gives the variables of an invocation."""
+"""Returns the CEL variables for an invocation."""
 
 
 @frozen
 class Validation:
-    """One rule; ``told`` works out its message, if it has an expression for that."""
+    """One validation rule; ``told`` is its ``messageExpression``, if any."""
 
     expression: Expression
     message: str
@@ -57,7 +58,7 @@ class ValidatingPolicy:
     """A compiled policy."""
 
     name: str
-    criteria: Criteria
+    criteria: MatchCriteria
     param_kind: Mapping[str, Any] | None
     ignores_failure: bool
     conditions: Conditions
@@ -67,7 +68,7 @@ class ValidatingPolicy:
 
     @classmethod
     def of(cls, obj: Object) -> "ValidatingPolicy":
-        """Compile a policy as it is stored."""
+        """Compile a stored ValidatingAdmissionPolicy."""
         spec = obj["spec"]
         base = POLICY if spec.get("paramKind") is None else POLICY_WITH_PARAMS
         environment, variables = with_variables(base, spec.get("variables") or ())
@@ -85,7 +86,7 @@ class ValidatingPolicy:
 
         return cls(
             obj["metadata"]["name"],
-            Criteria.of_policy(spec.get("matchConstraints") or {}),
+            MatchCriteria.of_policy(spec.get("matchConstraints") or {}),
             spec.get("paramKind"),
             failure == "Ignore",
             Conditions.of(spec.get("matchConditions"), environment, failure),
@@ -100,7 +101,7 @@ class ValidatingPolicy:
 
 @frozen
 class Denial:
-    """Why a policy refuses; ``index`` is that of the validation."""
+    """A policy's denial; ``index`` is the position of the failed validation."""
 
     message: str
     reason: str = "Invalid"
@@ -109,7 +110,7 @@ class Denial:
 
 @define
 class Verdict:
-    """What all policies made of a request: warnings and annotations count in any case."""
+    """The combined result of all policies; warnings and annotations apply even on denial."""
 
     request: AdmissionRequest
     warnings: list[str] = field(factory=list)
@@ -120,22 +121,22 @@ class Verdict:
 
     @property
     def denies(self) -> bool:
-        """Whether the request is refused."""
+        """True if the request is denied."""
         return bool(self._denied)
 
     def check(self) -> None:
-        """Raise the ``StatusError`` of the first refusal."""
+        """Raise the ``StatusError`` of the first denial, if there is one."""
         if self._denied:
             raise _refusal(self.request, *self._denied[0])
 
     def deny(self, policy: str, binding: Binding | None, denial: Denial) -> None:
-        """Refuse the request."""
+        """Record that a policy denies the request."""
         by = f" with binding '{binding.name}'" if binding else ""
         text = f"ValidatingAdmissionPolicy '{policy}'{by} denied request: {denial.message}"
         self._denied.append((text, denial.reason))
 
     def act(self, policy: str, binding: Binding, denial: Denial) -> None:
-        """Do what the binding says is to be done."""
+        """Apply the binding's ``validationActions`` to a denial."""
         for action in binding.actions:
             if action == "Deny":
                 self.deny(policy, binding, denial)
@@ -156,7 +157,7 @@ class Verdict:
                 self.annotations[_FAILURES] = orjson.dumps(self._failures).decode()
 
     def publish(self, key: str, value: str) -> None:
-        """Add to the audit log; several values of one key stand side by side."""
+        """Add an audit annotation; several values for one key are joined with commas."""
         values = self._published.setdefault(key, [])
         value = value[:_ANNOTATION_CHARS_MAX]
         if value not in values:
@@ -177,7 +178,7 @@ def judge(
     met: Iterable[Invocation[ValidatingPolicy] | Misconfigured[ValidatingPolicy]],
     values: Values,
 ) -> Verdict:
-    """Ask every policy that a request meets."""
+    """Evaluate every policy that matches a request."""
     verdict = Verdict(request)
     for each in met:
         policy = each.policy
@@ -187,12 +188,12 @@ def judge(
             continue
         evaluation = Evaluation(policy.variables, values(each))
         try:
-            # Upstream gives conditions no namespace.
+            # As upstream, match conditions cannot see ``namespaceObject``.
             if not policy.conditions.match({**evaluation.values, "namespaceObject": None}):
                 continue
             for denial in _denials(policy, evaluation):
                 verdict.act(policy.name, each.binding, denial)
-        except (Unmatched, OutOfBudget) as error:
+        except (MatchConditionError, OutOfBudget) as error:
             if not policy.ignores_failure:
                 verdict.act(policy.name, each.binding, Denial(str(error)))
             continue
@@ -203,7 +204,7 @@ def judge(
 
 
 def _denials(policy: ValidatingPolicy, evaluation: Evaluation) -> list[Denial]:
-    """Return what does not hold, all of it."""
+    """Return a denial for every validation that fails."""
     denials = []
     for index, rule in enumerate(policy.validations):
         try:
@@ -219,7 +220,7 @@ def _denials(policy: ValidatingPolicy, evaluation: Evaluation) -> list[Denial]:
 
 
 def _message(rule: Validation, evaluation: Evaluation) -> str:
-    """Return the rule's own message, its fixed one if that fails, or its expression."""
+    """Return the ``messageExpression`` result, else ``message``, else a default message."""
     text = ""
     if rule.told is not None:
         try:

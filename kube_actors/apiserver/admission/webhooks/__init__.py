@@ -1,29 +1,29 @@
-"""Webhooks that change or judge what is written: which there are, what they are asked and answer.
+"""Mutating and validating admission webhooks: configurations, requests and responses.
 
-``AdmissionWebhooks`` follows the stored configurations. ``review`` writes the AdmissionReview,
-``read_answer`` believes of an answer what kube-apiserver does, and ``Rounds`` says who is asked a
-second time. All of it is pure: the verbs do the calling.
+``AdmissionWebhooks`` tracks the stored configurations. ``review`` builds the AdmissionReview,
+``parse_review_response`` verifies the response as kube-apiserver does, and ``ReinvocationContext``
+decides on reinvocation. All of it is pure: the verb handlers make the calls.
 """
 
 from kube_actors.apiserver.admission.webhooks.registered import AdmissionWebhooks, Webhook
+from kube_actors.apiserver.admission.webhooks.reinvocation import ReinvocationContext
 from kube_actors.apiserver.admission.webhooks.reviews import (
     JSON_PATCH,
+    InvalidWebhookResponse,
     Review,
-    UnusableAnswer,
     Verdict,
-    read_answer,
+    parse_review_response,
     review,
 )
-from kube_actors.apiserver.admission.webhooks.rounds import Rounds
 
 __all__ = [
     "JSON_PATCH",
     "AdmissionWebhooks",
     "Review",
-    "Rounds",
-    "UnusableAnswer",
+    "ReinvocationContext",
+    "InvalidWebhookResponse",
     "Verdict",
     "Webhook",
-    "read_answer",
+    "parse_review_response",
     "review",
 ]

@@ -1,4 +1,4 @@
-"""The webhooks in force: compiled whenever a configuration is written, asked by name."""
+"""The active admission webhooks, recompiled when a configuration changes, in name order."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -7,7 +7,7 @@ from attrs import field, frozen
 
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.expressions import WEBHOOK, Conditions
-from kube_actors.apiserver.admission.matching import Criteria
+from kube_actors.apiserver.admission.matching import MatchCriteria
 from kube_actors.apiserver.cache import WatchCache
 
 _GROUP = "admissionregistration.k8s.io"
@@ -23,7 +23,7 @@ class Webhook:
 
     configuration: str
     name: str
-    criteria: Criteria
+    criteria: MatchCriteria
     conditions: Conditions
     client: Mapping[str, Any] = field(repr=False)
     versions: tuple[str, ...]
@@ -40,12 +40,12 @@ class Webhook:
         hook: Mapping[str, Any],
         annotations: Mapping[str, str] | None = None,
     ) -> "Webhook":
-        """Read one as it is stored."""
+        """Parse one webhook of a stored configuration."""
         failure = hook.get("failurePolicy") or "Fail"
         return cls(
             configuration=configuration,
             name=hook["name"],
-            criteria=Criteria.of_webhook(hook),
+            criteria=MatchCriteria.of_webhook(hook),
             conditions=Conditions.of(hook.get("matchConditions"), WEBHOOK, failure),
             client=hook.get("clientConfig") or {},
             versions=tuple(hook.get("admissionReviewVersions") or ()),
@@ -58,7 +58,7 @@ class Webhook:
 
 
 class _Registered:
-    """The webhooks of one kind of configuration, as an apiserver's cache has them."""
+    """The compiled mutating or validating webhooks, kept in sync with the watch cache."""
 
     def __init__(self, plural: str) -> None:
         self._plural = plural
@@ -67,7 +67,7 @@ class _Registered:
         self._all: tuple[Webhook, ...] = ()
 
     def current(self, cache: WatchCache) -> tuple[Webhook, ...]:
-        """Return them in the order of their configurations' names."""
+        """Return the webhooks, ordered by the names of their configurations."""
         configurations = cache.resource(_GROUP, self._plural)
         if configurations.version != self._version:
             known, self._compiled = self._compiled, {}

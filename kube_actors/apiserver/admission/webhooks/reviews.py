@@ -1,6 +1,6 @@
-"""AdmissionReviews: what a webhook is asked, and what of its answer is believed.
+"""Build AdmissionReview requests and verify the webhooks' responses.
 
-Rules and words are those of kube-apiserver's ``admission/plugin/webhook/request``.
+Rules and messages are those of kube-apiserver's ``admission/plugin/webhook/request``.
 """
 
 import base64
@@ -24,13 +24,13 @@ _STATUS = "io.k8s.apimachinery.pkg.apis.meta.v1.Status"
 _GO_TYPES = {str: "string", bool: "bool", list: "array", dict: "object", int: "number"}
 
 
-class UnusableAnswer(Exception):
-    """The answer is none; the text says why, after ``failed calling webhook "…": ``."""
+class InvalidWebhookResponse(Exception):
+    """The webhook's response is invalid; the message follows ``failed calling webhook "…": ``."""
 
 
 @frozen
 class Review:
-    """A question as it is sent."""
+    """An encoded AdmissionReview request."""
 
     version: str
     uid: str
@@ -39,7 +39,7 @@ class Review:
 
 @frozen
 class Verdict:
-    """What a webhook says; ``patch`` is the text of a JSON patch, empty for none."""
+    """A webhook's decision; ``patch`` is an encoded JSON patch, empty for none."""
 
     allowed: bool
     status: Mapping[str, Any] = field(factory=dict)
@@ -49,12 +49,12 @@ class Verdict:
     warnings: Sequence[str] = ()
 
     def refusal(self, webhook: str) -> errors.StatusError:
-        """Return what the client is told, in the webhook's words and with its code."""
+        """Return the error for the client, with the webhook's message and status code."""
         said, message = self.status, f"admission webhook {quote(webhook)} denied the request"
         told = said.get("message") or said.get("reason")
         code = said.get("code") or 0
         return errors.StatusError(
-            # Nobody can answer with what is no HTTP status.
+            # Replace a code that is not a valid HTTP error status.
             code if 400 <= code <= 999 else 400,
             said.get("reason") or "",
             f"{message}: {told}" if told else f"{message} without explanation",
@@ -63,22 +63,22 @@ class Verdict:
 
 
 def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str) -> Review:
-    """Write the review that asks ``webhook`` about ``request``, whose objects are as ``matched``.
+    """Build the AdmissionReview for ``request``, whose objects are at the ``matched`` version.
 
-    Raises ``UnusableAnswer`` if it knows none of our versions.
+    Raises ``InvalidWebhookResponse`` if the webhook accepts none of our AdmissionReview versions.
     """
     version = next((each for each in webhook.versions if each in _KNOWN), None)
     if version is None:
         text = "webhook does not accept known AdmissionReview versions (v1, v1beta1)"
-        raise UnusableAnswer(f"could not create admission objects: {text}")
+        raise InvalidWebhookResponse(f"could not create admission objects: {text}")
     asked = {"uid": uid, "options": None, **review_of(request, matched)}
     asked |= {"object": request.obj, "oldObject": request.old}
     body = {"kind": "AdmissionReview", "apiVersion": f"{GROUP}/{version}", "request": asked}
     return Review(version, uid, orjson.dumps(body))
 
 
-def read_answer(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
-    """Return what the answer to a review says; raises ``UnusableAnswer``."""
+def parse_review_response(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
+    """Parse and verify the response to a review; raises ``InvalidWebhookResponse``."""
     try:
         answer = decode_json_body(text, find_duplicates=False).value
     except (MalformedManifest, errors.StatusError) as error:
@@ -91,7 +91,7 @@ def read_answer(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
         raise _invalid("webhook response was absent")
     verdict = _verdict(response)
     if asked.version == "v1beta1":
-        # Which was never strict: neither uid nor kind count, and there is one type of patch.
+        # v1beta1 is lenient: uid and kind are not checked, and the patch type is always JSONPatch.
         patch = verdict.patch if mutating else b""
         return Verdict(
             verdict.allowed,
@@ -157,7 +157,7 @@ def _verdict(response: Object) -> Verdict:
 
 
 def _field(obj: Mapping[str, Any], path: str, name: str, wanted: type) -> Any:
-    """Return a field that is absent, null or of the type that is wanted."""
+    """Return a field's value, raising if it is neither null, absent nor of type ``wanted``."""
     value = obj.get(name)
     if value is not None and type(value) is not wanted:
         raise _undecodable(_mismatch(value, f"{path}.{name}".lstrip("."), wanted))
@@ -170,9 +170,9 @@ def _mismatch(value: Any, path: str = "", wanted: type = dict) -> str:
     return f"json: cannot unmarshal {given} into Go{where} of type {_GO_TYPES[wanted]}"
 
 
-def _undecodable(text: str) -> UnusableAnswer:
-    return UnusableAnswer(f"failed to call webhook: {text}")
+def _undecodable(text: str) -> InvalidWebhookResponse:
+    return InvalidWebhookResponse(f"failed to call webhook: {text}")
 
 
-def _invalid(text: str) -> UnusableAnswer:
-    return UnusableAnswer(f"received invalid webhook response: {text}")
+def _invalid(text: str) -> InvalidWebhookResponse:
+    return InvalidWebhookResponse(f"received invalid webhook response: {text}")

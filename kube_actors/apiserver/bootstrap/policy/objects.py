@@ -1,9 +1,10 @@
-"""The default roles and bindings as objects. Pure."""
+"""Build the default RBAC roles and bindings from their tables. Pure."""
 
 from collections.abc import Iterable
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import aggregated_rules
+from kube_actors.apiserver.auth import RBAC_GROUP
 from kube_actors.apiserver.bootstrap.policy.bindings import (
     CLUSTER_BINDINGS,
     NAMESPACE_BINDINGS,
@@ -17,17 +18,16 @@ from kube_actors.apiserver.bootstrap.policy.cluster_roles import (
 from kube_actors.apiserver.bootstrap.policy.controller_roles import CONTROLLERS
 from kube_actors.apiserver.bootstrap.policy.namespace_roles import KUBE_PUBLIC, KUBE_SYSTEM
 from kube_actors.apiserver.bootstrap.policy.table import read_table
-from kube_actors.apiserver.who import RBAC_GROUP
 
 _AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
-# The roles that gather others, each with the one above it that gathers it.
+# The aggregated ClusterRoles, each with the role that it is aggregated into.
 _GATHERING = (("view", "edit"), ("edit", "admin"), ("admin", ""))
 _CONTROLLER = "system:controller:"
 _METRICS = "system:aggregated-metrics-reader"
 
 
 def policy_objects() -> list[Object]:
-    """Return the cluster roles, the roles of namespaces, then the bindings of either."""
+    """Return the default ClusterRoles, then the Roles, then the bindings of both."""
     return [*_with_gathering(list(_cluster_roles())), *_roles(), *_bindings()]
 
 
@@ -53,10 +53,9 @@ def _cluster_roles() -> Iterable[Object]:
 
 
 def _with_gathering(roles: list[Object]) -> list[Object]:
-    """Add the roles that gather others, already with what their controller would put into them.
+    """Add the aggregated ClusterRoles (view, edit, admin) with their rules already filled in.
 
-    So they allow what they should before any controller leads, and a new cluster is spared the
-    writes.
+    They then work before the aggregation controller runs, and a new cluster needs fewer writes.
     """
     for name, above in _GATHERING:
         selectors = [{"matchLabels": {_AGGREGATE + name: "true"}}]

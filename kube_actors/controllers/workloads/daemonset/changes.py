@@ -1,4 +1,4 @@
-"""Where a DaemonSet's pods are missing, surplus or out of date.
+"""Computes which DaemonSet pods to create and delete, including rolling updates.
 
 A rolling update either deletes old pods within ``maxUnavailable``, or with ``maxSurge`` starts new
 ones beside them and deletes each old one when its successor is available
@@ -13,7 +13,7 @@ from attrs import frozen
 from kube_actors.controllers.loop import Round
 from kube_actors.controllers.objects import PodRecord, scaled_value
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
-from kube_actors.controllers.workloads.daemonset.nodes import Places
+from kube_actors.controllers.workloads.daemonset.nodes import EligibleNodes
 
 RETRY_S = 10.0
 
@@ -32,21 +32,21 @@ class Daemons:
     """A DaemonSet's pods by node, the oldest first, and the hash of the present template."""
 
     spec: Mapping[str, Any]
-    places: Places
+    places: EligibleNodes
     by_node: Mapping[str, Sequence[PodRecord]]
     hash: str
     now_s: float
 
     def on(self, node: str) -> list[PodRecord]:
-        """Give the pods of a node that run or will."""
+        """Return the pods of a node that run or will."""
         return [pod for pod in self.by_node.get(node, ()) if pod.active]
 
     def is_new(self, pod: PodRecord) -> bool:
-        """Tell whether a pod is made of the present template."""
+        """Check whether a pod is made of the present template."""
         return pod.labels.get(HASH_LABEL) == self.hash
 
     def available(self, pod: PodRecord) -> bool:
-        """Tell whether a pod has been ready for long enough."""
+        """Check whether a pod has been ready for long enough."""
         return pod.available(self.spec.get("minReadySeconds", 0), self.now_s)
 
     def most(self, member: str) -> int:
@@ -57,7 +57,7 @@ class Daemons:
 
     @property
     def rolling(self) -> bool:
-        """Whether old pods are replaced without being asked."""
+        """Return whether old pods are replaced without being asked."""
         strategy = self.spec.get("updateStrategy") or {}
         return bool(strategy.get("type", "RollingUpdate") == "RollingUpdate")
 
@@ -103,7 +103,7 @@ def _surplus(daemons: Daemons, surging: bool) -> list[PodRecord]:
 
 
 def _replace(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
-    """Give the old pods that may go now."""
+    """Return the old pods that may go now."""
     ill: list[PodRecord] = []
     serving: list[PodRecord] = []
     unavailable = 0
@@ -117,7 +117,7 @@ def _replace(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
 
 
 def _surge(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
-    """Give the old pods whose successors are available, and nodes that get a successor now."""
+    """Return the old pods whose successors are available, and nodes that get a successor now."""
     done: list[PodRecord] = []
     ill: list[str] = []
     serving: list[str] = []

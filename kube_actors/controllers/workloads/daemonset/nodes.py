@@ -1,4 +1,4 @@
-"""Where daemons belong: on which nodes they start, and on which they may stay.
+"""DaemonSet node eligibility: where a daemon pod should run and where it may keep running.
 
 A node fits when its labels match the template's node selector and affinity and the template
 tolerates its taints, with the tolerations Kubernetes gives every daemon: it stays on nodes that are
@@ -35,7 +35,7 @@ class DaemonNode(Record):
 
 
 @frozen
-class Places:
+class EligibleNodes:
     """Names of nodes: where a daemon is wanted, and where one that runs may stay."""
 
     wanted: frozenset[str]
@@ -43,12 +43,12 @@ class Places:
 
 
 def daemon_node(obj: Object) -> DaemonNode:
-    """Keep a node's labels and taints."""
+    """Cache a node's labels and taints."""
     return DaemonNode(*identity(obj), labels=labels_of(obj), taints=taints_of(obj))
 
 
 def daemon_pod(obj: Object) -> PodRecord:
-    """Keep a pod under the node it is bound to or, before that, meant for."""
+    """Cache a pod under the node it is bound to or, before that, meant for."""
     record = pod_record(obj)
     if record.node or not record.owner_uid:
         return record
@@ -62,14 +62,14 @@ def daemon_pod(obj: Object) -> PodRecord:
 
 
 def tolerations(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Give a daemon's tolerations: its template's, and those that every daemon has."""
+    """Return the template's tolerations plus the default DaemonSet tolerations."""
     everyone = [*_TOLERATED, *([_TOLERATED_BY_THE_HOST] if spec.get("hostNetwork") else [])]
     given = [{"key": key, "operator": "Exists", "effect": effect} for key, effect in everyone]
     return [*(spec.get("tolerations") or ()), *given]
 
 
-def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> Places:
-    """Name the nodes for a daemon; whether they have room is the scheduler's to say."""
+def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> EligibleNodes:
+    """Return the eligible nodes; resource fit is left to the scheduler."""
     spec = template.get("spec") or {}
     selector, terms = spec.get("nodeSelector") or {}, required_terms(spec)
     tolerated = tolerations_of({"tolerations": tolerations(spec)})
@@ -83,4 +83,4 @@ def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> Plac
             wanted.append(node.name)
         if not repelled(tolerated, (one for one in node.taints if one.effect == "NoExecute")):
             kept.append(node.name)
-    return Places(frozenset(wanted), frozenset(kept))
+    return EligibleNodes(frozenset(wanted), frozenset(kept))

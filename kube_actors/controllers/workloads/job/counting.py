@@ -1,4 +1,4 @@
-"""Counts a Job's pods: each once, whatever is lost on the way.
+"""Job pod accounting: counts each finished pod exactly once, even if writes are lost.
 
 What the status already counts, what it has noted and not counted yet (``uncountedTerminatedPods``),
 and what ended since then are kept apart by the tracking finalizer. A pod noted whose finalizer is
@@ -15,8 +15,8 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 
 @frozen
-class Noted:
-    """Uids in the status that are not counted in its numbers yet."""
+class UncountedPods:
+    """The pod UIDs in ``status.uncountedTerminatedPods``."""
 
     succeeded: tuple[str, ...]
     failed: tuple[str, ...]
@@ -35,7 +35,7 @@ class Count:
 
     active: tuple[JobPod, ...]
     terminating: int
-    noted: Noted
+    noted: UncountedPods
     counted_succeeded: int
     counted_failed: int
     new_succeeded: tuple[JobPod, ...]
@@ -52,8 +52,8 @@ def count(state: JobState) -> Count:
     spec, status = state.job["spec"], state.job.get("status") or {}
     tracked = {pod.uid for pod in state.pods if pod.tracked}
     before = status.get("uncountedTerminatedPods") or {}
-    earlier = Noted(tuple(before.get("succeeded") or ()), tuple(before.get("failed") or ()))
-    noted = Noted(
+    earlier = UncountedPods(tuple(before.get("succeeded") or ()), tuple(before.get("failed") or ()))
+    noted = UncountedPods(
         tuple(uid for uid in earlier.succeeded if uid in tracked),
         tuple(uid for uid in earlier.failed if uid in tracked),
     )
@@ -93,7 +93,7 @@ def _indexes(pods: Sequence[JobPod]) -> list[int]:
 
 
 def _lost(state: JobState, new_failed: Sequence[JobPod]) -> Intervals | None:
-    """Give the indexes that have used up their retries, None where only the Job has a limit."""
+    """Return the indexes that have used up their retries, None where only the Job has a limit."""
     spec, status = state.job["spec"], state.job.get("status") or {}
     limit = spec.get("backoffLimitPerIndex")
     if limit is None:

@@ -1,4 +1,4 @@
-"""What a Job's ``podFailurePolicy`` says about one failed pod.
+"""Matches a failed pod against a Job's ``podFailurePolicy``.
 
 The first rule that matches decides; a pod that no rule matches counts as a failure
 (pkg/controller/job/pod_failure_policy.go).
@@ -21,7 +21,7 @@ class Verdict:
 
     @property
     def counted(self) -> bool:
-        """Whether the failure uses up a retry."""
+        """Return whether the failure uses up a retry."""
         return self.action != "Ignore"
 
 

@@ -1,9 +1,8 @@
-"""Runs a Job's pods until enough have succeeded or too many have failed.
+"""Job controller: runs pods until enough have succeeded or too many have failed.
 
-Pods are claimed, counted, judged, then added or removed. What is written comes first, so that a
-stale view stops at it; a pod's finalizer goes last. When the Job ends, for good or bad, the pods
-still active are deleted and the final condition is written when none is left. What goes when it has
-finished is ``ttl_after_finished.py``'s.
+The status is written first, so that a stale cache fails with a conflict before pods are changed.
+When the Job finishes, active pods are deleted, and the final condition is written once none is
+left. ``ttl_after_finished.py`` deletes finished Jobs.
 """
 
 from collections.abc import Iterable
@@ -31,13 +30,13 @@ from kube_actors.controllers.objects import (
     workload_selector,
     write_status,
 )
-from kube_actors.controllers.workloads.job.counting import Count, count
-from kube_actors.controllers.workloads.job.ending import (
+from kube_actors.controllers.workloads.job.completion import (
     Ending,
     deadline_left_s,
     final_condition,
     judge_ending,
 )
+from kube_actors.controllers.workloads.job.counting import Count, count
 from kube_actors.controllers.workloads.job.failure_policy import judge_failure
 from kube_actors.controllers.workloads.job.pods import MOVED_MAX, growth, surplus
 from kube_actors.controllers.workloads.job.records import (
@@ -49,7 +48,7 @@ from kube_actors.controllers.workloads.job.records import (
     job_pod,
     job_record,
 )
-from kube_actors.controllers.workloads.job.status import Moved, job_status
+from kube_actors.controllers.workloads.job.status import PodChanges, job_status
 from kube_actors.controllers.workloads.job.tracking import untrack
 from kube_actors.controllers.workloads.pod_changes import delete_pods
 
@@ -86,7 +85,7 @@ def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
     return (*recorded, *independent(removals, effects))
 
 
-def _moved(state: JobState, now: Count, ending: Ending | None) -> Moved:
+def _moved(state: JobState, now: Count, ending: Ending | None) -> PodChanges:
     """Tell which pods are removed, and which need not be tracked any more."""
     removed = surplus(state, now) if ending is None else now.active
     if ending is not None:
@@ -100,7 +99,7 @@ def _moved(state: JobState, now: Count, ending: Ending | None) -> Moved:
         # Whatever has not succeeded when the Job fails has failed with it.
         failed |= {pod.uid for pod in state.pods if pod.phase != "Succeeded" and state.counts(pod)}
         failed -= {*now.noted.succeeded, *now.noted.failed}
-    return Moved(removed, tuple(settled), _failures(state, settled, failed))
+    return PodChanges(removed, tuple(settled), _failures(state, settled, failed))
 
 
 def _failures(state: JobState, settled: Iterable[JobPod], failed: set[str]) -> tuple[JobPod, ...]:
@@ -108,7 +107,7 @@ def _failures(state: JobState, settled: Iterable[JobPod], failed: set[str]) -> t
     return tuple(pod for pod in settled if pod.uid in failed and judge_failure(spec, pod).counted)
 
 
-def _removals(state: JobState, ending: Ending | None, moved: Moved) -> tuple[Effect, ...]:
+def _removals(state: JobState, ending: Ending | None, moved: PodChanges) -> tuple[Effect, ...]:
     deletes = delete_pods(state.owner, moved.removed)
     if ending is not None and ending.failed:
         return (*deletes, *untrack(moved.settled))
@@ -141,7 +140,7 @@ _of_owner = owner_keys("jobs")
 
 
 def _pod_keys(view: View, old: JobPod | None, new: JobPod | None) -> list[Key]:
-    """Wake the Job that controls a pod, or those that might adopt it."""
+    """Enqueue the Job that controls a pod, or those that might adopt it."""
     keys = _of_owner(view, old, new)
     if new is None or old == new or new.owner_uid or new.deleting:
         return keys

@@ -1,4 +1,4 @@
-"""What a Job's status says: counts, suspension, indexes, and its end.
+"""Job status: pod counts, suspension, indexes and terminal conditions.
 
 The end is announced first (``FailureTarget``, ``SuccessCriteriaMet``); the final condition waits
 until every pod is counted and none is left running. Reasons and messages are Kubernetes'
@@ -11,14 +11,14 @@ from attrs import frozen
 
 from kube_actors.controllers.loop import Effect, Emit, Round
 from kube_actors.controllers.objects import find_condition, set_condition
+from kube_actors.controllers.workloads.job.completion import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.counting import Count
-from kube_actors.controllers.workloads.job.ending import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 
 @frozen
-class Moved:
-    """What this round does to pods: ``removed`` are deleted; ``settled`` need no tracking more.
+class PodChanges:
+    """Pod changes of one reconcile: ``removed`` are deleted, ``settled`` lose their finalizer.
 
     ``failures`` are those of the settled that count as failed from now on.
     """
@@ -29,9 +29,9 @@ class Moved:
 
 
 def job_status(
-    state: JobState, now: Count, ending: Ending | None, moved: Moved, round_: Round
+    state: JobState, now: Count, ending: Ending | None, moved: PodChanges, round_: Round
 ) -> tuple[dict[str, Any], tuple[Effect, ...]]:
-    """Give the status of this round, and the events that tell what has changed in it."""
+    """Return the status of this round, and the events that tell what has changed in it."""
     old = state.job.get("status") or {}
     status: dict[str, Any] = dict(old)
     conditions = list(old.get("conditions") or ())
@@ -65,7 +65,7 @@ def job_status(
     return status, tuple(events)
 
 
-def _write_numbers(status: dict[str, Any], state: JobState, now: Count, moved: Moved) -> None:
+def _write_numbers(status: dict[str, Any], state: JobState, now: Count, moved: PodChanges) -> None:
     gone = {pod.uid for pod in moved.removed}
     active = [pod for pod in now.active if pod.uid not in gone]
     numbers = {
@@ -105,7 +105,7 @@ def _condition(type_: str, status: str, reason: str, message: str, round_: Round
 
 
 def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
-    """Give the condition if it changes; a Job that never was suspended has none."""
+    """Return the condition if it changes; a Job that never was suspended has none."""
     known = find_condition(conditions, "Suspended")
     if (known is not None and known.get("status") == "True") == suspended:
         return None
@@ -115,7 +115,7 @@ def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
 
 
 def _with_ending(
-    state: JobState, now: Count, ending: Ending, moved: Moved, round_: Round
+    state: JobState, now: Count, ending: Ending, moved: PodChanges, round_: Round
 ) -> tuple[list[Any], bool]:
     """Announce the end; tell whether it is final."""
     conditions = list((state.job.get("status") or {}).get("conditions") or ())

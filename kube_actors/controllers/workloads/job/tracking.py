@@ -1,4 +1,4 @@
-"""Takes the tracking finalizer off pods: those that are counted, and those whose Job is gone.
+"""Removes the Job tracking finalizer from counted pods and from pods whose Job is gone.
 
 The second is a controller of its own, because it concerns pods, not Jobs. It asks the API server
 about the Job first: a view that does not show a new Job yet must not make its pods uncountable.
@@ -27,7 +27,7 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.workloads.job.ending import final_condition
+from kube_actors.controllers.workloads.job.completion import final_condition
 from kube_actors.controllers.workloads.job.records import CONTROLLER, OWNER_LABEL, TRACKING
 
 
@@ -65,7 +65,7 @@ def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, .
 
 
 def tracked_pod(obj: Object) -> TrackedPod:
-    """Keep what tells whether a pod's Job is still there."""
+    """Cache what tells whether a pod's Job is still there."""
     meta = obj["metadata"]
     owners = [one for one in meta.get("ownerReferences") or () if one.get("controller")]
     name = next((one["name"] for one in owners if one.get("kind") == "Job"), "")
@@ -74,7 +74,7 @@ def tracked_pod(obj: Object) -> TrackedPod:
 
 
 def known_job(obj: Object) -> KnownJob:
-    """Keep whether a Job has ended."""
+    """Cache whether a Job has ended."""
     return KnownJob(*identity(obj), over=final_condition(obj) is not None)
 
 

@@ -14,7 +14,7 @@ from kube_actors.controllers.loop import (
     whole,
 )
 from kube_actors.controllers.objects import workload
-from kube_actors.controllers.workloads.job.ending import final_condition
+from kube_actors.controllers.workloads.job.completion import final_condition
 
 
 def reconcile(job: Object, round_: Round) -> tuple[Effect, ...]:
@@ -31,7 +31,7 @@ def reconcile(job: Object, round_: Round) -> tuple[Effect, ...]:
 
 
 def gather(view: View, key: str) -> Object | None:
-    """Give the Job."""
+    """Return the Job."""
     return workload(view, "jobs", key)
 
 

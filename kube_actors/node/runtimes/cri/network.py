@@ -1,4 +1,4 @@
-"""What a sandbox needs beside the engine's network: Services and DNS are on the node's loopback."""
+"""Routes a CRI sandbox to Services and DNS, which listen on the node's loopback."""
 
 import logging
 from ipaddress import ip_address, ip_network
@@ -13,9 +13,9 @@ logger = logging.getLogger(__name__)
 
 
 async def lead_to_services(config: SandboxConfig, about: Any) -> None:
-    """Give it the way to the block in which ``config.ip`` lies; say why if that cannot be.
+    """Route the sandbox to the /16 loopback block of ``config.ip``; log a warning on failure.
 
-    ``about`` is its verbose status, in which containerd and CRI-O name its process.
+    ``about`` is the sandbox's verbose status, in which containerd and CRI-O report its PID.
     """
     if "net" in config.of_node or not ip_address(config.ip).is_loopback:
         return

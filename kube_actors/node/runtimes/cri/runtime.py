@@ -1,4 +1,4 @@
-"""Tells the engine what to do: sandboxes, images, containers, and talks with them."""
+"""CRI runtime: manages sandboxes, images, containers and streams through the engine."""
 
 import math
 from collections.abc import (
@@ -20,7 +20,6 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import evolve
 
-from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import configs
@@ -40,10 +39,11 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.serialization import make_private_directory, remove_tree
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
 CHECK_S = 10.0
-"""An engine that takes longer to say who it is counts as down."""
+"""The timeout of the ``Version`` health check; a slower engine counts as down."""
 _Errand = Callable[[], Awaitable[None]]
 
 
@@ -56,7 +56,7 @@ def _refused_as(reason: str) -> Iterator[None]:
 
 
 class CriRuntime:
-    """A ``ContainerRuntime``. Several may share an engine: what is whose is told by a label."""
+    """A ``ContainerRuntime`` over CRI. Nodes may share an engine: a label marks ownership."""
 
     uses_files = True
 
@@ -77,7 +77,7 @@ class CriRuntime:
 
     @classmethod
     async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
-        """Ask who is there; if nobody says, that is its ``outage``. Raises OSError."""
+        """Create the runtime, setting ``outage`` if the engine is down. Raises OSError."""
         runtime = cls(root_dir, Engine(socket))
         await runtime._check()
         remove_tree(root_dir / "pods")
@@ -85,7 +85,7 @@ class CriRuntime:
         return runtime
 
     async def _check(self) -> None:
-        """Ask who is there; the first time it says, end what a node of this directory has left."""
+        """Query the engine's version; on first success, remove this node's leftover sandboxes."""
         try:
             said = await self._engine.call("Version", "v1", pb.Version, CHECK_S)
             if not self._cleared:
@@ -119,33 +119,33 @@ class CriRuntime:
         remove_tree(self.root_dir / "pods")
 
     def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
-        """Tell ``listener`` of changes from now on."""
+        """Set the listener for pod changes, and the clock."""
         self._changed, self._now = listener, now
 
     def shortcoming(self) -> str:
-        """Nothing."""
+        """Return "": there is no limitation to report."""
         return ""
 
     def handles(self, handler: str) -> bool:
-        """The engine says that, when it is asked for the sandbox."""
+        """Return True: the engine validates the handler when it creates the sandbox."""
         return True
 
     def next_due(self) -> float:
-        """Never: it drives itself."""
+        """Return inf: this runtime needs no ``advance`` calls."""
         return math.inf
 
     def advance(self, now: float) -> None:
-        """Nothing."""
+        """Do nothing: ``run`` drives this runtime."""
 
     def scripted_probe(self, container_id: str, kind: protocol.ProbeKind, now: float) -> None:
-        """None: there is a real process to ask."""
+        """Return None: probes run against the real container."""
 
     def sandboxes(self) -> Sequence[protocol.SandboxStatus]:
-        """Return those of this node."""
+        """Return this node's sandboxes."""
         return [each.status for each in self._pods.values()]
 
     def sandbox(self, pod_uid: str) -> protocol.SandboxStatus | None:
-        """Return it with the address that the engine's network has given it."""
+        """Return the pod's sandbox, with the IP address that the engine assigned, or None."""
         return self._pods[pod_uid].status if pod_uid in self._pods else None
 
     def containers(self, pod_uid: str) -> Sequence[protocol.ContainerStatus]:
@@ -153,30 +153,30 @@ class CriRuntime:
         return [c.status for c in self._containers.values() if c.config.pod_uid == pod_uid]
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, protocol.ContainerStats]:
-        """Return what the engine said some seconds ago at most."""
+        """Return the containers' resource usage from the last poll, at most a few seconds old."""
         known = {f"{self.name}://{its}": used for its, used in self._relister.stats.items()}
         return {each: known[each] for each in container_ids if each in known}
 
     def read_log(self, container_id: str, query: protocol.LogQuery) -> AsyncGenerator[bytes, None]:
-        """Read the files that the engine writes."""
+        """Read a container's log from the files that the engine writes."""
         return read_log(self._containers[container_id], query)
 
     def image(self, pod_uid: str, image: protocol.ImageSpec) -> ImageStatus:
-        """Say what is known; at first it is PULLING while the engine is asked whether it has it."""
+        """Return an image's cached status; it is PULLING during the first lookup in the engine."""
         pod = self._pods.get(pod_uid)
         if pod is not None and image.image not in pod.images:
             self._find_image(pod, image.image, ())
         return pod.images[image.image] if pod else ImageStatus(ImageState.ABSENT)
 
     async def list_images(self) -> Sequence[HeldImage]:
-        """Ask for all that the engine has, whoever brought them. Raises OSError."""
+        """Return all of the engine's images, including those pulled by others. Raises OSError."""
         listed = (await self._engine.call("ListImages", "", pb.Images)).images
         return [HeldImage((*each.repo_digests, *each.repo_tags), each.size) for each in listed]
 
     async def pull_image(
         self, pod_uid: str, image: protocol.ImageSpec, now: float, logins: Sequence[str] = ()
     ) -> None:
-        """Begin to pull, with each login in turn and at last with none."""
+        """Start pulling an image, trying each login in turn and then anonymous access."""
         self._find_image(self._pods[pod_uid], image.image, (*logins, ""))
 
     def _find_image(self, pod: CriPod, name: str, logins: Sequence[str]) -> None:
@@ -207,7 +207,7 @@ class CriRuntime:
         return (await self._engine.call("ImageStatus", asked, pb.AboutImage)).image
 
     async def run_sandbox(self, config: protocol.SandboxConfig, now: float) -> None:
-        """Have it made, with the engine's network. Raises OSError."""
+        """Create the sandbox on the engine's network. Raises OSError."""
         assert config.directory is not None
         if self.outage:
             raise OSError(f"container runtime is down: {self.outage}")
@@ -215,9 +215,9 @@ class CriRuntime:
         asked = pb.RunSandbox(
             config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
         )
-        # An engine keeps the name of a try whose answer was lost.
+        # Use a new attempt number: the engine reserves the name even if its response was lost.
         asked.config.metadata.attempt = next(self._tries)
-        # What the engine has made must be on record here, whatever becomes of this kubelet.
+        # Shielded: a created sandbox must be recorded even if the kubelet is cancelled.
         with anyio.CancelScope(shield=True):
             made = (await self._engine.call("RunPodSandbox", asked)).text
             verbose = pb.AskSandbox(id=made, verbose=True)
@@ -236,7 +236,7 @@ class CriRuntime:
         self._pods[config.pod_uid] = CriPod(made, config, status)
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
-        """Have all of it killed."""
+        """Stop the sandbox and kill its containers."""
         if (
             pod := self._pods.get(pod_uid)
         ) and pod.status.state is not protocol.SandboxState.STOPPED:
@@ -244,7 +244,7 @@ class CriRuntime:
             pod.status = evolve(pod.status, state=protocol.SandboxState.STOPPED)
 
     async def remove_sandbox(self, pod_uid: str) -> None:
-        """Have it removed with its containers."""
+        """Remove the sandbox and its containers."""
         await self.stop_sandbox(pod_uid, self._now())
         if pod := self._pods.pop(pod_uid, None):
             for each in self.containers(pod_uid):
@@ -252,7 +252,7 @@ class CriRuntime:
             await self._end("Remove", pod.id)
 
     async def _end(self, verb: str, sandbox: str, after_s: float = 0.0) -> None:
-        """An engine that does not answer now is asked again, for as long as this node lives."""
+        """Stop or remove a sandbox, retrying in the background until the engine succeeds."""
         await anyio.sleep(after_s)
         try:
             await self._engine.call(f"{verb}PodSandbox", sandbox)
@@ -261,7 +261,7 @@ class CriRuntime:
                 self._begin(partial(self._end, verb, sandbox, _AGAIN_S))
 
     async def create_container(self, config: protocol.ContainerConfig, now: float) -> str:
-        """Have it made from the image that its name means now."""
+        """Create a container from the image that its name now resolves to."""
         pod = self._pods[config.pod_uid]
         log = Path(f"{pod.config.directory}/logs/{config.name}/{config.attempt}.log")
         runs = {c.name: self._containers[c.id].id for c in self.containers(config.pod_uid)}
@@ -288,7 +288,7 @@ class CriRuntime:
         return status.id
 
     async def start_container(self, container_id: str, now: float) -> None:
-        """Have it started."""
+        """Start the container."""
         run = self._containers[container_id]
         try:
             with anyio.CancelScope(shield=True):
@@ -300,7 +300,7 @@ class CriRuntime:
         await run.read_user(self._engine)
 
     async def limit(self, container_id: str, limits: Limits) -> None:
-        """Have its limits changed."""
+        """Update the container's resource limits."""
         if (run := self._containers[container_id]).config.limits != limits:
             asked = pb.UpdateResources(container_id=run.id, linux=configs.resources(limits))
             with _refused_as("ResizeError"):
@@ -308,7 +308,7 @@ class CriRuntime:
             run.config = evolve(run.config, limits=limits)
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
-        """Begin to have it ended."""
+        """Begin to stop the container within ``grace_s``."""
 
         async def stop(run: CriContainer) -> None:
             while not run.ended:
@@ -322,7 +322,7 @@ class CriRuntime:
             self._begin(partial(stop, self._containers[container_id]))
 
     async def remove_container(self, container_id: str) -> None:
-        """Forget an ended run, with its log."""
+        """Remove an exited container and its log files."""
         if (run := self._containers.get(container_id)) and run.ended:
             del self._containers[container_id]
             for suffix in (".log", ".log.1", ".message"):
@@ -333,7 +333,7 @@ class CriRuntime:
     async def exec(
         self, container_id: str, argv: Sequence[str], timeout_s: float
     ) -> protocol.ExecResult:
-        """Have a command run to its end."""
+        """Run a command in the container to completion."""
         its = container_id.partition("://")[2]
         asked = pb.ExecSync(container_id=its, cmd=argv, timeout=math.ceil(timeout_s))
         try:
@@ -349,7 +349,7 @@ class CriRuntime:
     async def open_session(
         self, container_id: str, config: SessionConfig
     ) -> AsyncGenerator[Session, None]:
-        """Talk through the engine's streaming server."""
+        """Open an exec or attach stream through the engine's streaming server."""
         run = self._containers.get(container_id)
         if run is None or run.ended:
             raise RuntimeRefused("NotRunning", "container is not running")
@@ -374,7 +374,7 @@ class CriRuntime:
             yield session
 
     async def run(self) -> None:
-        """Do what takes long and note ends, until cancelled; the next kubelet goes on with it."""
+        """Run background jobs and the relister until cancelled; the next kubelet resumes them."""
         async with anyio.create_task_group() as tasks:
             self._tasks = tasks
             self._engine.end_calls_in(math.inf)
@@ -385,7 +385,7 @@ class CriRuntime:
                 await self._relister.run(self._changed, self._now)
             finally:
                 self._tasks = None
-                # The kubelet's end waits for its shielded calls.
+                # Limit the shielded calls, because the kubelet's shutdown waits for them.
                 self._engine.end_calls_in(CHECK_S)
 
     def _begin(self, errand: _Errand) -> None:

@@ -1,13 +1,13 @@
-"""Containers as real processes: no root, no daemon, and images only if they are wanted.
+"""Process runtime: containers as host processes, without root or a daemon; images are optional.
 
-Each runs in a session and group of its own below its own directory, is watched through one epoll
-descriptor, and dies with the process that owns it, however that dies.
+Each container has its own session, process group and directory. All are monitored through one epoll
+descriptor, and are killed when the owning process exits, even if it crashes.
 """
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
 from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
-from kube_actors.node.runtimes.process.place import Volumes, oci_program
 from kube_actors.node.runtimes.process.runtime import ProcessRuntime
+from kube_actors.node.runtimes.process.sandbox import Volumes, oci_program
 from kube_actors.node.runtimes.process.watch import GroupWatch
 
 __all__ = [

@@ -1,4 +1,4 @@
-"""One pod of the process runtime: its namespaces, its images, and which place a container gets."""
+"""A pod in the process runtime: its namespaces, images and container sandboxes."""
 
 import hashlib
 import os
@@ -8,11 +8,10 @@ from pathlib import Path
 
 from attrs import Factory, define, evolve
 
-from kube_actors.boundary import remove_tree
 from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, ImageStore, StoredImage
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.container import ProcessContainer
-from kube_actors.node.runtimes.process.place import (
+from kube_actors.node.runtimes.process.sandbox import (
     BundlePlace,
     LinkedPlace,
     MountedPlace,
@@ -29,6 +28,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxConfig,
     SandboxStatus,
 )
+from kube_actors.serialization import remove_tree
 
 
 @define
@@ -50,7 +50,7 @@ class ProcessPod:
 
     @property
     def alive(self) -> bool:
-        """Whether any process of it is not reaped yet."""
+        """Return whether any process of it is not reaped yet."""
         held = self.namespaces is not None and self.namespaces.alive
         return held or any(each.group for each in self.containers)
 

@@ -17,7 +17,6 @@ from pathlib import Path
 import anyio
 from attrs import evolve
 
-from kube_actors.boundary import make_private_directory
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.process.cgroups import find_parents
@@ -26,14 +25,14 @@ from kube_actors.node.runtimes.process.exec import ProcessExec
 from kube_actors.node.runtimes.process.group import kill_marked
 from kube_actors.node.runtimes.process.leftovers import Stragglers, clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
-from kube_actors.node.runtimes.process.place import (
+from kube_actors.node.runtimes.process.pod import ProcessPod
+from kube_actors.node.runtimes.process.pulls import Pulls
+from kube_actors.node.runtimes.process.sandbox import (
     Isolation,
     PodNamespaces,
     oci_program,
     oci_version,
 )
-from kube_actors.node.runtimes.process.pod import ProcessPod
-from kube_actors.node.runtimes.process.pulls import Pulls
 from kube_actors.node.runtimes.process.sessions import attach, beside, talk
 from kube_actors.node.runtimes.process.stats import tree_stats
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX, GroupWatch
@@ -55,6 +54,7 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.serialization import make_private_directory
 
 Images = Mapping[str, Image | tuple[str, ...]]
 
@@ -120,7 +120,7 @@ class ProcessRuntime:
         self._now = now
 
     def shortcoming(self) -> str:
-        """Say why containers have no namespaces of their own, if they were to have them."""
+        """Return why containers have no namespaces of their own, if they were to have them."""
         refused = self._isolation.refused
         return refused and (
             f"containers have no namespaces of their own here ({refused}): their volumes lie below "

@@ -1,4 +1,4 @@
-"""Talking to real processes: a command beside a container's program, or that program itself.
+"""Exec and attach streams for the process runtime.
 
 A command's output is read here as fast as the reader takes it, so that a slow reader slows the
 command. The container's own program also writes its log, which nobody may hold up: who attaches to
@@ -47,8 +47,8 @@ def _resize_at(path: str, size: bytes) -> None:
             fcntl.ioctl(terminal, termios.TIOCSWINSZ, size)
 
 
-class Keyboard:
-    """What a group reads, and the size of its terminal."""
+class ProcessInput:
+    """The standard input and terminal size of a process group."""
 
     def __init__(self, group: ProcessGroup) -> None:
         self._group = group
@@ -97,7 +97,7 @@ class Keyboard:
             self._end = -1
 
 
-class CommandSession(Keyboard):
+class CommandSession(ProcessInput):
     """A command of its own; made before it begins, as it takes the group's outputs over."""
 
     def __init__(self, group: ProcessGroup) -> None:
@@ -118,7 +118,7 @@ class CommandSession(Keyboard):
 
     @property
     def over(self) -> bool:
-        """Whether the command has ended."""
+        """Return whether the command has ended."""
         return self._ended.is_set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
@@ -157,7 +157,7 @@ class CommandSession(Keyboard):
             os.close(end)
 
 
-class AttachedSession(Keyboard):
+class AttachedSession(ProcessInput):
     """The container's own program, from now on; ``once`` is its ``stdinOnce``."""
 
     exit_code = 0
@@ -190,7 +190,7 @@ class AttachedSession(Keyboard):
         self._news.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give what was heard; raises RuntimeRefused for who reads too slowly."""
+        """Return what was heard; raises RuntimeRefused for who reads too slowly."""
         while self._heard or not self._over:
             if not self._heard:
                 self._news = anyio.Event()

@@ -14,7 +14,7 @@ import anyio
 from attrs import frozen
 
 from kube_actors.node.runtimes.process.group import ProcessGroup
-from kube_actors.node.runtimes.process.keeper import Keeper
+from kube_actors.node.runtimes.process.reaper import Reaper
 
 REAP_S_MAX = 5.0
 _INF = float("inf")
@@ -33,16 +33,11 @@ class GroupWatch:
     def __init__(self) -> None:
         self._ends: dict[int, _Watched] = {}
         self._kill_at: dict[ProcessGroup, float] = {}
-        self._keeper = Keeper()
+        self._keeper = Reaper()
         self._poller = select.epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._poller.register(self._waker, select.EPOLLIN)
         self._changed = anyio.Event()
-
-    @property
-    def keeper_pid(self) -> int | None:
-        """The process id of the keeper's shell, None while it is not needed."""
-        return self._keeper.pid
 
     def admit(
         self,

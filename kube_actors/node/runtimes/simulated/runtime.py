@@ -1,4 +1,4 @@
-"""Containers that are only told about: any image, no process, times and failures by script.
+"""Simulated runtime: any image, no processes, scripted timing and failures.
 
 Everything that takes time is an entry in one heap per node, so an idle pod costs no task and no
 timer; the kubelet calls ``advance`` when the first is due. All randomness comes from the generator
@@ -126,7 +126,7 @@ class SimulatedRuntime:
         return True
 
     def next_due(self) -> float:
-        """When the first of all scripted changes happens (unix seconds, inf: none)."""
+        """Return when the first of all scripted changes happens (unix seconds, inf: none)."""
         return self._timers.due_at
 
     def advance(self, now: float) -> None:

@@ -20,11 +20,11 @@ apply_ownership = inside("kube_actors.api.apply.ownership")
 allocation = inside("kube_actors.apiserver.verbs.allocation")
 ipam = inside("kube_actors.controllers.nodes.ipam")
 binding = inside("kube_actors.apiserver.subresources.binding")
-charging = inside("kube_actors.apiserver.verbs.charging")
+charging = inside("kube_actors.apiserver.verbs.admission.resource_quota")
 cleanup = inside("kube_actors.controllers.definitions.cleanup")
 counting = inside("kube_actors.controllers.workloads.job.counting")
 feed = inside("kube_actors.apiserver.cache.feed")
-inter_pod_affinity = inside("kube_actors.scheduler.plugins.around.inter_pod_affinity")
+inter_pod_affinity = inside("kube_actors.scheduler.plugins.inter_pod.inter_pod_affinity")
 inventory = inside("kube_actors.scheduler.devices.inventory")
 lease_record = inside("kube_actors.client.election.lease_record")
 protection = inside("kube_actors.controllers.storage.protection")
@@ -32,10 +32,10 @@ read_index = inside("kube_actors.apiserver.cache.read_index")
 rebuild = inside("kube_actors.store.group.rebuild")
 registry = inside("kube_actors.controllers.registry")
 rollout = inside("kube_actors.controllers.workloads.deployment.rollout")
-snapshot = inside("kube_actors.scheduler.picture.snapshot")
-steps = inside("kube_actors.store.state.steps")
+snapshot = inside("kube_actors.scheduler.cache.snapshot")
+steps = inside("kube_actors.store.state.incremental")
 txn = inside("kube_actors.store.state.txn")
-upkeep = inside("kube_actors.store.member.upkeep")
+upkeep = inside("kube_actors.store.member.maintenance")
 view = inside("kube_actors.controllers.loop.informer_view")
 
 
@@ -211,7 +211,7 @@ def rebuilt_under_its_number(patch: Patch) -> None:
         return old
 
     patch.setattr(rebuild, "_replace", replace)
-    patch.setattr(upkeep.Upkeep, "_introduce", lambda self: None)
+    patch.setattr(upkeep.Maintenance, "_introduce", lambda self: None)
 
 
 def blocks_forgotten(patch: Patch) -> None:

@@ -11,15 +11,15 @@ from kube_actors.actor import Actor
 from kube_actors.simulation.patching import Patch, inside
 from kube_actors.store import MemberConfig
 
-greetings = inside("kube_actors.store.group.greetings")
+greetings = inside("kube_actors.store.group.handshake")
 incarnation = inside("kube_actors.store.group.incarnation")
 rebuild = inside("kube_actors.store.group.rebuild")
-upkeep = inside("kube_actors.store.member.upkeep")
+upkeep = inside("kube_actors.store.member.maintenance")
 
 
 def begins_after_a_while(patch: Patch) -> None:
     """Whoever heard nothing within an election timeout takes itself for a founder."""
-    patient = greetings.Greetings.end_founding
+    patient = greetings.PeerHandshakes.end_founding
 
     def impatient(self: Any) -> None:
         own = self._incarnation
@@ -31,7 +31,7 @@ def begins_after_a_while(patch: Patch) -> None:
     def unless_begun(self: Any, known: int) -> bool:
         return known not in (0, self.number) and not self.begun
 
-    patch.setattr(greetings.Greetings, "end_founding", impatient)
+    patch.setattr(greetings.PeerHandshakes, "end_founding", impatient)
     patch.setattr(incarnation.Incarnation, "knows_otherwise", unless_begun)
     patch.setattr(greetings, "is_restored", lambda *_: False)
 
@@ -62,4 +62,4 @@ def rebuilt_under_its_number(patch: Patch) -> None:
         return old
 
     patch.setattr(rebuild, "_replace", replace)
-    patch.setattr(upkeep.Upkeep, "_introduce", lambda self: None)
+    patch.setattr(upkeep.Maintenance, "_introduce", lambda self: None)

@@ -1,0 +1,106 @@
+"""Detection of resource exhaustion: out of memory, file descriptors or threads.
+
+Exhaustion may be transient, so an actor that crashes from it is worth restarting.
+"""
+
+import errno
+import mmap
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TypeVar
+
+from anyio import CapacityLimiter, to_thread
+
+T = TypeVar("T")
+
+MEMORY, DESCRIPTORS, THREADS = "memory", "file descriptors", "threads"
+ROOM_BYTES = 16 << 20
+_BY_NUMBER = {
+    errno.ENOMEM: MEMORY,
+    errno.ENOBUFS: MEMORY,
+    errno.EMFILE: DESCRIPTORS,
+    errno.ENFILE: DESCRIPTORS,
+}
+_NO_THREAD = "can't start new thread"
+"""Matched by message, because Python has no exception class for this error."""
+_NO_BUFFER = "Not enough memory to allocate buffer"
+"""orjson's out-of-memory message, which it reports as a parse error."""
+
+
+class Reserve:
+    """Emergency memory reserve, released on out-of-memory so that the error can be reported."""
+
+    def __init__(self) -> None:
+        self._kept: mmap.mmap | None = None
+
+    def keep(self) -> bool:
+        """Hold the reserve if memory is available beyond it, else release it; return if held."""
+        with suppress(OSError, MemoryError):
+            self._kept = self._kept or mmap.mmap(-1, ROOM_BYTES)
+        if not has_room():
+            self.give_up()
+        return self._kept is not None
+
+    def give_up(self) -> None:
+        """Release the reserve."""
+        self._kept = None
+
+
+RESERVE = Reserve()
+"""The process-wide reserve; only a program that owns the process allocates it."""
+
+
+def shortage(error: BaseException | None) -> str:
+    """Return the exhausted resource behind ``error`` or its causes, or "" if there is none.
+
+    If it is memory, the reserve is released, because the caller is about to report the error.
+    """
+    missing = _missing(error)
+    if missing == MEMORY:
+        RESERVE.give_up()
+    return missing
+
+
+def _missing(error: BaseException | None) -> str:
+    while error is not None:
+        if isinstance(error, MemoryError) or _NO_BUFFER in str(error):
+            return MEMORY
+        if isinstance(error, OSError) and error.errno in _BY_NUMBER:
+            return _BY_NUMBER[error.errno]
+        if isinstance(error, RuntimeError) and _NO_THREAD in str(error):
+            return THREADS
+        first = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
+        error = first or error.__cause__
+    return ""
+
+
+def has_room() -> bool:
+    """Check whether ``ROOM_BYTES`` can still be mapped, without touching the pages.
+
+    Some C libraries do not survive a failed allocation, so check before making large ones there.
+    """
+    try:
+        mmap.mmap(-1, ROOM_BYTES).close()
+    except (OSError, MemoryError):
+        return False
+    return True
+
+
+async def run_aside(work: Callable[[], T], limiter: CapacityLimiter | None = None) -> T:
+    """Run ``work`` in a thread, or inline if no thread can be started; propagates its errors.
+
+    A cancelled caller still waits for it to finish.
+    """
+    begun = False
+
+    def begin() -> T:
+        nonlocal begun
+        begun = True
+        return work()
+
+    try:
+        return await to_thread.run_sync(begin, limiter=limiter)
+    except RuntimeError as error:
+        if begun or shortage(error) != THREADS:
+            raise
+    return work()

@@ -1,0 +1,119 @@
+"""Sliding window for stream flow control and retransmission. Pure.
+
+Items have sequence numbers (``place``), from 1. The reader grants credit up to a limit and
+acknowledges cumulatively. The writer keeps unacknowledged items, so never more than one window.
+Source: go-back-N with a receiver that buffers out-of-order items, as in RFC 9293, section 3.8.
+"""
+
+from itertools import islice
+from typing import Generic, TypeVar
+
+T = TypeVar("T")
+
+AGAIN_S = 0.05
+AGAIN_S_MAX = 0.5
+"""Retransmission timeout on a lossy link: it doubles from ``AGAIN_S`` up to this."""
+KEPT_MAX = 1024
+KEPT_BYTES_MAX = 32 << 20
+"""Limits of the retransmission buffer, whatever the credit; an older loss breaks the stream.
+
+The last item is kept however large it is.
+"""
+AGAIN_FREE = 8
+"""Items resent for an acknowledgement that shows no progress since the previous one."""
+
+
+class SendWindow(Generic[T]):
+    """Send window; the reader's initial ``credit`` fixes its size."""
+
+    __slots__ = ("_kept_bytes", "_kept_max", "_moved", "_window", "kept", "limit", "sent")
+
+    def __init__(self, credit: int) -> None:
+        self._window = self.limit = credit
+        self._kept_max = min(credit, KEPT_MAX)
+        self.sent = self._moved = self._kept_bytes = 0
+        self.kept: dict[int, tuple[T, int]] = {}
+
+    def add(self, item: T, size_bytes: int) -> int:
+        """Add an item and return its sequence number; the caller has checked ``limit``.
+
+        An item that cannot be lost is passed with size 0 and is not kept.
+        """
+        self.sent += 1
+        if size_bytes:
+            kept = self.kept
+            self._kept_bytes += size_bytes
+            # A correct reader has everything older than one window, but a faulty one may grant
+            # credit without ever acknowledging.
+            while kept and (len(kept) >= self._kept_max or self._kept_bytes > KEPT_BYTES_MAX):
+                self._kept_bytes -= kept.pop(next(iter(kept)))[1]
+            kept[self.sent] = item, size_bytes
+        return self.sent
+
+    def allow(self, limit: int) -> bool:
+        """Apply a new limit (items read plus one window); return whether it increased."""
+        if limit <= self.limit:
+            return False
+        self.limit = limit
+        if self.kept:
+            self._forget(limit - self._window)
+        return True
+
+    def confirm(self, received: int) -> list[tuple[int, T]]:
+        """Drop acknowledged items; return the next ones to resend, with their sequence numbers.
+
+        Acknowledgements are cheap to send. So beyond ``AGAIN_FREE``, only two items are resent for
+        each item sent or dropped since the previous acknowledgement (slow start, RFC 5681).
+        """
+        self._forget(received)
+        before, self._moved = self._moved, 2 * self.sent - len(self.kept)
+        again = islice(self.kept.items(), AGAIN_FREE + 2 * (self._moved - before))
+        return [(place, item) for place, (item, _) in again]
+
+    def _forget(self, received: int) -> None:
+        self.kept = {place: each for place, each in self.kept.items() if place > received}
+        self._kept_bytes = sum(size_bytes for _, size_bytes in self.kept.values())
+
+
+class ReceiveWindow(Generic[T]):
+    """Receive window: ``items`` are in order and unread; ``last`` is set when the stream ends."""
+
+    __slots__ = ("_early", "_read", "_window", "is_due", "items", "last", "limit", "received")
+
+    def __init__(self, credit: int) -> None:
+        self._window = self.limit = credit
+        self._early: dict[int, T] = {}
+        self.items: list[T] = []
+        self.received = self._read = 0
+        self.is_due = False
+        self.last: int | None = None
+
+    @property
+    def is_whole(self) -> bool:
+        """True once the stream has ended and all its items have arrived."""
+        return self.last is not None and self.last <= self.received
+
+    def accept(self, place: int, item: T) -> bool:
+        """Store an item if it is within the window; return whether more items became readable."""
+        if not self.received < place <= self.limit:
+            return False
+        if place > self.received + 1:
+            self._early[place] = item
+            return False
+        self.received = place
+        self.items.append(item)
+        while self._early and self.received + 1 in self._early:
+            self.received += 1
+            self.items.append(self._early.pop(self.received))
+        return True
+
+    def take(self) -> T:
+        """Return the next item; set ``is_due`` once half a window has been read since ``move``."""
+        self._read += 1
+        self.is_due = (self.limit - self._read) * 2 <= self._window
+        return self.items.pop(0)
+
+    def move(self) -> int:
+        """Advance the limit to one window beyond the items read, and return it."""
+        self.limit, self.is_due = self._read + self._window, False
+        return self.limit

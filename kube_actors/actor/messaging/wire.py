@@ -1,0 +1,61 @@
+"""Message serialization to and from frames: msgpack headers, blobs by reference.
+
+This is the only module that uses msgpack. Every defect (unknown tag, missing, extra or ill-typed
+field, trailing bytes, excessive nesting) raises ``MalformedMessage``, at the sender when encoding
+or at the receiver when decoding.
+"""
+
+from typing import Any
+
+import msgpack
+
+from kube_actors.actor.errors import MalformedMessage
+from kube_actors.actor.messaging.codec import Codec, taker
+from kube_actors.actor.messaging.frame import Frame
+
+_codec = Codec()
+_encoders = _codec.encoders
+_decoders = _codec.decoders
+_unpack = msgpack.unpackb
+_pack = msgpack.Packer(use_bin_type=True, autoreset=True).pack
+
+
+def encode(message: Any) -> Frame:
+    """Serialize a message; raises MalformedMessage if it does not match its annotations."""
+    cls = type(message)
+    encoder = _encoders.get(cls)
+    if encoder is None:
+        encoder = _codec.encoder(cls)
+    blobs: list[bytes] = []
+    try:
+        return Frame(_pack(encoder(message, blobs)), tuple(blobs) if blobs else ())
+    except (ValueError, OverflowError, RecursionError) as error:
+        if isinstance(error, MalformedMessage):
+            raise
+        raise MalformedMessage(f"{cls.__name__}: {error}") from error
+
+
+def decode(frame: Frame) -> Any:
+    """Deserialize a frame; raises MalformedMessage unless it is exactly one valid message."""
+    header, blobs = frame
+    try:
+        value = _unpack(header, use_list=False)
+        tag = value[0]
+        decoder = _decoders.get(tag)
+        if decoder is None:
+            decoder = _codec.decoder(tag)
+        if not blobs:
+            return decoder(value, _no_blob)
+        take, left = taker(blobs)
+        message = decoder(value, take)
+        for _ in left:
+            raise MalformedMessage(f"{tag}: more blobs than the header names")
+        return message
+    except MalformedMessage:
+        raise
+    except (ValueError, LookupError, TypeError, StopIteration, RecursionError) as error:
+        raise MalformedMessage(f"not a message: {error}") from error
+
+
+def _no_blob() -> bytes:
+    raise MalformedMessage("the header names a blob that did not come")

@@ -1,0 +1,55 @@
+"""Callback-driven mailbox handling: a task runs only while there are messages.
+
+Meant for actors that exist by the thousands, rarely receive messages, and use their main task for
+other work.
+"""
+
+from collections.abc import Callable
+
+import anyio
+
+from kube_actors.actor.messaging import Delivery
+from kube_actors.actor.supervision.actor import Actor
+from kube_actors.actor.supervision.workers import Workers
+
+_AT_ONCE = 64
+"""Messages handled before yielding to the event loop."""
+
+
+class OnDemandHandler:
+    """Context manager that passes an actor's messages to a handler, in place of a receive loop.
+
+    ``answer`` is called with each delivery in order. If it raises, the actor crashes.
+    """
+
+    __slots__ = ("_actor", "_answer", "_called", "_open", "_workers")
+
+    def __init__(self, actor: Actor, answer: Callable[[Delivery], None]) -> None:
+        self._actor = actor
+        self._answer = answer
+        self._workers = Workers(actor, self._work_off, kept=0)
+        self._open = self._called = False
+
+    def __enter__(self) -> None:
+        self._open = True
+        self._actor.on_arrival(self._call)
+
+    def __exit__(self, *_: object) -> None:
+        self._open = False
+        self._actor.on_arrival(None)
+
+    def _call(self) -> None:
+        if not self._called:
+            self._called = True
+            self._workers.give(None)
+
+    async def _work_off(self, _job: None) -> None:
+        while self._open:
+            for _ in range(_AT_ONCE):
+                try:
+                    delivery = self._actor.receive_nowait()
+                except anyio.WouldBlock:
+                    self._called = False
+                    return
+                self._answer(delivery)
+            await anyio.lowlevel.checkpoint()

@@ -1,0 +1,200 @@
+"""A supervisor's record of one child across restarts: state, last error and crash counts.
+
+The record starts and stops single incarnations; the supervisor decides whether and when to restart.
+This is the only place that catches whatever an actor raises.
+"""
+
+import logging
+from collections.abc import Callable
+from typing import cast
+
+import anyio
+import attrs
+from anyio.abc import TaskGroup
+
+from kube_actors.actor.errors import ExternalError
+from kube_actors.actor.event_log import event_of
+from kube_actors.actor.loop import Timer, shortage, unwrap_single
+from kube_actors.actor.messaging import Mailbox, Port
+from kube_actors.actor.supervision.actor import Runtime
+from kube_actors.actor.supervision.child import Child, ChildStatistics, State
+from kube_actors.actor.supervision.passivation import Body, PassivatedActor
+
+logger = logging.getLogger(__name__)
+
+
+class InjectedCrash(Exception):
+    """A crash caused by fault injection (``Supervisor.crash``)."""
+
+
+@attrs.define(eq=False)
+class ChildRecord:
+    """A child and its current incarnation, with that incarnation's task and port while
+    ``alive``.
+    """
+
+    child: Child
+    runtime: Runtime
+    state: State = State.ENDED
+    port: Port | None = None
+    scope: anyio.CancelScope | PassivatedActor | None = None
+    timer: Timer | None = None
+    """Restarts the child after its backoff."""
+    alive: bool = False
+    ended: anyio.Event | None = None
+    """Set when the incarnation exits; created by the first waiter."""
+    exited: Callable[["ChildRecord"], None] | None = None
+    """Exit callback of a hibernating child."""
+    injected: bool = False
+    stopping: bool = False
+    revive: bool = False
+    reported: bool = False
+    started_s: float = 0.0
+    crashes_in_a_row: int = 0
+    crashes: int = 0
+    own_crashes: int = 0
+    """Crashes not caused by injection, resource exhaustion or ``ExternalError``."""
+    restarts: int = 0
+    crash: str = ""
+    error: BaseException | None = None
+
+    def begin(self) -> None:
+        """Open the port of a new incarnation; ValueError when the address is taken."""
+        assert not self.alive
+        child = self.child
+        self.port = self.runtime.open_port(child.address, child.mailbox_max, child.overflow)
+        self.scope = None
+        self.alive = True
+        self.injected = self.revive = self.reported = False
+        self.state = State.RUNNING
+        self.error = None
+        self.started_s = self.runtime.timers.now()
+
+    async def live(self) -> None:
+        """Run the incarnation and record its error; only non-``Exception`` errors propagate."""
+        assert self.port is not None
+        try:
+            # Closed already when it was ended before its task began.
+            if not self.port.closed:
+                await self.runtime.run_incarnation(self.port, self.child.run, self._entered)
+        except Exception as error:
+            self.error = error
+        except BaseExceptionGroup as group:
+            crash, rest = group.split(Exception)
+            self.error = crash
+            if rest is not None:
+                raise rest from None
+        finally:
+            self._gone()
+
+    def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
+        """Start a hibernating incarnation; call ``exited`` on exit unless ``home`` is cancelled."""
+        assert self.port is not None
+        self.exited = exited
+        self.scope = self.port.parking = resting = PassivatedActor(home, self._rested)
+        resting.begin(cast("Body", self.child.run(self.runtime.incarnate(self.port, resting))))
+
+    def _rested(self, errors: tuple[Exception, ...], from_above: bool) -> None:
+        if errors:
+            self.error = ExceptionGroup("the actor crashed", errors)
+        assert self.port is not None
+        assert self.exited is not None
+        try:
+            self.runtime.close_port(self.port)
+        finally:
+            self._gone()
+        if not from_above:
+            self.exited(self)
+
+    def _gone(self) -> None:
+        self.alive = False
+        self.scope = None
+        if self.ended is not None:
+            self.ended.set()
+            self.ended = None
+
+    def _entered(self, scope: anyio.CancelScope) -> None:
+        self.scope = scope
+
+    async def wait_gone(self) -> None:
+        """Wait until all of the child's tasks have finished."""
+        if self.alive:
+            if self.ended is None:
+                self.ended = anyio.Event()
+            await self.ended.wait()
+
+    def end(self, state: State) -> None:
+        """Disconnect and cancel the child, and move it to ``state``."""
+        self.state = state
+        try:
+            self.cut_off()
+        finally:
+            self.cancel()
+
+    def cancel(self) -> None:
+        """Cancel the child's tasks, if it has started."""
+        if self.scope is not None:
+            self.scope.cancel()
+
+    def cut_off(self) -> None:
+        """Close the port and cancel any pending restart; the task runs until it is cancelled."""
+        self.forget_restart()
+        if self.port is not None:
+            self.runtime.close_port(self.port)
+
+    def forget_restart(self) -> None:
+        """Cancel the pending restart timer, if any."""
+        if self.timer is not None:
+            self.timer.cancel()
+            self.timer = None
+
+    def report(self, window_s: float) -> None:
+        """Count and log the child's crash.
+
+        ``ExternalError`` and resource exhaustion are logged in one line, and repeated only if the
+        error changes or the child ran for at least ``window_s``.
+        """
+        self.crashes += 1
+        self.reported = True
+        error = self.error if self.error is not None else InjectedCrash("injected")
+        if isinstance(error, BaseExceptionGroup):
+            error = unwrap_single(error)
+        self.error = error
+        said, self.crash = self.crash, f"{type(error).__name__}: {error}"
+        address = self.child.address
+        missing = shortage(error)
+        if missing:
+            # The message of an allocation failure is empty or differs each time, so omit it.
+            self.crash = f"this process has no more {missing}"
+        if missing or isinstance(error, ExternalError):
+            lived_s = self.runtime.timers.now() - self.started_s
+            if said != self.crash or lived_s >= window_s:
+                text = self.crash if missing else error
+                said_of = event_of(address, "actor-stuck", trouble=str(text))
+                logger.error("%s cannot go on: %s", address, text, extra=said_of)
+        elif self.injected:
+            crash = event_of(address, "actor-crashed", error=self.crash)
+            logger.warning("%s crashed: %s", address, self.crash, extra=crash)
+        else:
+            self.own_crashes += 1
+            crash = event_of(address, "actor-crashed", error=self.crash)
+            logger.error("%s crashed: %s", address, self.crash, exc_info=error, extra=crash)
+
+    def statistics(self) -> ChildStatistics:
+        """Return the child's statistics; mailbox counters reset with each incarnation."""
+        port = self.port
+        mailbox = port.mailbox if port is not None else Mailbox(1, self.child.overflow)
+        return ChildStatistics(
+            address=self.child.address,
+            state=self.state,
+            restarts=self.restarts,
+            crashes=self.crashes,
+            crash=self.crash,
+            mailbox=len(mailbox),
+            mailbox_max=self.child.mailbox_max,
+            accepted=mailbox.accepted,
+            given_up=mailbox.given_up,
+            malformed=port.malformed if port is not None else 0,
+            open_calls=port.open_calls if port is not None else 0,
+            open_requests=port.open_requests if port is not None else 0,
+        )

@@ -1,0 +1,70 @@
+"""Worker pool that reuses an actor's tasks, because a new task costs more than a small job.
+
+An idle worker costs 5 kB, so workers created by a burst exit soon after it.
+"""
+
+from collections.abc import Awaitable, Callable
+from typing import Generic, TypeVar
+
+from kube_actors.actor.loop import Slot, running_library
+from kube_actors.actor.supervision.actor import Actor
+
+T = TypeVar("T")
+
+IDLE_MAX = 64
+PATIENCE_S = 0.25
+"""Idle timeout: a worker exits after idling for between one and two times this long."""
+_DISMISSED = object()
+
+
+class Workers(Generic[T]):
+    """Pooled ``actor.spawn(work, job)``: jobs run concurrently, and an error crashes the actor.
+
+    Up to ``kept`` idle workers never time out.
+    """
+
+    def __init__(self, actor: Actor, work: Callable[[T], Awaitable[None]], kept: int = 4) -> None:
+        self._actor = actor
+        self._work = work
+        self._kept = kept
+        self._new_slot = running_library().slot
+        self._idle: list[Slot] = []
+        self._unneeded = 0
+        """Minimum idle count since the last review; these workers are at the front of ``_idle``."""
+        self._reviewing = False
+
+    def give(self, job: T) -> None:
+        """Submit a job; it starts in the next event loop iteration."""
+        idle = self._idle
+        # One that is done has been cancelled, with its actor.
+        if not idle or idle[-1].done():
+            idle.append(self._new_slot())
+            self._actor.spawn(self._run, [idle[-1]])
+        idle.pop().set_result(job)
+        if len(idle) < self._unneeded:
+            self._unneeded = len(idle)
+
+    async def _run(self, first: list[Slot]) -> None:
+        # A task keeps its arguments alive, and a finished job must be freed.
+        slot = first.pop()
+        while (job := await slot) is not _DISMISSED:
+            await self._work(job)
+            del job
+            if len(self._idle) >= IDLE_MAX:
+                return
+            slot = self._new_slot()
+            self._idle.append(slot)
+            if not self._reviewing:
+                self._plan_review()
+
+    def _plan_review(self) -> None:
+        self._unneeded = len(self._idle)
+        self._reviewing = self._unneeded > self._kept
+        if self._reviewing:
+            self._actor.runtime.timers.after(PATIENCE_S, self._review)
+
+    def _review(self) -> None:
+        for _ in range(self._unneeded - self._kept):
+            if not (slot := self._idle.pop(0)).done():
+                slot.set_result(_DISMISSED)
+        self._plan_review()

@@ -1,0 +1,38 @@
+"""Keyed lock that serializes writers whose optimistic updates would otherwise conflict."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import anyio
+import attrs
+
+from kube_actors.apiserver.cache import Entry
+
+
+@attrs.define(eq=False)
+class KeyedLockEntry:
+    """One key's lock. ``known`` has the entries that earlier holders saw, as the cache may lag."""
+
+    known: dict[str, Entry] = attrs.field(factory=dict)
+    lock: anyio.Lock = attrs.field(factory=anyio.Lock)
+
+
+class KeyedLock:
+    """One FIFO lock per name in use. It only saves retries; correctness does not depend on it."""
+
+    def __init__(self) -> None:
+        self._turns: dict[str, KeyedLockEntry] = {}
+
+    def __len__(self) -> int:
+        return len(self._turns)
+
+    @asynccontextmanager
+    async def of(self, name: str) -> AsyncIterator[dict[str, Entry]]:
+        """Hold the lock for ``name`` for the duration of the block; waiters are served in order."""
+        turn = self._turns.setdefault(name, KeyedLockEntry())
+        try:
+            async with turn.lock:
+                yield turn.known
+        finally:
+            if not turn.lock.locked():
+                self._turns.pop(name, None)

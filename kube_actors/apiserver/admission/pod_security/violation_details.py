@@ -1,0 +1,82 @@
+"""Find the containers that violate a Pod Security control, and format them for messages."""
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.api import Object
+
+_CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
+Look = Callable[[dict[str, Any]], Iterable[str] | None]
+"""Returns the forbidden values of a container or a security context; None if it passes."""
+
+
+@frozen
+class Finding:
+    """A violation of one control: a short reason, and the offending fields."""
+
+    reason: str
+    detail: str
+
+    def __str__(self) -> str:
+        return f"{self.reason} ({self.detail})"
+
+
+@frozen
+class Offenders:
+    """The offending pod or containers, and their forbidden values, sorted."""
+
+    pod: bool
+    containers: tuple[str, ...]
+    values: tuple[str, ...]
+
+    def __bool__(self) -> bool:
+        return self.pod or bool(self.containers)
+
+    def __str__(self) -> str:
+        found = ["pod"] if self.pod else []
+        if self.containers:
+            found.append(counted("container", self.containers))
+        return " and ".join(found)
+
+
+def containers_of(spec: Object) -> Iterator[dict[str, Any]]:
+    """Yield the init, regular and ephemeral containers."""
+    for field in _CONTAINERS:
+        yield from spec.get(field) or ()
+
+
+def in_containers(spec: Object, look: Look) -> Offenders:
+    """Apply ``look`` to every container."""
+    containers: list[str] = []
+    values: set[str] = set()
+    for container in containers_of(spec):
+        found = look(container)
+        if found is not None:
+            containers.append(container.get("name", ""))
+            values.update(found)
+    return Offenders(False, tuple(containers), tuple(sorted(values)))
+
+
+def in_contexts(spec: Object, look: Look) -> Offenders:
+    """Apply ``look`` to the security contexts of the pod and of every container."""
+    own = look(spec.get("securityContext") or {})
+    found = in_containers(spec, lambda container: look(container.get("securityContext") or {}))
+    values = tuple(sorted({*found.values, *(own or ())}))
+    return Offenders(own is not None, found.containers, values)
+
+
+def quoted(names: Iterable[str]) -> str:
+    """Format names as a quoted, comma-separated list: ``"a", "b"``."""
+    return ", ".join(f'"{name}"' for name in names)
+
+
+def plural(noun: str, items: Collection[str]) -> str:
+    """Return the noun in the singular or plural, to match ``items``."""
+    return noun if len(items) == 1 else f"{noun}s"
+
+
+def counted(noun: str, items: Collection[str]) -> str:
+    """Return ``container "a"`` or ``containers "a", "b"``."""
+    return f"{plural(noun, items)} {quoted(items)}"

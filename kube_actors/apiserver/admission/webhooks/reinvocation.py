@@ -1,0 +1,43 @@
+"""Reinvocation of mutating webhooks.
+
+A webhook with ``reinvocationPolicy: IfNeeded`` is called again if the object changed after its
+first call.
+"""
+
+from kube_actors.api import Object
+from kube_actors.apiserver.admission.webhooks.registered import Webhook
+
+
+class ReinvocationContext:
+    """Tracks which mutating webhooks a request calls in its second round, as in kube-apiserver."""
+
+    def __init__(self) -> None:
+        self.is_second = False
+        self._left: Object | None = None
+        self._asked: set[Webhook] = set()
+        self._again: set[Webhook] = set()
+
+    def passes_over(self, webhook: Webhook) -> bool:
+        """Check whether a webhook is skipped in this round."""
+        return self.is_second and webhook not in self._again
+
+    def asked(self, webhook: Webhook, *, changed: bool) -> None:
+        """Record that a webhook was called, and whether it changed the object."""
+        if changed:
+            self._ask_again()
+        if webhook.asked_again:
+            self._asked.add(webhook)
+
+    def end(self, obj: Object | None) -> None:
+        """End the first round; ``obj`` is the resulting object."""
+        self._left = obj
+
+    def begin_second(self, obj: Object | None) -> None:
+        """Begin the second round; ``obj`` is the object after the built-in plugins ran again."""
+        self.is_second = True
+        if obj != self._left:
+            self._ask_again()
+
+    def _ask_again(self) -> None:
+        self._again |= self._asked
+        self._asked = set()

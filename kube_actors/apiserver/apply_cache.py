@@ -1,0 +1,41 @@
+"""Cache of no-op server-side applies.
+
+Controllers apply the same configuration repeatedly, mostly without effect. Such a request's digest
+is kept with the object's revision, and the request is neither decoded nor merged again until the
+object or its CRD changes. Admission still runs.
+"""
+
+from collections import OrderedDict
+from hashlib import blake2b
+
+from kube_actors.store.messages import Compare
+
+INTENTS_MAX = 4096
+_State = tuple[int, tuple[Compare, ...]]
+
+
+def digest(body: bytes, *terms: str) -> bytes:
+    """Return a digest of an applied configuration and its request parameters."""
+    return blake2b(body, digest_size=16, key=blake2b("\0".join(terms).encode()).digest()).digest()
+
+
+class NoOpApplyCache:
+    """An apiserver's last ``INTENTS_MAX`` no-op applies, each with the state that it matched."""
+
+    def __init__(self) -> None:
+        self._met: OrderedDict[bytes, _State] = OrderedDict()
+
+    def knows(self, intent: bytes) -> bool:
+        """Check whether this apply was a no-op before, which shows that it is valid."""
+        return intent in self._met
+
+    def is_met(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> bool:
+        """Check whether the apply is a known no-op at ``revision``, with the CRD at ``pins``."""
+        return self._met.get(intent) == (revision, pins)
+
+    def meet(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> None:
+        """Record that this apply changed nothing at ``revision``."""
+        self._met[intent] = revision, pins
+        self._met.move_to_end(intent)
+        if len(self._met) > INTENTS_MAX:
+            self._met.popitem(last=False)

@@ -1,0 +1,44 @@
+"""Wake-up queue that wakes a few watchers per event loop iteration, in FIFO order.
+
+A write takes a dozen iterations. Serving a thousand watchers in each would make it take seconds,
+and would send every event separately; a watcher that waits here gets its events in one batch.
+"""
+
+from collections import OrderedDict
+
+from kube_actors.actor.loop import WaitQueue
+
+AT_ONCE = 48
+
+
+class WakeQueue:
+    """The wake-up queue. Each watcher waits on its own ``WaitQueue``, then wakes the next."""
+
+    def __init__(self) -> None:
+        self._asleep: set[WaitQueue] = set()
+        self._due: OrderedDict[WaitQueue, None] = OrderedDict()
+        self._woken: set[WaitQueue] = set()
+
+    async def sleep(self, sleeper: WaitQueue) -> None:
+        """Wait until ``wake`` is called and this watcher reaches the head of the queue."""
+        self._asleep.add(sleeper)
+        try:
+            await sleeper.wait()
+        finally:
+            self._asleep.discard(sleeper)
+            self._due.pop(sleeper, None)
+            self._woken.discard(sleeper)
+            self._call_next()
+
+    def wake(self, sleeper: WaitQueue) -> None:
+        """Queue a sleeping watcher to be woken."""
+        if sleeper in self._asleep:
+            self._asleep.remove(sleeper)
+            self._due[sleeper] = None
+            self._call_next()
+
+    def _call_next(self) -> None:
+        if self._due and len(self._woken) < AT_ONCE:
+            sleeper, _ = self._due.popitem(last=False)
+            self._woken.add(sleeper)
+            sleeper.wake()

@@ -1,0 +1,57 @@
+"""Cancel a long-running response when its client disconnects.
+
+ASGI reports a disconnect only to a waiting task, which would be a third of an idle watch's cost. If
+the server supports it, that task starts only once the client sends data or disconnects.
+"""
+
+from collections.abc import Awaitable, Callable
+from types import TracebackType
+from typing import Any
+
+import anyio
+
+from kube_actors.apiserver.http import PUT_OFF
+
+
+def _at_once(receiving: Callable[[], None] | None) -> None:
+    if receiving is not None:
+        receiving()
+
+
+class DisconnectScope:
+    """An async context manager that returns a cancel scope and cancels it on disconnect.
+
+    Exceptions propagate as from a task group.
+    """
+
+    __slots__ = ("_put_off", "_receive", "_tasks")
+
+    def __init__(
+        self, scope: dict[str, Any], receive: Callable[[], Awaitable[dict[str, Any]]]
+    ) -> None:
+        self._put_off = scope.get(PUT_OFF, _at_once)
+        self._receive = receive
+        self._tasks = anyio.create_task_group()
+
+    async def __aenter__(self) -> anyio.CancelScope:
+        await self._tasks.__aenter__()
+        self._put_off(self._listen)
+        return self._tasks.cancel_scope
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> bool | None:
+        self._put_off(None)
+        self._tasks.cancel_scope.cancel()
+        return await self._tasks.__aexit__(kind, error, traceback)
+
+    def _listen(self) -> None:
+        self._tasks.start_soon(self._cancel_when_gone)
+
+    async def _cancel_when_gone(self) -> None:
+        while (await self._receive())["type"] != "http.disconnect":
+            pass
+        self._tasks.cancel_scope.cancel()

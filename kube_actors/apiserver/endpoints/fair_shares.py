@@ -1,0 +1,44 @@
+"""Fair sharing of a limited capacity among users, so that one cannot starve the others. Pure.
+
+A lone user may take three quarters. The more users are active, the less each may hold, and a new
+user always gets something while any is free (the dynamic thresholds of Choudhury and Hahne, 1998).
+Nothing waits: the excess is rejected at once.
+"""
+
+_TIMES_FREE = 3
+"""A user may hold this many times the free capacity."""
+
+
+class FairShareLimiter:
+    """Per-user accounting of a shared ``capacity``, such as requests or bytes."""
+
+    __slots__ = ("_capacity", "_held", "held")
+
+    def __init__(self, capacity: int) -> None:
+        self._capacity = capacity
+        self._held: dict[str, int] = {}
+        self.held = 0
+
+    def take(self, user: str, amount: int = 1, *, owed: bool = False) -> bool:
+        """Reserve ``amount`` for a user; return False if too little is free.
+
+        It always succeeds with ``owed``, and when nothing is held: otherwise an oversized request
+        could never be served.
+        """
+        free = self._capacity - self.held
+        mine = self._held.get(user, 0)
+        if self.held and not owed and (amount > free or mine + amount > _TIMES_FREE * free):
+            return False
+        self._held[user] = mine + amount
+        self.held += amount
+        return True
+
+    def give_back(self, user: str, amount: int = 1) -> None:
+        """Release a reservation."""
+        left = self._held.get(user, 0) - amount
+        assert left >= 0, "more was given back than was taken"
+        if left:
+            self._held[user] = left
+        else:
+            self._held.pop(user, None)
+        self.held -= amount

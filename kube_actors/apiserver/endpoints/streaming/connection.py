@@ -1,0 +1,156 @@
+"""An upgraded connection, WebSocket or raw, and the streams multiplexed over it."""
+
+from collections import deque
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import anyio
+
+from kube_actors.actor.loop import loop_time
+from kube_actors.apiserver.http import MORE
+
+Message = dict[str, Any]
+Scope = dict[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+
+IDLE_S = 4 * 3600.0
+"""The idle timeout, equal to a kubelet's ``streamingConnectionIdleTimeout``."""
+AHEAD_BYTES_MAX = 2 << 20
+"""Unread client input that is buffered; pings are still handled below this limit."""
+MESSAGE_BYTES_MAX = 32 << 10
+"""A kubelet copies streams in chunks of this size, and some clients reject larger messages."""
+_UNREAD_S = 5.0
+_JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
+_FRAMES_AT_ONCE = 32
+_PIECE_BYTES = 64
+"""The memory overhead of one buffered chunk."""
+
+
+class UpgradedConnection:
+    """An upgraded connection. ``kind`` is the prefix of its ASGI message types.
+
+    ``scope`` is cancelled when the client disconnects or is idle.
+    """
+
+    def __init__(self, kind: str, receive: Receive, send: Send, scope: anyio.CancelScope) -> None:
+        self._kind, self._receive, self._send, self._scope = kind, receive, send, scope
+        self._ahead = self._taken = 0
+        self._room = anyio.Event()
+        self._used()
+
+    def _used(self) -> None:
+        deadline = loop_time() + IDLE_S
+        # Moving a deadline costs more than a message.
+        if abs(deadline - self._scope.deadline) > 1:
+            self._scope.deadline = deadline
+
+    async def say(self, *messages: bytes, closing: bool = False) -> None:
+        """Send messages in one write, as fast as the client reads.
+
+        With ``closing`` they go out in the same write as the WebSocket's Close frame.
+        """
+        self._used()
+        if self._kind != "websocket":
+            messages = (b"".join(messages),)
+        for number, message in enumerate(messages, 1):
+            await self._pass_on(message, more=closing or number < len(messages))
+
+    async def _pass_on(self, data: bytes, *, more: bool = False) -> None:
+        try:
+            await self._send({"type": f"{self._kind}.send", "bytes": data, MORE: more})
+        except OSError:
+            await self.hang_up()
+
+    async def hear(self, nothing: bytes) -> bytes:
+        """Return the next message, once the streams have buffer space.
+
+        Meanwhile the no-op message ``nothing`` is sent periodically: the client's EOF is queued
+        behind unread data, so only a write detects a disconnect.
+        """
+        while self._ahead > AHEAD_BYTES_MAX:
+            self._room = anyio.Event()
+            with anyio.move_on_after(_UNREAD_S):
+                await self._room.wait()
+            if not self._room.is_set():
+                await self._pass_on(nothing)
+        try:
+            message = await self._receive()
+        except OSError:
+            message = {}
+        if message.get("type") != f"{self._kind}.receive":
+            await self.hang_up()
+        self._used()
+        return message.get("bytes") or (message.get("text") or "").encode()
+
+    async def took(self, *, costly: bool = False) -> None:
+        """Count a frame; yield to the event loop after a costly one, and periodically."""
+        self._taken += 1
+        if costly or self._taken % _FRAMES_AT_ONCE == 0:
+            await anyio.lowlevel.checkpoint()
+
+    async def hang_up(self) -> None:
+        """Cancel all tasks of this connection, including the caller."""
+        self._scope.cancel()
+        await anyio.sleep_forever()
+
+    def count(self, size: int) -> None:
+        """Adjust the count of buffered input bytes by ``size``, which may be negative."""
+        self._ahead += size
+        if self._ahead <= AHEAD_BYTES_MAX:
+            self._room.set()
+
+
+class Substream:
+    """One multiplexed stream; iterate over it to receive. ``frame`` wraps bytes in a message."""
+
+    def __init__(self, line: UpgradedConnection, frame: Callable[[bytes], bytes]) -> None:
+        self._line, self._frame = line, frame
+        self._pieces: deque[bytes] = deque()
+        self._news = anyio.Event()
+        self._ended = False
+
+    async def say(self, data: bytes) -> None:
+        """Send bytes to the client."""
+        await self._line.say(*self.frames(data))
+
+    def frames(self, data: bytes) -> list[bytes]:
+        """Split bytes into messages of at most ``MESSAGE_BYTES_MAX``, framing included."""
+        size = MESSAGE_BYTES_MAX - len(self._frame(b""))
+        return [self._frame(data[at : at + size]) for at in range(0, len(data) or 1, size)]
+
+    def put(self, data: bytes, *, last: bool = False) -> None:
+        """Buffer data from the client; anything after the ``last`` is dropped."""
+        if data and not self._ended:
+            self._pieces.append(data)
+            self._line.count(len(data) + _PIECE_BYTES)
+        self._ended |= last
+        self._news.set()
+
+    def deafen(self) -> None:
+        """Discard buffered and future input."""
+        self.put(b"", last=True)
+        while self._pieces:
+            self._take()
+
+    def _take(self) -> bytes:
+        data = self._pieces.popleft()
+        self._line.count(-len(data) - _PIECE_BYTES)
+        return data
+
+    def __aiter__(self) -> "Substream":
+        return self
+
+    async def __anext__(self) -> bytes:
+        while not self._pieces:
+            if self._ended:
+                raise StopAsyncIteration
+            self._news = anyio.Event()
+            await self._news.wait()
+        # Join buffered chunks, since each one costs a call to the kubelet.
+        taken = [self._take()]
+        size = len(taken[0])
+        while self._pieces and size < _JOINED_BYTES and len(taken) < _JOINED_MAX:
+            taken.append(self._take())
+            size += len(taken[-1])
+        return b"".join(taken)

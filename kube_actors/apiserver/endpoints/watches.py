@@ -1,0 +1,110 @@
+"""Watches over the actor channel; a watch has a task only while events are being sent.
+
+Every node has a watch and nearly all are idle. Those with events join a queue that one task drains.
+Sending may block on the reader, so before each send that task starts another for the rest of the
+queue. No watch waits for another for more than one event loop iteration.
+"""
+
+from collections import deque
+from functools import partial
+
+import anyio
+from attrs import define, field
+
+from kube_actors.actor import Actor, Blob, Delivery, Workers
+from kube_actors.actor.loop import Timer, Timers, running_library
+from kube_actors.api import StatusError
+from kube_actors.apiserver.request import WatchResponse, error_response
+from kube_actors.client import ApiRefused, WatchBatch
+
+
+@define(eq=False)
+class _Watch:
+    """An open watch; ``asleep`` means that it is neither queued nor being sent to."""
+
+    answer: WatchResponse
+    delivery: Delivery
+    timeout: Timer = field(init=False)
+    asleep: bool = True
+
+
+class ChannelWatches:
+    """All channel watches. They end on timeout, when ``sweep`` finds no reader, or with ``run``."""
+
+    def __init__(self, actor: Actor) -> None:
+        # Separate from the actor system's timers: these stop with the actor, and their exceptions
+        # crash it.
+        self._timers = Timers(running_library())
+        self._senders = Workers(actor, self._work_off)
+        self._open: dict[_Watch, None] = {}
+        self._line: deque[_Watch] = deque()
+        self._called = False
+
+    async def run(self) -> None:
+        """Run the watches' timeouts; end all watches when cancelled."""
+        try:
+            await self._timers.run()
+        finally:
+            for watch in list(self._open):
+                self._end(watch)
+
+    def open(self, answer: WatchResponse, delivery: Delivery) -> None:
+        """Start sending a watch's events on the stream of ``delivery``."""
+        watch = _Watch(answer, delivery)
+        self._open[watch] = None
+        delivery.open()
+        delivery.forget_message()
+        watch.timeout = self._timers.after(answer.timeout_s, partial(self._close, watch))
+        answer.watcher.wake = partial(self._wake, watch)
+        self._wake(watch)
+
+    def sweep(self) -> None:
+        """End the watches whose readers have left."""
+        for watch in [each for each in self._open if each.delivery.cancelled]:
+            self._end(watch)
+
+    def _wake(self, watch: _Watch) -> None:
+        if watch.asleep:
+            watch.asleep = False
+            self._line.append(watch)
+            self._call()
+
+    def _call(self) -> None:
+        if self._line and not self._called:
+            self._called = True
+            self._senders.give(self._line)
+
+    async def _work_off(self, line: deque[_Watch]) -> None:
+        self._called = False
+        while line:
+            watch = line.popleft()
+            self._call()
+            await self._send(watch)
+
+    async def _send(self, watch: _Watch) -> None:
+        watcher, writer = watch.answer.watcher, watch.delivery.open()
+        try:
+            while events := await watcher.next_batch():
+                await writer.send(WatchBatch(tuple(events)))
+        except StatusError as error:
+            refusal = error_response(error)
+            self._close(watch, ApiRefused(refusal.status, Blob(refusal.body)))
+        except anyio.BrokenResourceError:
+            self._end(watch)
+        else:
+            if watcher.closed:
+                self._close(watch)
+            else:
+                watch.asleep = True
+
+    def _close(self, watch: _Watch, refusal: ApiRefused | None = None) -> None:
+        """End a watch and close its stream, which also wakes a sender that waits for credit."""
+        watch.delivery.open().close(refusal)
+        self._end(watch)
+
+    def _end(self, watch: _Watch) -> None:
+        if watch in self._open:
+            del self._open[watch]
+            watch.asleep = False
+            watch.timeout.cancel()
+            watch.answer.end()

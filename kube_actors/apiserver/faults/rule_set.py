@@ -1,0 +1,222 @@
+"""The active fault injection rules, and matching them against requests and watch events.
+
+Matching is pure, given a clock; only ``hold`` waits.
+"""
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from fnmatch import fnmatchcase
+from random import Random
+from typing import Any
+
+import anyio
+import attrs
+
+from kube_actors.api import StatusError
+from kube_actors.api.selectors import LabelSelector, parse_label_selector
+from kube_actors.debug import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule, Traced
+
+HITS_MAX = 1000
+"""The number of recent hits kept across all rules; each rule also counts its own."""
+
+
+@attrs.frozen
+class Subject:
+    """The attributes of a request or a watch event that fault rules match.
+
+    ``resource`` includes the subresource after a slash; ``labels`` is None if no object is known.
+    ``revision`` is the store's at that moment.
+    """
+
+    user: str
+    user_agent: str
+    address: str
+    verb: str
+    group: str
+    resource: str
+    namespace: str
+    name: str
+    labels: Mapping[str, str] | None = None
+    revision: int = 0
+    certificate: str = ""
+
+
+Possible = Callable[[FaultRule], bool]
+"""Checks whether a rule's fault applies to the request or event; if not, it is not counted."""
+
+
+class ActiveRule:
+    """An active fault rule and its counters."""
+
+    def __init__(self, rule: FaultRule, added_s: float, labels: LabelSelector) -> None:
+        self.rule = rule
+        self.of_events = KINDS[rule.fault].of_events
+        self.random = Random(rule.seed)
+        self.matched = 0
+        self.struck = 0
+        self.added_s = added_s
+        self.healed = False
+        self._gate: anyio.Event | None = None
+        self._labels = labels
+
+    def strikes(self, subject: Subject, now_s: float, possible: Possible) -> bool:
+        """Count ``subject`` if the rule matches it, and return whether to inject the fault."""
+        rule, since_s = self.rule, now_s - self.added_s
+        if since_s < rule.begin_s or (rule.end_s and since_s >= rule.end_s):
+            return False
+        if subject.revision < rule.begin_revision or 0 < rule.end_revision <= subject.revision:
+            return False
+        if rule.times and self.struck >= rule.times:
+            return False
+        if not self._means(subject) or not possible(rule):
+            return False
+        self.matched += 1
+        place = self.matched - rule.after
+        if place < 1 or place % rule.every:
+            return False
+        if rule.probability < 1 and self.random.random() >= rule.probability:
+            return False
+        self.struck += 1
+        return True
+
+    def heal(self) -> None:
+        """Deactivate the rule and release everything that it delays."""
+        self.healed = True
+        if self._gate is not None:
+            self._gate.set()
+
+    async def hold(self) -> None:
+        """Wait for the rule's delay, or until it is healed."""
+        rule = self.rule
+        wait_s = rule.delay_s + (self.random.random() * rule.jitter_s if rule.jitter_s else 0.0)
+        if self._gate is None:
+            self._gate = anyio.Event()
+        if not self.healed:
+            with anyio.move_on_after(wait_s or None):
+                await self._gate.wait()
+
+    def _means(self, subject: Subject) -> bool:
+        rule = self.rule
+        if not (
+            _fits(rule.verbs, subject.verb)
+            and _fits(rule.resources, subject.resource)
+            and _fits(rule.groups, subject.group)
+            and _fits(rule.namespaces, subject.namespace)
+            and _fits(rule.names, subject.name)
+            and _fits(rule.users, subject.user)
+            and _fits(rule.user_agents, subject.user_agent)
+            and _fits(rule.addresses, subject.address)
+            and _fits(rule.certificates, subject.certificate)
+        ):
+            return False
+        if self._labels.empty:
+            return True
+        return subject.labels is not None and self._labels.matches(subject.labels)
+
+
+def _fits(patterns: tuple[str, ...], text: str) -> bool:
+    return not patterns or any(fnmatchcase(text, pattern) for pattern in patterns)
+
+
+class FaultRuleSet:
+    """The fault rules of one cluster's HTTP listeners; ``standing`` holds the active ones.
+
+    ``now`` is a monotonic clock in seconds. ``listeners`` receive a trace of all traffic.
+    """
+
+    def __init__(self, now: Callable[[], float]) -> None:
+        self._clock = now
+        self._began_s: float | None = None
+        self._numbers = 0
+        self._hits: deque[FaultHit] = deque(maxlen=HITS_MAX)
+        self.standing: dict[str, ActiveRule] = {}
+        self.listeners: list[Callable[[Traced], None]] = []
+        self.on_change: Callable[[], None] = lambda: None
+
+    def add(self, *rules: FaultRule) -> tuple[str, ...]:
+        """Activate rules until they are healed, and return their names.
+
+        Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
+        """
+        added: dict[str, ActiveRule] = {}
+        for rule in rules:
+            if rule.name in self.standing or rule.name in added:
+                text = f"there is a rule {rule.name!r}: heal it first, or name this one another way"
+                raise ValueError(text)
+            try:
+                labels = parse_label_selector(rule.labels)
+            except StatusError as error:
+                raise ValueError(f"labels: {error}") from None
+            name = rule.name or self._new_name(rule)
+            added[name] = ActiveRule(attrs.evolve(rule, name=name), self._now(), labels)
+        self.standing.update(added)
+        self.on_change()
+        return tuple(added)
+
+    def _now(self) -> float:
+        """Return the seconds since the first rule was added."""
+        now_s = self._clock()
+        if self._began_s is None:
+            self._began_s = now_s
+        return now_s - self._began_s
+
+    def _new_name(self, rule: FaultRule) -> str:
+        while True:
+            self._numbers += 1
+            name = f"{rule.fault}-{self._numbers}"
+            if name not in self.standing:
+                return name
+
+    def heal(self, names: Iterable[str]) -> None:
+        """Remove rules by name; raises ValueError, and removes none, if one does not exist."""
+        wanted = tuple(dict.fromkeys(names))
+        for name in wanted:
+            if name not in self.standing:
+                there = ", ".join(self.standing) or "none"
+                raise ValueError(f"there is no rule {name!r}: there are {there}")
+        for name in wanted:
+            self.standing.pop(name).heal()
+        if wanted:
+            self.on_change()
+
+    def heal_all(self) -> None:
+        """Remove all rules; their recorded hits are kept."""
+        self.heal(tuple(self.standing))
+
+    def striking(
+        self, subject: Subject, possible: Possible, *, of_events: bool = False
+    ) -> Iterator[ActiveRule]:
+        """Yield the rules that fire for ``subject``, in the order in which they were added.
+
+        Rules are evaluated lazily, so later ones never see a request that an earlier one ended.
+        """
+        for each in tuple(self.standing.values()):
+            now_s = self._now()
+            if each.healed or each.of_events != of_events:
+                continue
+            if each.strikes(subject, now_s, possible):
+                hit = (each.rule.name, each.rule.fault, round(now_s, 3))
+                self._hits.append(FaultHit(*hit, **_who_and_what(subject)))
+                self.trace(subject, fault=each.rule.fault, rule=each.rule.name)
+                yield each
+
+    def trace(self, subject: Subject, **what: Any) -> None:
+        """Send a trace record to the listeners; ``what`` has further fields of ``Traced``."""
+        if self.listeners:
+            line = Traced(at_s=round(self._now(), 3), **{**_who_and_what(subject), **what})
+            for listener in tuple(self.listeners):
+                listener(line)
+
+    @property
+    def hits(self) -> tuple[FaultHit, ...]:
+        """The injected faults, oldest first, including those of healed rules."""
+        return tuple(self._hits)
+
+    def describe(self) -> ApiFaults:
+        """Return the active rules with their counters, and the recent hits."""
+        rules = [StandingRule(s.rule, s.matched, s.struck) for s in self.standing.values()]
+        return ApiFaults(tuple(rules), self.hits)
+
+
+def _who_and_what(subject: Subject) -> dict[str, Any]:
+    return attrs.asdict(subject, filter=attrs.filters.exclude("labels", "revision", "certificate"))

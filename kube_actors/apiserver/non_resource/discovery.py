@@ -1,0 +1,195 @@
+"""Discovery and OpenAPI endpoints, built from the ``api`` package's registry of kinds."""
+
+from contextlib import suppress
+from functools import cache, lru_cache, partial
+from typing import Any
+
+import anyio
+import orjson
+
+from kube_actors.api import BUILTIN, Kinds, discovery, errors, with_port
+from kube_actors.api.openapi import documents as openapi
+from kube_actors.api.openapi import swagger
+from kube_actors.apiserver import protobuf
+from kube_actors.apiserver.aggregation import Remote, part_below
+from kube_actors.apiserver.request import (
+    JSON,
+    ApiServerResponse,
+    Credentials,
+    Query,
+    Request,
+    User,
+    object_response,
+)
+from kube_actors.apiserver.server import Server
+
+
+def _wants_aggregated(request: Request) -> bool:
+    """Whether the aggregated document of v2 is the first thing the client accepts here."""
+    for choice in request.accept.split(","):
+        parameters = {part.strip() for part in choice.split(";")}
+        if "as=APIGroupDiscoveryList" in parameters and "v=v2" in parameters:
+            return True
+        if parameters in ({JSON}, {"*/*"}):
+            return False
+    return False
+
+
+def _found(document: Any) -> ApiServerResponse:
+    if document is None:
+        raise errors.no_such_path()
+    return object_response(document)
+
+
+def _aggregated(server: Server, *, core: bool) -> ApiServerResponse:
+    away = server.api_services.away
+    document = discovery.aggregated(server.discovered, core=core, stale=away)
+    return ApiServerResponse(200, orjson.dumps(document), discovery.AGGREGATED_MEDIA_TYPE)
+
+
+async def core(server: Server, request: Request) -> ApiServerResponse:
+    """``/api``: the versions of the core group, or the aggregated document if it is asked for."""
+    if _wants_aggregated(request):
+        return _aggregated(server, core=True)
+    address = with_port(
+        server.config.advertise_address or "127.0.0.1", server.config.advertise_port
+    )
+    return object_response(discovery.api_versions(address))
+
+
+async def groups(server: Server, request: Request) -> ApiServerResponse:
+    """``/apis``: every other group, or the aggregated document if it is asked for.
+
+    Whoever has seen a definition established finds its kind, whichever master is asked.
+    """
+    await server.read_index.wait()
+    if _wants_aggregated(request):
+        return _aggregated(server, core=False)
+    return object_response(discovery.api_group_list(server.discovered))
+
+
+async def group_version(server: Server, request: Request) -> ApiServerResponse:
+    """``/api/v1``: the resources of the core group."""
+    _, version, *rest = request.path.strip("/").split("/")
+    return _found(None if rest else discovery.api_resource_list(server.discovered, "", version))
+
+
+async def group_or_version(server: Server, request: Request) -> ApiServerResponse:
+    """``/apis/<group>`` and ``/apis/<group>/<version>``; 404 for what is not served."""
+    await server.read_index.wait()
+    _, group, *rest = request.path.strip("/").split("/")
+    if not rest:
+        return _found(discovery.api_group(server.discovered, group))
+    if len(rest) > 1:
+        raise errors.no_such_path()
+    return _found(discovery.api_resource_list(server.discovered, group, rest[0]))
+
+
+async def openapi_index(server: Server, request: Request) -> ApiServerResponse:
+    """``/openapi/v3``: where the document of each group version is, with its hash."""
+    await server.read_index.wait()
+    index = openapi.index(server.kinds)
+    for remote in server.api_services.remotes:
+        if remote.available:
+            url = f"/openapi/v3{remote.path}"
+            index["paths"][remote.path.strip("/")] = {"serverRelativeURL": url}
+    return object_response(index)
+
+
+_AGGREGATOR = User("system:aggregator", ("system:authenticated",))
+_PATIENCE_S = 5.0
+_FRESH_S = 60.0
+"""How long extension API servers' documents are cached, as in kube-aggregator."""
+_PARTS = ("paths", "definitions")
+_V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
+
+
+async def openapi_v2(server: Server, request: Request) -> ApiServerResponse:
+    """``/openapi/v2``: everything in one document, in protobuf for old Go clients.
+
+    It is made when somebody asks for it first, and again after a change of custom kinds or of
+    what other API servers say. One of those that has no document to give is left out.
+    """
+    await server.read_index.wait()
+    binary = "proto-openapi.spec.v2" in request.accept
+    heard = server.api_services.openapi_v2
+    async with heard.lock:
+        if server.clock.monotonic() - heard.at_s >= _FRESH_S:
+            others = await _v2_of_others(server)
+            heard.parts = await server.side_thread.run(partial(_parts, others)) if others else ()
+            heard.at_s = server.clock.monotonic()
+    body = await server.side_thread.run(partial(_v2, server.kinds, heard.parts, binary=binary))
+    return ApiServerResponse(200, body, _V2_PROTOBUF if binary else JSON)
+
+
+async def _v2_of_others(server: Server) -> dict[str, bytes]:
+    request = Request(method="GET", path="/openapi/v2", query=Query(), credentials=Credentials())
+    found: dict[str, bytes] = {}
+
+    async def fetch(remote: Remote) -> None:
+        with suppress(errors.StatusError), anyio.move_on_after(_PATIENCE_S):
+            found[remote.path] = (await server.forwarder.fetch(remote, request, _AGGREGATOR)).body
+
+    async with anyio.create_task_group() as tasks:
+        for remote in server.api_services.remotes:
+            if remote.available:
+                tasks.start_soon(fetch, remote)
+    return found
+
+
+def _parts(others: dict[str, bytes]) -> tuple[bytes, ...]:
+    return tuple(filter(None, (_usable(path, body) for path, body in sorted(others.items()))))
+
+
+def _v2(kinds: Kinds, parts: tuple[bytes, ...], *, binary: bool) -> bytes:
+    found = swagger(kinds, parts)
+    return _binary(found) if binary else found
+
+
+def _usable(path: str, body: bytes) -> bytes:
+    """Return another server's part if it can be given in both syntaxes, else nothing."""
+    try:
+        part = part_below(f"{path}/", body)
+        protobuf.encode_openapi(part)
+        return orjson.dumps(part)
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return b""
+
+
+@lru_cache(maxsize=1)
+def _binary(document: bytes) -> bytes:
+    """Encode as protobuf. Concatenated messages merge, so only custom kinds are re-encoded."""
+    builtin, known = _builtin_binary()
+    whole = orjson.loads(document)
+    custom = {
+        part: {name: each for name, each in whole[part].items() if name not in known}
+        for part in _PARTS
+    }
+    return builtin + protobuf.encode_openapi(custom)
+
+
+@cache
+def _builtin_binary() -> tuple[bytes, frozenset[str]]:
+    document = orjson.loads(swagger(BUILTIN))
+    known = frozenset(name for part in _PARTS for name in document[part])
+    return protobuf.encode_openapi(document), known
+
+
+async def openapi_document(server: Server, request: Request) -> ApiServerResponse:
+    """Answer the document of one group version; it is immutable for its hash.
+
+    That of another API server is its own.
+    """
+    remote = server.api_services.find(request.path.removeprefix("/openapi/v3"))
+    if remote is not None and request.path == f"/openapi/v3{remote.path}":
+        return await server.forwarder.fetch(remote, request, _AGGREGATOR)
+    parts = request.path.strip("/").split("/")[2:]
+    document = None
+    if len(parts) == 2 and parts[0] == "api":
+        document = openapi.document(server.kinds, "", parts[1])
+    elif len(parts) == 3 and parts[0] == "apis":
+        document = openapi.document(server.kinds, parts[1], parts[2])
+    if document is None:
+        raise errors.no_such_path()
+    headers = (("cache-control", "public, immutable"),) if request.query.has("hash") else ()
+    return ApiServerResponse(200, document, headers=headers)

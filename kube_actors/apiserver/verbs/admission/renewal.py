@@ -1,0 +1,71 @@
+"""Fast path for Lease updates that change only ``renewTime``: most of an idle cluster's writes.
+
+Admission, validity and field ownership cannot change, so the stored bytes just get two new
+timestamps, with the same result as the full path. Any other update takes the full path, as do all
+once a policy or webhook exists.
+"""
+
+import orjson
+
+from kube_actors.api import Object
+from kube_actors.api.apply import Writer, restamped
+from kube_actors.apiserver.admission import restrict_update
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.objects import encode_value
+from kube_actors.apiserver.transaction import Plan
+
+_LEASES = ("coordination.k8s.io", "leases")
+_KEPT = ("uid", "creationTimestamp", "managedFields")
+"""What stays as it is stored when an update leaves it out."""
+
+
+def plan_renewal(
+    call: Call, writer: Writer, given: Object, old: Object, stored: bytes
+) -> Plan | None:
+    """Return what to store if ``given`` renews the Lease ``old`` and does nothing else.
+
+    ``stored`` is ``old`` as it is stored. Raises ``StatusError`` 403 for another node's.
+    """
+    if (call.kind.group, call.kind.plural) != _LEASES or not _only_renews(given, old):
+        return None
+    if call.heavy or _is_extended(call) or not _holds_alone(writer.manager, old):
+        return None
+    restrict_update(call.user, call.kind, "", given, old)
+    new = orjson.loads(stored)
+    (entry,) = new["metadata"]["managedFields"]
+    new["metadata"]["managedFields"] = [restamped(entry, writer.time)]
+    new["spec"] = given["spec"]
+    return Plan(value=encode_value(new))
+
+
+def _is_extended(call: Call) -> bool:
+    """Say whether there is any policy or webhook beside the cluster's own rules."""
+    cache, bound, hooks = call.server.cache, call.server.policies, call.server.admission_webhooks
+    return bool(
+        bound.mutating.current(cache)
+        or bound.validating.current(cache)
+        or hooks.mutating.current(cache)
+        or hooks.validating.current(cache)
+    )
+
+
+def _only_renews(given: Object, old: Object) -> bool:
+    spec, was, metadata = given.get("spec") or {}, old.get("spec") or {}, old["metadata"]
+    renewed = spec.get("renewTime")
+    kept = {name: metadata.get(name) for name in _KEPT}
+    return (
+        renewed not in (None, was.get("renewTime"))
+        and spec == {**was, "renewTime": renewed}
+        and {**kept, **given["metadata"]} == metadata
+    )
+
+
+def _holds_alone(manager: str, old: Object) -> bool:
+    """Say whether the only entry is the one that this update would make, but for its time."""
+    entry, *others = old["metadata"]["managedFields"]
+    key = entry["manager"], entry["operation"], entry["apiVersion"], entry.get("subresource")
+    return (
+        not others
+        and key == (manager, "Update", old["apiVersion"], None)
+        and "f:renewTime" in entry["fieldsV1"].get("f:spec", ())
+    )

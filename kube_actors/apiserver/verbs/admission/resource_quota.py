@@ -1,0 +1,181 @@
+"""ResourceQuota admission: usage is charged in the transaction that stores the object.
+
+Of two concurrent writers, on any masters, the second finds the quota changed and is checked again,
+so stored objects never exceed it. A key per namespace records when its quota specs last changed.
+Guarding that key is the only cost for a namespace without quotas, and stops a writer that has not
+seen a new quota. Decreases in usage are left to the quota controller.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from functools import lru_cache, partial
+
+import anyio
+import attrs
+
+from kube_actors.actor import Blob
+from kube_actors.api import Object, errors
+from kube_actors.api.quotas import charged, is_counted
+from kube_actors.apiserver.cache import Entry
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.objects import encode_value, namespace_prefix, prefix_end
+from kube_actors.apiserver.transaction import GUARDS_MAX, none_since, unchanged
+from kube_actors.apiserver.verbs.allocation import NOTHING, TxnAdditions
+from kube_actors.store.messages import (
+    Compare,
+    CompareResult,
+    CompareTarget,
+    DeleteRange,
+    Put,
+    Range,
+    Ranged,
+    TxnDone,
+)
+
+_QUOTAS = "resourcequotas"
+_ATTEMPTS = 64
+"""Each one that fails has let somebody else through, so many in a row are very unlikely."""
+
+
+def terms_key(namespace: str) -> bytes:
+    """Return the key that is written with the terms of a namespace's quotas; nobody lists it."""
+    return f"/reservations/quotas/{namespace}".encode()
+
+
+async def stored_within_quotas(
+    call: Call, obj: Object, store: Callable[[TxnAdditions], Awaitable[TxnDone]]
+) -> TxnDone:
+    """Have ``store`` put a new object into the store, along with what quotas are charged.
+
+    It comes back when it is done, or failed for another reason than a quota that changed. The
+    answers to ``TxnAdditions.reads`` are expected from the second one on. Raises ``StatusError``
+    403 for what exceeds a quota, 409 where too many want the same.
+    """
+    if not call.namespace or not is_counted(call.kind):
+        return await store(NOTHING)
+    found = await call.confirmed(partial(_judged, call, obj))
+    if not found.quotas:
+        return await store(found.placed)
+    async with call.server.turns.of(call.namespace) as known:
+        for _ in range(_ATTEMPTS):
+            found = _judged(call, obj, known=known)
+            done = await store(found.placed)
+            if done.succeeded:
+                known.update({each.name: _at(each, done.revision) for each in found.charged})
+                return done
+            if not await _learned(call, found, done, known):
+                return done
+    raise errors.conflict(errors.Resource("", _QUOTAS, "ResourceQuota"), found.quotas[0].name)
+
+
+async def _learned(call: Call, found: "_Judged", done: TxnDone, known: dict[str, Entry]) -> bool:
+    """Take in how the quotas are at a failure; say whether any is not as it was seen."""
+    changed = False
+    for quota, answer in zip(found.quotas, done.responses[1:], strict=False):
+        assert isinstance(answer, Ranged)
+        if not answer.kvs:
+            await hear_of(call, done.revision)
+            changed = True
+        elif answer.kvs[0].mod_revision != quota.revision:
+            known[quota.name] = _at(quota, answer.kvs[0].mod_revision, bytes(answer.kvs[0].value))
+            changed = True
+    return changed
+
+
+def _at(entry: Entry, revision: int, value: bytes | None = None) -> Entry:
+    """Return an entry of the same object at another revision."""
+    value = entry.value if value is None else value
+    return Entry(entry.kind, entry.key, entry.namespace, entry.name, value, revision)
+
+
+async def check(call: Call, obj: Object) -> None:
+    """Raise ``StatusError`` 403 for a new object that exceeds a quota; a dry run stores nothing."""
+    if call.namespace and is_counted(call.kind):
+        await call.confirmed(partial(_judged, call, obj))
+
+
+async def hear_of(call: Call, revision: int) -> None:
+    """Wait for the cache to reach the revision at which a guard failed, before retrying."""
+    with anyio.move_on_after(call.server.config.read_timeout_s):
+        await call.server.cache.wait_revision(revision)
+
+
+def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
+    """Return what an update is charged; raises ``StatusError`` 403."""
+    if not call.namespace or call.shown is not None:
+        return NOTHING
+    if call.kind.plural == _QUOTAS and not call.kind.group and not call.target.subresource:
+        return TxnAdditions(writes=(_new_terms(call.namespace),))
+    return _judged(call, new, old).placed
+
+
+def on_delete(call: Call, old: Object) -> TxnAdditions:
+    """Return what goes with the removal of ``old``."""
+    if call.kind.group or call.kind.plural not in (_QUOTAS, "namespaces"):
+        return NOTHING
+    if call.kind.plural == "namespaces":
+        return TxnAdditions(writes=(DeleteRange(terms_key(old["metadata"]["name"])),))
+    # Many quotas are guarded as a range, which does not see that one is gone. Few are deleted
+    # without a put, which a full store would reject.
+    cache, namespace = call.server.cache, old["metadata"]["namespace"]
+    if cache.resource("", _QUOTAS).count(namespace) > GUARDS_MAX:
+        return TxnAdditions(writes=(_new_terms(namespace),))
+    return TxnAdditions((_same_terms(namespace, cache.revision),))
+
+
+@attrs.frozen
+class _Judged:
+    """A quota check's result: the affected ``quotas`` as read, and ``charged`` as updated."""
+
+    placed: TxnAdditions
+    quotas: tuple[Entry, ...] = ()
+    charged: tuple[Entry, ...] = ()
+
+
+_FREE = _Judged(NOTHING)
+
+
+@lru_cache(maxsize=16)
+def _unless_new_terms(namespace: str, revision: int) -> _Judged:
+    return _Judged(TxnAdditions((_same_terms(namespace, revision),)))
+
+
+def _judged(
+    call: Call, new: Object, old: Object | None = None, *, known: Mapping[str, Entry] | None = None
+) -> _Judged:
+    cache = call.server.cache
+    quotas = cache.resource("", _QUOTAS)
+    if not len(quotas) and call.kind.plural != _QUOTAS:
+        return _FREE if old is not None else _unless_new_terms(call.namespace, cache.revision)
+    seen = {each.name: each for each in quotas.entries(call.namespace)}
+    for name, entry in (known or {}).items():
+        if name in seen and entry.revision > seen[name].revision:
+            seen[name] = entry
+    # Most updates use no more than before, and have no quota decoded.
+    trees, now_s = (entry.decode() for entry in seen.values()), call.server.clock.now()
+    changed = charged(trees, call.kind, new, old, subresource=call.target.subresource, now_s=now_s)
+    if not changed and old is not None:
+        return _FREE
+    before = tuple(seen[quota["metadata"]["name"]] for quota in changed)
+    after = tuple(
+        _at(entry, 0, encode_value(quota)) for entry, quota in zip(before, changed, strict=True)
+    )
+    writes = [Put(entry.key, Blob(entry.value)) for entry in after]
+    if old is None and call.kind.plural == _QUOTAS:
+        writes.append(_new_terms(call.namespace))
+    guards = [_same_terms(call.namespace, cache.revision)]
+    if len(before) <= GUARDS_MAX:
+        guards += (unchanged(entry.key, entry.revision) for entry in before)
+    else:
+        prefix = namespace_prefix("", _QUOTAS, call.namespace)
+        guards.append(none_since(prefix, prefix_end(prefix), cache.revision))
+    reads = tuple(Range(entry.key) for entry in before)
+    return _Judged(TxnAdditions(tuple(guards), tuple(writes), reads), before, after)
+
+
+def _same_terms(namespace: str, revision: int) -> Compare:
+    key = terms_key(namespace)
+    return Compare(key, CompareTarget.MOD, CompareResult.LESS, revision + 1)
+
+
+def _new_terms(namespace: str) -> Put:
+    return Put(terms_key(namespace), Blob(b"{}"))

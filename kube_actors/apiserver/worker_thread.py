@@ -1,0 +1,85 @@
+"""The worker thread that processes large objects off the event loop.
+
+Slow pure work runs here, one job at a time: a second busy thread would double the loop's wait for
+the GIL, which a thread releases every five milliseconds but never inside a C call; ``api.manifest``
+bounds those calls. Small objects stay on the loop, because two thread switches would cost more. A
+simulation runs the work inline.
+"""
+
+import gc
+import threading
+from collections.abc import Callable
+from functools import lru_cache, partial
+from typing import TypeVar
+
+import anyio
+import anyio.from_thread
+
+from kube_actors.actor.loop import has_room, run_aside
+
+T = TypeVar("T")
+
+# Defaulting and validating one value can take 15 µs (empty containers do), so "heavy" starts at 15
+# ms. Lighter work costs less than handing it to the thread, which a write does several times.
+HEAVY_VALUES = 1000
+HEAVY_BYTES = 32 * 1024
+# JSON this short has at most 1400 values. Nearly all bodies are shorter and skip the counting.
+LIGHT_BYTES = 4 * 1024
+_MARKS = b",{["
+
+
+def is_heavy(data: bytes) -> bool:
+    """Check whether this JSON is large enough to process in the worker thread."""
+    if len(data) <= LIGHT_BYTES:
+        return False
+    return len(data) > HEAVY_BYTES or _values(data) > HEAVY_VALUES
+
+
+# Cached because one write checks the same stored object several times.
+@lru_cache(maxsize=16)
+def _values(data: bytes) -> int:
+    return len(data) - len(data.translate(None, _MARKS))
+
+
+class WorkerThread:
+    """An apiserver's worker thread, running one job at a time. Create it on the event loop."""
+
+    def __init__(self) -> None:
+        self._limiter: anyio.CapacityLimiter | None = None
+        self._loop_thread = threading.get_ident()
+
+    async def run(self, work: Callable[[], T]) -> T:
+        """Run ``work`` in the thread; raises its exceptions, or MemoryError if memory is short.
+
+        ``work`` must not touch state that the event loop changes, except through ``ask``. A
+        cancelled caller waits for it to finish.
+        """
+        if self._limiter is None:
+            self._limiter = anyio.CapacityLimiter(1)
+        return await run_aside(partial(_uncollected, work), self._limiter)
+
+    def ask(self, question: Callable[[], T]) -> T:
+        """Run ``question`` on the event loop, from either thread, to read state that the loop owns.
+
+        Its exceptions propagate.
+        """
+        if threading.get_ident() == self._loop_thread:
+            return question()
+        return anyio.from_thread.run_sync(question)
+
+
+def _uncollected(work: Callable[[], T]) -> T:
+    """Run ``work`` with the garbage collector disabled.
+
+    A large body's many values would trigger full collections, each of which pauses the whole
+    process; reference counting frees those values anyway.
+    """
+    if not has_room():
+        raise MemoryError
+    if not gc.isenabled():
+        return work()
+    gc.disable()
+    try:
+        return work()
+    finally:
+        gc.enable()

@@ -1,0 +1,112 @@
+"""The etcd endpoints of ``up`` and ``master`` (``--etcd-listen``)."""
+
+import os
+import shlex
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+from anyio.abc import TaskGroup
+
+from kube_actors.cli.etcd.extra import load_etcd
+from kube_actors.cluster import Cluster, InvalidConfig, cluster_number
+from kube_actors.cluster.etcd import (
+    CannotListen,
+    EtcdListen,
+    client_certificates,
+    issue_certificates,
+    serve_endpoint,
+    serve_members,
+)
+from kube_actors.cluster.processes import PkiError
+from kube_actors.store import member_address
+from kube_actors.store.messages import ROOT
+
+if TYPE_CHECKING:
+    from kube_actors.cluster.processes import MasterProcess
+
+
+def listen_of(options: Mapping[str, Any]) -> EtcdListen | None:
+    """Read ``--etcd-listen`` and its companions. Raises ClickException."""
+    if not options["etcd_listen"]:
+        return None
+    try:
+        listen = EtcdListen.parse(
+            options["etcd_listen"], options["etcd_subjects"], insecure=options["etcd_insecure"]
+        )
+    except InvalidConfig as error:
+        raise click.UsageError(str(error)) from None
+    load_etcd()
+    return listen
+
+
+@asynccontextmanager
+async def serve_cluster(
+    cluster: Cluster, listen: EtcdListen, directory: Path
+) -> AsyncIterator[list[str]]:
+    """Serve every store member of a cluster as an etcd; yield lines that say how to reach it.
+
+    ``directory`` is where its clients find their certificates, and where ``pki issue --etcd``
+    makes more.
+    """
+    names = {"127.0.0.1", "localhost", (cluster.config.listen or "").rpartition(":")[0]}
+    if listen.secure and listen.host not in names:
+        raise click.UsageError(
+            f"--etcd-listen https://{listen.host}: the serving certificate is for "
+            f"{', '.join(sorted(names - {''}))}"
+        )
+    keys, masters = cluster.keys, cluster.config.masters
+    cluster_id = cluster_number(keys.authority)
+    async with AsyncExitStack() as stack:
+        try:
+            tls = issue_certificates(keys, directory, listen.subjects) if listen.secure else None
+            served = serve_members(
+                cluster.actor, masters, listen, tls=tls, cluster_id=cluster_id, name="master"
+            )
+            urls = await stack.enter_async_context(served)
+        except (CannotListen, PkiError) as error:
+            raise click.ClickException(str(error)) from None
+        yield usage_lines(urls, directory if listen.secure else None)
+
+
+def usage_lines(urls: Sequence[str], certificates: Path | None) -> list[str]:
+    """Return commands that reach the endpoints, and that issue another client certificate."""
+    words = ["etcdctl", f"--endpoints={','.join(urls)}"]
+    if certificates is None:
+        return [shlex.join([*words, "endpoint", "status"])]
+    directory = os.path.abspath(certificates)
+    client = os.path.join(directory, f"etcd-{ROOT}")
+    words += [f"--cacert={directory}/ca.crt", f"--cert={client}.crt", f"--key={client}.key"]
+    more = ["kube-actors", "pki", "issue", os.path.relpath(certificates), "--etcd", "NAME"]
+    return [
+        shlex.join([*words, "endpoint", "status"]),
+        f"{shlex.join(more)}    # lets another etcd client in",
+    ]
+
+
+async def serve_master(tasks: TaskGroup, master: "MasterProcess", listen: EtcdListen) -> None:
+    """Serve a master's member as an etcd; raises ClickException when that cannot be."""
+    pki, name = master.options.pki, master.options.name
+    tls = None
+    if listen.secure:
+        if listen.host not in pki.hosts(name):
+            raise click.UsageError(
+                f"--etcd-listen https://{listen.host}: the certificate of {name} is for "
+                f"{', '.join(pki.hosts(name))}"
+            )
+        if not pki.etcd_authority.exists():
+            raise click.UsageError(
+                f"--etcd-listen: no {pki.etcd_authority}, the CA of etcd clients: "
+                f"`kube-actors pki issue {pki.path} --etcd root` makes it and a first client"
+            )
+        chain, key = pki.path / f"{name}.crt", pki.path / f"{name}.key"
+        tls = client_certificates(chain, key, pki, listen.subjects)
+    try:
+        listener, address = await listen.open()
+    except CannotListen as error:
+        raise click.ClickException(str(error)) from None
+    places = (master.number, *(one for one in master.master_list.places if one != master.number))
+    members = tuple(member_address(place) for place in places)
+    tasks.start_soon(serve_endpoint, master.actor, members, listener, address, tls, master.cluster)

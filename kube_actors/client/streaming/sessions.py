@@ -1,0 +1,99 @@
+"""Messages between API server and kubelet for exec, attach and port-forward sessions.
+
+Output is a stream with backpressure. Input goes the other way in chunks, each sent as an empty
+stream that ends once the program has consumed it. So neither side runs ahead, and each chunk is
+delivered once even if the network loses messages, which a plain call does not guarantee.
+"""
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager
+from typing import Any
+
+from kube_actors.actor import ActorError, Blob, StreamReader, message
+from kube_actors.client.messages import ApiRefused, KubeletRefused
+
+
+@message("kubelet.open_session")
+class OpenSession:
+    """Open an exec, attach or port-forward session with ``actor.stream("kubelet/<node>", …)``.
+
+    The stream yields ``SessionOpened``, any number of ``SessionOutput``, then ``SessionEnded``.
+    With ``command`` it is an exec, which is ended when the stream is closed; without, an attach.
+    With ``only_look`` nothing starts, and the stream ends once the container is known to be
+    running. Without ``container`` it is a TCP connection to the pod's ``port``. ``uid``, if given,
+    distinguishes the pod from others of the same name.
+    """
+
+    namespace: str
+    pod: str
+    container: str
+    command: tuple[str, ...] = ()
+    stdin: bool = False
+    stdout: bool = False
+    stderr: bool = False
+    tty: bool = False
+    only_look: bool = False
+    port: int = 0
+    uid: str = ""
+
+
+@message("kubelet.session_opened")
+class SessionOpened:
+    """The session is open; ``number`` identifies it in later messages from the same API server."""
+
+    number: int
+
+
+@message("kubelet.session_output")
+class SessionOutput:
+    """A chunk of output; ``stream`` is ``stdout`` or ``stderr``."""
+
+    stream: str
+    data: Blob
+
+
+@message("kubelet.session_ended")
+class SessionEnded:
+    """The command's exit code; ``problem`` explains why it did not start or its output was lost."""
+
+    exit_code: int
+    problem: str = ""
+
+
+@message("kubelet.session_input")
+class SessionInput:
+    """A chunk of input, sent with ``send_to_session``; ``last`` closes the input after ``data``."""
+
+    session: int
+    data: Blob
+    last: bool = False
+
+
+@message("kubelet.session_size")
+class SessionSize:
+    """A terminal resize, sent with ``send_to_session``."""
+
+    session: int
+    columns: int
+    rows: int
+
+
+async def send_to_session(
+    open_stream: Callable[[Any], AbstractAsyncContextManager[AsyncIterator[Any]]],
+    said: SessionInput | SessionSize,
+    output: StreamReader,
+) -> bool:
+    """Send input or a resize and wait until it is consumed; return False if the session is over.
+
+    If delivery is uncertain, ``output`` is broken off, so that no program continues after lost
+    input.
+    """
+    try:
+        async with open_stream(said) as items:
+            await anext(items, None)
+    except (ApiRefused, KubeletRefused):
+        return False
+    except ActorError:
+        output.lose()
+        return False
+    return True

@@ -1,0 +1,35 @@
+"""Shield an async operation from its caller's cancellation."""
+
+import math
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+import anyio
+
+from kube_actors.actor.loop import unwrap_single
+
+T = TypeVar("T")
+
+
+async def run_shielded(step: Callable[[], Awaitable[T]], patience_s: float = math.inf) -> T:
+    """Run ``step``, delaying a cancellation by up to ``patience_s`` to let it finish.
+
+    It runs in its own task, because no shield stops asyncio's ``Task.cancel`` and ``timeout``.
+    """
+    shield, done, results = anyio.CancelScope(shield=True), anyio.Event(), []
+
+    async def take() -> None:
+        with shield:
+            results.append(await step())
+        done.set()
+
+    try:
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(take)
+            try:
+                await done.wait()
+            finally:
+                shield.deadline = anyio.current_time() + patience_s
+    except ExceptionGroup as group:
+        raise unwrap_single(group) from None
+    return results[0]

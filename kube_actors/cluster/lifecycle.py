@@ -1,0 +1,240 @@
+"""Cluster lifecycle: ``async with``, or ``start`` and ``stop``.
+
+Notebooks run each cell in a separate task, as pytest-asyncio does with a fixture's setup and
+teardown. The cluster therefore runs in its own task, which ends with the event loop at the latest.
+The exception is ``async with`` on trio, which stays in the entering task: trio has no other way to
+interrupt that task when the cluster fails.
+"""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Self
+
+import anyio
+
+from kube_actors.actor.loop import running_library, unwrap_single
+from kube_actors.cluster.host_loop import HostLoop
+
+
+class NotRunning(RuntimeError):
+    """The operation needs a running cluster; the message says how to start it."""
+
+
+class AlreadyRunning(RuntimeError):
+    """The cluster is already running; it can be started again only after it has stopped."""
+
+
+class Lifecycle:
+    """Base class that starts and stops the context manager returned by ``_live``.
+
+    Annotated attributes exist only after startup; reading one earlier raises NotRunning.
+    """
+
+    _block: "_DetachedBlock | _InlineBlock | None" = None
+    _aside: "_BackgroundContext | None" = None
+    _loop: HostLoop
+
+    def _live(self) -> AbstractAsyncContextManager[Any]:
+        raise NotImplementedError
+
+    async def __aenter__(self) -> Self:
+        self._check_idle()
+        self._loop = HostLoop()
+        self._block = (_DetachedBlock if self._loop.is_asyncio else _InlineBlock)(self._live())
+        try:
+            await self._block.__aenter__()
+        except BaseException:
+            self._block = None
+            raise
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> bool | None:
+        assert self._block is not None
+        self._loop.exit_if_forked()
+        if kind is not GeneratorExit:
+            self._loop.check()
+            self._block.check_task()
+        try:
+            return await self._block.__aexit__(kind, error, traceback)
+        finally:
+            self._block = None
+
+    async def start(self) -> Self:
+        """Start without ``async with`` and return self. Any task of this event loop may ``stop``
+        it.
+
+        Raises:
+            AlreadyRunning: It is already running.
+            NotReady: A ``Cluster`` did not become ready in time. Other startup errors propagate
+                too.
+        """
+        self._check_idle()
+        self._loop = HostLoop()
+        self._aside = _BackgroundContext(self._live())
+        try:
+            await self._aside.begin()
+        except BaseException:
+            self._aside = None
+            raise
+        return self
+
+    async def stop(self) -> None:
+        """Stop what ``start`` started, and wait for the shutdown to finish.
+
+        If the cluster failed while it ran, that exception is raised here.
+
+        Raises:
+            NotRunning: It was not started with ``start``.
+            RuntimeError: Called from another event loop.
+        """
+        if self._aside is None:
+            hint = "it ends with its `async with` block" if self._block else "start() it first"
+            raise NotRunning(f"there is nothing to stop: {hint}")
+        aside = self._aside
+        self._loop.check()
+        try:
+            await aside.end()
+        finally:
+            self._aside = None
+
+    def _check_idle(self) -> None:
+        if self._block is not None or self._aside is not None:
+            raise AlreadyRunning(
+                "this cluster is already running: use it, or create another Cluster"
+            )
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            """Explain what is missing; called for what was not set."""
+            if name in type(self).__annotations__:
+                raise NotRunning(
+                    f"the cluster has no {name} before it runs: "
+                    "enter its `with` block, or start() it"
+                )
+            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+
+
+class _BackgroundContext:
+    """Runs a context manager in its own task; calls ``failed`` if it fails after startup."""
+
+    def __init__(
+        self, block: AbstractAsyncContextManager[Any], failed: Callable[[], None] = lambda: None
+    ) -> None:
+        self._block = block
+        self._failed = failed
+        self._scope = anyio.CancelScope()
+        self._begun = anyio.Event()
+        self._leave = anyio.Event()
+        self._left = anyio.Event()
+        self._error: BaseException | None = None
+        self._task: object = None
+
+    async def begin(self) -> None:
+        # Kept, for asyncio holds its tasks by weak references only.
+        self._task = running_library().begin_task(self._run)
+        if isinstance(self._task, asyncio.Task):
+            # A task that is cancelled before its first step runs no `finally`.
+            self._task.add_done_callback(self._ended)
+        await self._wait(self._begun)
+
+    async def end(self, *, abruptly: bool = False) -> None:
+        if abruptly:
+            self._scope.cancel()
+        self._leave.set()
+        await self._wait(self._left)
+
+    async def _wait(self, event: anyio.Event) -> None:
+        """Wait and raise what the block ended with; if cancelled, end the block first."""
+        try:
+            await event.wait()
+        except anyio.get_cancelled_exc_class():
+            self._scope.cancel()
+            with anyio.CancelScope(shield=True):
+                await self._left.wait()
+            if self._error is None:
+                raise
+        if self._error is not None:
+            raise self._error
+
+    async def _run(self) -> None:
+        try:
+            with self._scope:
+                async with self._block:
+                    self._begun.set()
+                    await self._leave.wait()
+        except* (anyio.get_cancelled_exc_class(), GeneratorExit, KeyboardInterrupt, SystemExit):
+            # A loop that ends cancels it, and that must go on.
+            raise
+        except* BaseException as group:
+            # Raised in whoever starts or stops it: nobody else waits for this task.
+            self._error = unwrap_single(group)
+            if self._begun.is_set() and not self._leave.is_set():
+                self._failed()
+        finally:
+            self._ended()
+
+    def _ended(self, _: object = None) -> None:
+        self._begun.set()
+        self._left.set()
+
+
+class _DetachedBlock(AbstractAsyncContextManager[None]):
+    """A block on asyncio that any task may leave.
+
+    If it fails, the task that entered it is cancelled, and leaving raises the failure.
+    """
+
+    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
+        self._aside = _BackgroundContext(block, self._interrupt)
+        self._host = asyncio.current_task()
+        self._interrupted = False
+
+    async def __aenter__(self) -> None:
+        try:
+            await self._aside.begin()
+        except BaseException:
+            self._uncancel()
+            raise
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._uncancel()
+        await self._aside.end(abruptly=kind is not None)
+
+    def check_task(self) -> None:
+        """Accept any task."""
+
+    def _interrupt(self) -> None:
+        self._interrupted = self._host is not None and self._host.cancel()
+
+    def _uncancel(self) -> None:
+        if self._interrupted and self._host is not None:
+            self._host.uncancel()
+
+
+class _InlineBlock(AbstractAsyncContextManager[None]):
+    """A block on trio, which only the task that entered it may leave."""
+
+    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
+        self._block = block
+        self._host = anyio.get_current_task().id
+
+    async def __aenter__(self) -> None:
+        await self._block.__aenter__()
+
+    async def __aexit__(self, kind: type[BaseException] | None, *rest: Any) -> bool | None:
+        return await self._block.__aexit__(kind, *rest)
+
+    def check_task(self) -> None:
+        if anyio.get_current_task().id != self._host:
+            raise RuntimeError(
+                "on trio, `async with Cluster()` must end in the task that entered it: use "
+                "`await cluster.start()` and `await cluster.stop()`, which any task may call"
+            )

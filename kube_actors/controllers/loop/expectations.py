@@ -1,0 +1,87 @@
+"""Controller expectations: hold a key back until the cache shows its last writes.
+
+Caches lag behind writes, so an early reconcile would miss pods it just created and create more.
+Each write's resource version is recorded per key, and the key waits until the cache reaches them
+all. Revisions are global, so any later event of the same kind also counts. Expectations expire
+after ``patience_s``, so lost events cannot block a key forever.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.controllers.loop.controller import Key
+
+
+@frozen
+class Written:
+    """An object's identity and version after a write; ``gone`` marks a delete."""
+
+    kind: str
+    namespace: str
+    name: str
+    uid: str
+    resource_version: int
+    created: bool = False
+    gone: bool = False
+
+
+class Expectations:
+    """Pending expectations per key. ``get`` reads the cache: (kind, namespace, name) → record."""
+
+    def __init__(self, get: Callable[[str, str, str], Any], patience_s: float) -> None:
+        self._get = get
+        self._patience_s = patience_s
+        self._expected: dict[Key, list[Written]] = {}
+        self._expires_s: dict[Key, float] = {}
+        self._waiting: dict[Key, str] = {}
+        self._reached: dict[str, int] = {}
+
+    def lay(self, key: Key, written: list[Written], now_s: float) -> None:
+        """Add these writes to the expectations of ``key``."""
+        if written:
+            self._expected.setdefault(key, []).extend(written)
+            self._expires_s[key] = now_s + self._patience_s
+
+    def holds(self, key: Key, now_s: float) -> float:
+        """Return the longest that ``key`` may still wait; 0 if its expectations are met or expired.
+
+        ``saw`` returns a held key as soon as the cache has caught up.
+        """
+        left = self._expected.get(key)
+        while left and self._shown(left[-1]):
+            left.pop()
+        expires_s = self._expires_s.get(key, 0.0)
+        if not left or expires_s <= now_s:
+            self.forget(key)
+            return 0.0
+        self._waiting[key] = left[-1].kind
+        return expires_s - now_s
+
+    def forget(self, key: Key) -> None:
+        """Drop what ``key`` waits for: its object is gone."""
+        self._expected.pop(key, None)
+        self._expires_s.pop(key, None)
+        self._waiting.pop(key, None)
+
+    def saw(self, kind: str, resource_version: int, now_s: float) -> list[Key]:
+        """Record the cache's resource version for ``kind``; return the keys now unblocked."""
+        if resource_version > self._reached.get(kind, 0):
+            self._reached[kind] = resource_version
+        if not self._waiting:
+            return []
+        candidates = [key for key, waits_for in self._waiting.items() if waits_for == kind]
+        return [key for key in candidates if self.holds(key, now_s) == 0.0]
+
+    def _shown(self, write: Written) -> bool:
+        if not write.gone and self._reached.get(write.kind, 0) >= write.resource_version:
+            return True
+        record = self._get(write.kind, write.namespace, write.name)
+        if record is None:
+            return not write.created
+        if record.uid != write.uid:
+            return bool(write.gone or record.resource_version >= write.resource_version)
+        if write.gone and not getattr(record, "deleting", True):
+            return False
+        return bool(record.resource_version >= write.resource_version)

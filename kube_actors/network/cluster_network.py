@@ -1,0 +1,198 @@
+"""The network between a cluster's nodes: creates namespaces, runs ``ip`` and ``nft`` in them."""
+
+import errno
+import math
+import os
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
+from ipaddress import IPv4Network, IPv6Network, ip_network
+from pathlib import Path
+from socket import AF_INET, AF_INET6
+
+import anyio
+
+from kube_actors.api import stacked
+from kube_actors.host import close_on_fork
+from kube_actors.network.routes import HOMES, ROUTES
+from kube_actors.network.tools import NoNetwork, find_tools, run_tool
+
+_ANSWER_S_MAX = 120.0
+_DIVIDE = ("Message too long", "libnftables")
+_BATCH_CHARACTERS = 10_000
+"""Unprivileged netlink messages are limited to 208 kB, and a rule grows tenfold when encoded."""
+
+
+class ClusterNetwork:
+    """The router namespace between the nodes, and the owner of all the cluster's namespaces.
+
+    Namespaces are identified by numbers; the router's is ``number``, and its IP is ``address``.
+    ``inside`` is a command prefix that gives the right to enter them. The creator must call
+    ``close``. With ``dual_stack`` every address has an IPv6 counterpart. Raises NoNetwork.
+    """
+
+    def __init__(self, address: str, *, dual_stack: bool = False) -> None:
+        self._tools = find_tools()
+        self.address, self.dual_stack = address, dual_stack
+        self.has_ipv6 = dual_stack or ":" in address
+        self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
+        self._routed: list[IPv4Network | IPv6Network] = []
+        self._homes: dict[int, str] = {}
+        self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        close_on_fork(self._orders)
+        self._orders.settimeout(_ANSWER_S_MAX)
+        with theirs:
+            self._holder = subprocess.Popen(
+                _script("holder"),
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                cwd="/",
+                env={},
+                start_new_session=True,
+            )
+        try:
+            rootless, self.number = self._ask("begin"), self.namespace(routes=True)
+        except OSError as error:
+            self.close()
+            raise NoNetwork(f"cannot create network namespaces: {error}") from None
+        user = (f"--user=/proc/{self._holder.pid}/ns/user", "--preserve-credentials")
+        self.inside = (self._tools["nsenter"], *user) if rootless else ()
+
+    def close(self) -> None:
+        """Let go of all namespaces."""
+        while self._routed:
+            ROUTES.pop(self._routed.pop(), None)
+        while self._homes:
+            HOMES.pop(self._homes.popitem()[1], None)
+        self._holder.kill()
+        self._holder.wait()
+        self._orders.close()
+
+    def namespace(self, *, routes: bool = False) -> int:
+        """Create an empty namespace and return its number. Raises OSError."""
+        return self._ask(f"new {routes:d} {self.has_ipv6:d}")
+
+    async def namespace_aside(self) -> int:
+        """Create a namespace in a thread: it takes milliseconds, and pods start in hundreds."""
+        return await anyio.to_thread.run_sync(self.namespace, limiter=self._making)
+
+    def drop(self, number: int) -> None:
+        """Release a namespace; it and its links end with its last process. Raises OSError."""
+        HOMES.pop(self._homes.pop(number, ""), None)
+        self._ask(f"drop {number}")
+
+    def path(self, number: int) -> str:
+        """Return the file through which other processes can enter a namespace."""
+        return f"/proc/{self._holder.pid}/fd/{number}"
+
+    def socket(self, number: int, kind: int, family: int = 0, protocol: int = 0) -> socket.socket:
+        """Create a non-blocking socket in a namespace, by default of our family. Raises OSError."""
+        family = family or socket_family(self.address)
+        made = socket.socket(fileno=self._ask(f"socket {number} {family:d} {kind:d} {protocol}"))
+        made.set_inheritable(False)
+        made.setblocking(False)
+        return made
+
+    def route(self, cidr: str, number: int) -> None:
+        """Make this process connect to ``cidr`` from namespace ``number``."""
+        for each in stacked(cidr, self.dual_stack):
+            self._routed.append(ip_network(each))
+            ROUTES[self._routed[-1]] = partial(self.socket, number, family=socket_family(each))
+
+    def house(self, address: str, number: int) -> None:
+        """Register the namespace that owns ``address``, so that its loopback can be reached."""
+        self._homes[number] = address
+        HOMES[address] = partial(self.socket, number, socket.SOCK_STREAM)
+
+    async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
+        """Run a tool in a namespace to completion, even if cancelled, and return its output.
+
+        Raises OSError.
+        """
+        tool, *arguments = command.split()
+        return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
+
+    async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
+        """Set the packet loss rate for each pair of node links, replacing the previous rates."""
+        rules = (
+            f"iifname {one} oifname {other} "
+            f"numgen random mod 1000 <= {math.ceil(loss * 1000) - 1} drop"
+            for (one, other), loss in losses.items()
+        )
+        hook = "type filter hook forward priority 0"
+        await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
+
+    async def nft(self, number: int, commands: Iterable[str]) -> None:
+        """Change a namespace's nftables in one transaction, or several if too large without root.
+
+        The lines of one command stay together, unless they alone exceed the limit.
+        """
+        commands = list(commands)
+        long = bool(self.inside) and sum(map(len, commands)) > _BATCH_CHARACTERS
+        if long:
+            try:
+                await run_tool("nft", (*self._enter(number), *_script("transaction")), commands)
+                return
+            except OSError as error:
+                if not any(each in str(error) for each in _DIVIDE):
+                    raise
+        for batch in batched(commands, _BATCH_CHARACTERS) if long else (commands,):
+            await self.run(number, "nft -f -", batch)
+
+    def _enter(self, number: int) -> tuple[str, ...]:
+        return (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
+
+    def _ask(self, order: str) -> int:
+        with self._asking:
+            self._orders.send(order.encode())
+            answer, descriptors, flags, _ = socket.recv_fds(self._orders, 1024, 1)
+        if flags & socket.MSG_CTRUNC:
+            raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+        if not answer.isdigit():
+            raise OSError(answer.decode() or "the process that held the pods' network has ended")
+        return descriptors[0] if descriptors else int(answer)
+
+
+def _script(name: str) -> list[str]:
+    return [sys.executable, "-I", "-S", str(Path(__file__).with_name(f"{name}.py"))]
+
+
+def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:
+    """Divide commands into batches of at most so many characters, or of a single line."""
+    batch: list[str] = []
+    size = 0
+    for command in commands:
+        for part in command.splitlines() if len(command) > characters else (command,):
+            if batch and size + len(part) > characters:
+                yield batch
+                batch, size = [], 0
+            batch.append(part)
+            size += len(part)
+    yield batch
+
+
+def table(name: str, chains: Mapping[str, Iterable[str]], *sets: str) -> list[str]:
+    """Return the nft commands that create or replace a table.
+
+    ``name`` starts with the family. A chain's first line is its hook; the rest are its rules.
+    """
+    lines = {chain: iter(each) for chain, each in chains.items()}
+    return [
+        *(f"{verb} table {name}" for verb in ("add", "delete", "add")),
+        *(f"add {each}" for each in sets),
+        *(f"add chain {name} {chain} {{ {next(each)}; }}" for chain, each in lines.items()),
+        *(f"add rule {name} {chain} {rule}" for chain, each in lines.items() for rule in each),
+    ]
+
+
+def family_of(address: str) -> str:
+    """Return what nftables calls the family of an address or a block."""
+    return "ip6" if ":" in address else "ip"
+
+
+def socket_family(address: str) -> int:
+    """Return the socket address family of an address or a block."""
+    return AF_INET6 if ":" in address else AF_INET

@@ -1,0 +1,99 @@
+"""Equivalence cache: per-node filter and score results for pods of one template.
+
+These results depend only on the node and the pod's ``NodeRequirements``, so they hold for every pod
+with equal needs until that node changes.
+"""
+
+from collections import OrderedDict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import attrs
+
+from kube_actors.scheduler.pods import NodeRequirements
+
+KEPT_MAX = 64
+
+
+@attrs.frozen
+class FilterFailure:
+    """A plugin's filter failure on one node; ``resolvable`` if preemption there could help."""
+
+    filter: str
+    reasons: tuple[str, ...]
+    resolvable: bool = False
+
+
+class NodeResult(NamedTuple):
+    """One node's filter result and scores.
+
+    ``points`` is the weighted sum of the scores that need no normalization across nodes.
+    ``preferred`` is the weight of the matching preferred node affinity terms, ``shunned`` the
+    number of untolerated PreferNoSchedule taints.
+    """
+
+    misfit: FilterFailure | None
+    points: int = 0
+    preferred: int = 0
+    shunned: int = 0
+
+
+class NodeResults:
+    """Cached results of all nodes for one ``NodeRequirements``, as lists indexed by node slot.
+
+    ``fits`` marks the feasible nodes. ``unasked`` holds the nodes that have changed or were never
+    evaluated. ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
+    """
+
+    __slots__ = ("fits", "points", "said", "shunned", "unasked")
+
+    def __init__(self, slots: Iterable[int], size: int) -> None:
+        self.said: list[NodeResult | None] = [None] * size
+        self.fits = [False] * size
+        self.points = [0] * size
+        self.shunned = 0
+        self.unasked = dict.fromkeys(slots)
+
+    def put(self, slot: int, answer: NodeResult) -> None:
+        """Store a node's result."""
+        self.unasked.pop(slot, None)
+        before = self.said[slot]
+        self.shunned += (answer.shunned > 0) - (before is not None and before.shunned > 0)
+        self.said[slot] = answer
+        self.fits[slot] = answer.misfit is None
+        self.points[slot] = answer.points
+
+    def grow(self, more: int) -> None:
+        """Extend the lists by ``more`` slots."""
+        self.said.extend([None] * more)
+        self.fits.extend([False] * more)
+        self.points.extend([0] * more)
+
+
+class EquivalenceCache:
+    """LRU cache of ``NodeResults``, keyed by profile name and ``NodeRequirements``."""
+
+    def __init__(self) -> None:
+        self._kept: OrderedDict[tuple[str, NodeRequirements], NodeResults] = OrderedDict()
+        self._slots = 0
+
+    def of(self, profile: str, needs: NodeRequirements) -> NodeResults:
+        """Return the mutable cache entry, to be read and filled before the snapshot changes."""
+        key = (profile, needs)
+        known = self._kept.get(key)
+        if known is not None:
+            self._kept.move_to_end(key)
+            return known
+        known = self._kept[key] = NodeResults(range(self._slots), self._slots)
+        if len(self._kept) > KEPT_MAX:
+            self._kept.popitem(last=False)
+        return known
+
+    def touch(self, slot: int) -> None:
+        """Invalidate the cached results of a node that has changed."""
+        more = slot + 1 - self._slots
+        for known in self._kept.values():
+            if more > 0:
+                known.grow(more)
+            known.unasked[slot] = None
+        self._slots += max(0, more)

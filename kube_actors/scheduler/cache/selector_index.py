@@ -1,0 +1,37 @@
+"""Selector index: matches rules to pods and pods to rules without comparing every pair.
+
+A ``Shelf`` is an index key. A pod is indexed under each of its labels, a rule under the values of
+one label that its selector requires. The two are compared only if they share a key, and they share
+at most one.
+"""
+
+from collections.abc import Iterator
+
+from kube_actors.scheduler.pods import InterPodConstraints, Scope
+
+Shelf = tuple[str, ...]
+
+_OWNER = ""
+
+
+def shelves_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
+    """Yield every index key under which a rule that selects this pod may be stored."""
+    namespace = pod.namespace
+    yield ()
+    yield (namespace,)
+    yield (namespace, _OWNER, pod.owner)
+    for label in pod.labels.items():
+        yield (namespace, *label)
+
+
+def shelves_of_scope(scope: Scope) -> tuple[Shelf, ...]:
+    """Return the index keys of a rule; none if it selects nothing."""
+    if scope.selector.nothing:
+        return ()
+    if scope.namespace_selector is not None:
+        return ((),)
+    if scope.owner:
+        return tuple((namespace, _OWNER, scope.owner) for namespace in scope.namespaces)
+    for each in scope.selector.demands:
+        return tuple((n, each.key, value) for n in scope.namespaces for value in each.values)
+    return tuple((namespace,) for namespace in scope.namespaces)

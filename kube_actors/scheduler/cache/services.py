@@ -1,0 +1,60 @@
+"""Service index for default topology spreading: pods of the same Services are spread together."""
+
+import attrs
+
+from kube_actors.api import Object
+from kube_actors.api.selectors import from_labels
+from kube_actors.scheduler.pods import InterPodConstraints, Scope, SpreadConstraint
+
+
+@attrs.frozen
+class Service:
+    """A Service's sorted ``selector``; an empty one selects no pod."""
+
+    namespace: str
+    name: str
+    selector: tuple[tuple[str, str], ...]
+
+
+def project_service(service: Object) -> Service:
+    """Extract a Service's name and selector."""
+    metadata, selector = service["metadata"], service["spec"].get("selector") or {}
+    return Service(metadata["namespace"], metadata["name"], tuple(sorted(selector.items())))
+
+
+class Services:
+    """All Services, indexed by namespace and the first label of their selector."""
+
+    def __init__(self) -> None:
+        self._asking: dict[tuple[str, str, str], dict[str, Service]] = {}
+
+    def change(self, old: Service | None, new: Service | None) -> None:
+        """Add (``old`` is None), update or remove (``new`` is None) a Service."""
+        if old is not None and old.selector:
+            key = (old.namespace, *old.selector[0])
+            del self._asking[key][old.name]
+            if not self._asking[key]:
+                del self._asking[key]
+        if new is not None and new.selector:
+            self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
+
+    def spread(self, pod: InterPodConstraints) -> tuple[SpreadConstraint, ...]:
+        """Return a pod's spread constraints; the profile's defaults apply if it has siblings."""
+        if not pod.by_default:
+            return pod.spread
+        siblings = self.siblings(pod)
+        return tuple(attrs.evolve(each, scope=siblings) for each in pod.spread) if siblings else ()
+
+    def siblings(self, pod: InterPodConstraints) -> Scope | None:
+        """Return the scope of pods with the same owner, or else in all the same Services.
+
+        None if the pod has neither.
+        """
+        if pod.siblings:
+            return pod.siblings
+        labels, shared = pod.labels.items(), dict[str, str]()
+        for label in labels:
+            for service in self._asking.get((pod.namespace, *label), {}).values():
+                if all(each in labels for each in service.selector):
+                    shared.update(service.selector)
+        return Scope(from_labels(shared), (pod.namespace,)) if shared else None

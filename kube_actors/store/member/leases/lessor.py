@@ -1,0 +1,192 @@
+"""The lessor: on the leader, tracks lease TTLs and proposes revocations and checkpoints.
+
+Three rules keep a lease from expiring early. A leader's lease proposals (revocations, checkpoints,
+renewals) are dropped when it loses leadership, never forwarded to the next leader. A keep-alive is
+acknowledged only while no revocation of that lease is in flight, and goes through the log if the
+lease has a checkpoint, committed or in flight. A new leader starts timing only after it has applied
+all its predecessors' entries; each lease then gets its checkpointed remainder, or its full TTL.
+
+So after the last leader change, a lease without keep-alives is gone within the smaller of its TTL
+and its remainder at the last checkpoint (every ``checkpoint_s``), plus one tick and one write.
+"""
+
+from collections.abc import Callable
+
+from kube_actors.actor import ActorError, Delivery
+from kube_actors.store.member.leases.deadlines import Expiry
+from kube_actors.store.member.proposals import Pending, Proposals
+from kube_actors.store.messages import (
+    Command,
+    LeaseCheckpoint,
+    LeaseGrant,
+    LeaseKeepAlive,
+    LeaseRevoke,
+    LeaseState,
+    LeaseTimeToLive,
+    asked,
+)
+from kube_actors.store.state import Leases
+
+REVOKES_MAX = 500
+"""Maximum number of revocations in flight, so that a mass expiry leaves capacity for clients."""
+
+CHECKPOINT_LEASES = 1000
+"""How many leases one checkpoint describes."""
+
+
+class Lessor:
+    """Expires leases while this member is the leader. ``leases`` returns the current leases."""
+
+    def __init__(
+        self,
+        leases: Callable[[], Leases],
+        proposals: Proposals,
+        now_s: Callable[[], float],
+        checkpoint_s: float,
+    ) -> None:
+        self._leases = leases
+        self._proposals = proposals
+        self._now_s = now_s
+        self._checkpoint_s = checkpoint_s
+        self._checkpoint_at_s = 0.0
+        self._expiry = Expiry()
+        self._begun = False
+        self._revokes: dict[int, Pending] = {}
+        self._checkpoints: dict[int, Pending] = {}
+        self._renewals: dict[int, list[Pending]] = {}
+        self._waiting: dict[int, list[Delivery]] = {}
+        """Keep-alives for leases whose revocation is in flight."""
+
+    def stop(self) -> list[Delivery]:
+        """Stop tracking leases and return the keep-alives that the next leader must serve."""
+        again = [delivery for waiting in self._waiting.values() for delivery in waiting]
+        renewals = [pending for renewals in self._renewals.values() for pending in renewals]
+        for pending in (*self._revokes.values(), *self._checkpoints.values(), *renewals):
+            awaited = self._proposals.withdraw(pending)
+            if awaited and pending.delivery is not None:
+                again.append(pending.delivery)
+        self._revokes.clear()
+        self._checkpoints.clear()
+        self._renewals.clear()
+        self._waiting.clear()
+        self._expiry.clear()
+        self._begun = False
+        return again
+
+    def begin(self) -> None:
+        """Start timing leases, if not yet started. All earlier entries must have been applied."""
+        if self._begun:
+            return
+        self._begun = True
+        now_s = self._now_s()
+        self._checkpoint_at_s = now_s + self._checkpoint_s
+        for lease in self._leases().all():
+            self._expiry.renew(lease.id, lease.remaining_s or lease.ttl_s, now_s)
+
+    # -- what was decided
+
+    def applied(self, command: Command, answer: object) -> None:
+        """Update the deadlines after a lease command was applied."""
+        if not self._begun:
+            return
+        request = asked(command.request)
+        if isinstance(request, LeaseGrant):
+            if isinstance(answer, LeaseState):
+                self._expiry.renew(request.id, answer.ttl_s, self._now_s())
+        elif isinstance(request, LeaseRevoke):
+            self._revoked(request.id, answer)
+        elif isinstance(request, LeaseCheckpoint) and isinstance(answer, LeaseState):
+            for lease, remaining_s in zip(request.leases, request.remaining_s, strict=True):
+                if remaining_s:
+                    self._checkpoints.pop(lease, None)
+                else:
+                    self._renewed(lease, command.sequence)
+
+    def _revoked(self, lease: int, answer: object) -> None:
+        pending = self._revokes.pop(lease, None)
+        if pending is not None:
+            self._proposals.withdraw(pending)
+        waiting = self._waiting.pop(lease, ())
+        if lease in self._leases():
+            for delivery in waiting:
+                assert isinstance(answer, ActorError)
+                delivery.fail(answer)
+            return
+        self._expiry.forget(lease)
+        for delivery in waiting:
+            delivery.reply(LeaseState(lease, -1))
+
+    def _renewed(self, lease: int, sequence: int) -> None:
+        self._renew(lease)
+        left = [
+            pending
+            for pending in self._renewals.pop(lease, ())
+            if pending.sequence != sequence and self._proposals.awaits(pending)
+        ]
+        if left:
+            self._renewals[lease] = left
+
+    def _renew(self, lease: int) -> None:
+        if lease in self._leases():
+            self._expiry.renew(lease, self._leases().get(lease).ttl_s, self._now_s())
+
+    # -- what is asked
+
+    def keep_alive(self, delivery: Delivery, request: LeaseKeepAlive, tick: int) -> None:
+        """Renew a lease and respond, at once unless it has a checkpoint or a pending revocation.
+
+        The caller has verified that this member is the leader and has applied all earlier entries.
+        """
+        lease = request.id
+        self.begin()
+        if lease not in self._leases():
+            delivery.reply(LeaseState(lease, -1))
+        elif lease in self._revokes:
+            self._waiting.setdefault(lease, []).append(delivery)
+        elif self._leases().get(lease).remaining_s or lease in self._checkpoints:
+            clear = LeaseCheckpoint((lease,), (0,))
+            pending = self._proposals.add(clear, delivery, tick)
+            self._renewals.setdefault(lease, []).append(pending)
+        else:
+            self._renew(lease)
+            ttl_s = self._leases().get(lease).ttl_s
+            delivery.reply(LeaseState(lease, ttl_s, ttl_s))
+
+    def remaining_s(self, request: LeaseTimeToLive) -> int:
+        """Return a lease's remaining TTL in seconds, rounded up, or 0. Starts timing if needed."""
+        self.begin()
+        return self._expiry.remaining_s(request.id, self._now_s())
+
+    # -- time
+
+    def tick(self, tick: int) -> None:
+        """Propose revocations of expired leases, and periodic checkpoints of the others."""
+        if not self._begun:
+            return
+        now_s = self._now_s()
+        room = REVOKES_MAX - len(self._revokes)
+        for lease in self._expiry.over(now_s, room) if room > 0 else ():
+            if not self._being_renewed(lease):
+                self._revokes[lease] = self._proposals.add(LeaseRevoke(lease), None, tick)
+        if now_s >= self._checkpoint_at_s:
+            self._checkpoint_at_s = now_s + self._checkpoint_s
+            self._checkpoint(now_s, tick)
+
+    def _being_renewed(self, lease: int) -> bool:
+        return any(self._proposals.awaits(pending) for pending in self._renewals.get(lease, ()))
+
+    def _checkpoint(self, now_s: float, tick: int) -> None:
+        """Propose checkpoints of long leases' remaining TTLs, for the next leader."""
+        found: list[tuple[int, int]] = []
+        for lease in self._leases().all():
+            remaining_s = self._expiry.remaining_s(lease.id, now_s)
+            known_s = lease.remaining_s or lease.ttl_s
+            if lease.ttl_s > self._checkpoint_s and 0 < remaining_s < known_s:
+                found.append((lease.id, remaining_s))
+        for at in range(0, len(found), CHECKPOINT_LEASES):
+            part = found[at : at + CHECKPOINT_LEASES]
+            request = LeaseCheckpoint(
+                tuple(lease for lease, _ in part), tuple(left_s for _, left_s in part)
+            )
+            pending = self._proposals.add(request, None, tick)
+            self._checkpoints.update((lease, pending) for lease, _ in part)

@@ -1,0 +1,77 @@
+"""Incremental computation: long operations are generators that yield where other tasks may run.
+
+The same code serves callers that want the result at once (``run``) and callers that must stay
+responsive (``run_in_turns``). Other tasks must not change the data that it works on.
+"""
+
+from collections.abc import Generator, Iterable, Iterator
+from heapq import merge
+from itertools import islice
+from typing import TypeVar
+
+import anyio
+
+T = TypeVar("T")
+
+Steps = Generator[None, None, T]
+
+ITEMS_PER_STEP = 400
+"""Number of items processed per step: one to four milliseconds of CPU time."""
+PIECE_MAX = 2 * ITEMS_PER_STEP
+"""Maximum number of versions processed between two checks of the work budget."""
+STEP_VERSIONS_MAX = ITEMS_PER_STEP + PIECE_MAX
+"""Upper bound on the number of versions processed in one step."""
+
+
+class WorkBudget:
+    """Work budget: counts the versions read and written, and signals when to yield.
+
+    It counts work, not time, so runs are the same on any machine. Call ``begin`` after yielding.
+    ``most`` is the largest amount of work done in one step so far.
+    """
+
+    __slots__ = ("_began_at", "done", "most")
+
+    def __init__(self) -> None:
+        self.done = self.most = self._began_at = 0
+
+    def begin(self) -> None:
+        """Start a new step, after other tasks have had a chance to run."""
+        self.most = max(self.most, self.done - self._began_at)
+        self._began_at = self.done
+
+    def is_over(self) -> bool:
+        """Check whether this step's work budget is used up."""
+        return self.done - self._began_at >= ITEMS_PER_STEP
+
+
+def in_order(keys: Iterable[bytes]) -> Steps[Iterator[bytes]]:
+    """Sort a large set of keys incrementally. It must not change meanwhile."""
+    rest = iter(keys)
+    runs: list[list[bytes]] = []
+    while some := sorted(islice(rest, 10 * ITEMS_PER_STEP)):
+        if runs:
+            yield
+        runs.append(some)
+    return merge(*runs) if len(runs) > 1 else iter(runs[0] if runs else ())
+
+
+def run(steps: Steps[T]) -> T:
+    """Run all steps without yielding and return the result."""
+    while True:
+        try:
+            next(steps)
+        except StopIteration as done:
+            result: T = done.value
+            return result
+
+
+async def run_in_turns(steps: Steps[T]) -> T:
+    """Run all steps, yielding to the event loop between them, and return the result."""
+    while True:
+        try:
+            next(steps)
+        except StopIteration as done:
+            result: T = done.value
+            return result
+        await anyio.lowlevel.checkpoint()

@@ -1,0 +1,81 @@
+"""The ``kube_actors_test`` fixture: an operator fault search controlled by pytest's options."""
+
+import re
+from collections.abc import Iterable, Sized
+from pathlib import Path
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.trials import (
+    BadTrial,
+    Command,
+    OperatorBroken,
+    Program,
+    Trial,
+    Verdict,
+    search,
+    write_report,
+)
+
+
+@frozen
+class OperatorSearch:
+    """Runs an operator fault search. Command-line options override the test's arguments."""
+
+    test: str = ""
+    seeds: Iterable[int] | None = None
+    explore: bool = False
+    place: int | None = None
+    reports: Path | None = None
+
+    @property
+    def folder(self) -> Path | None:
+        """Where this test's report goes, if any is wanted."""
+        return self.reports and self.reports / re.sub(r"\W+", "-", self.test)
+
+    def __call__(
+        self,
+        operator: Any,
+        *,
+        seeds: int | Iterable[int] = 5,
+        explore: bool = False,
+        **options: Any,
+    ) -> Verdict:
+        """Search for an operator's bugs by injecting faults.
+
+        Args:
+            operator: A command line, a ``Command`` or a ``Program``.
+            seeds: The seeds to run, or how many.
+            explore: Also try every fault at every injection point.
+            **options: Arguments of ``Trial``, and ``budget``, ``findings_max`` and ``jobs`` of
+                ``search``.
+
+        Returns:
+            The verdict, if nothing was found.
+
+        Raises:
+            OperatorBroken: Bugs were found; it holds all findings.
+            BadTrial: The arguments are invalid.
+        """
+        __tracebackhide__ = True
+        limits = {n: options.pop(n) for n in ("budget", "findings_max", "jobs") if n in options}
+        who = operator if isinstance(operator, Command | Program) else Command(operator)
+        if self.place or self.seeds is not None:
+            seeds, explore = self.seeds or (), False
+        seeds = range(seeds) if isinstance(seeds, int) else seeds
+        others = (self.place, explore, self.explore, options.get("expect"), options.get("always"))
+        if isinstance(seeds, Sized) and not seeds and not any(others):
+            raise BadTrial("without a seed no fault is injected: add explore, expect or always")
+        verdict = search(
+            Trial(who, **options),
+            seeds=seeds,
+            explore=(self.place,) if self.place else explore or self.explore,
+            option=f"python -m pytest {self.test} --world-",
+            **limits,
+        )
+        if self.folder:
+            write_report(verdict, self.folder, self.test)
+        if verdict.findings:
+            raise OperatorBroken(verdict)
+        return verdict
