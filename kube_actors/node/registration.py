@@ -174,8 +174,7 @@ def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = 
 
 
 def slot_after(now: float, period_s: float, name: str) -> float:
-    """Return the time of the next heartbeat; a hash of the node's name picks its slot in the
-    period.
+    """Return the next heartbeat time; a hash of the node's name picks its slot in the period.
 
     Nodes in the same slot send heartbeats together, so their writes are batched into one store
     entry. The slots spread a large cluster's heartbeats over the period.

@@ -15,15 +15,15 @@ SIGNALS = {
     "nodefs.inodesFree": ("inodes", "DiskPressure"),
     "pid.available": ("pids", "PIDPressure"),
 }
-"""The resource that each is about, and the Node's condition for its want."""
+"""The resource and the Node pressure condition for each eviction signal."""
 _PERCENT = re.compile(r"(100|[0-9]{1,2}(\.[0-9]+)?)%")
 
 
 @frozen
 class Threshold:
-    """Less than ``amount`` (bytes, pieces) is too little, and less than a ``share`` of all.
+    """An eviction threshold: the minimum free ``amount``, or ``share`` of capacity, of a resource.
 
-    A pod is evicted when that has lasted ``after_s``, and has at most ``pod_grace_s`` to end.
+    After ``after_s`` below it, a pod is evicted with a grace period of at most ``pod_grace_s``.
     """
 
     resource: str
@@ -34,12 +34,12 @@ class Threshold:
     pod_grace_s: float = 0.0
 
     def least(self, capacity: int) -> int:
-        """Return what must be left of ``capacity``."""
+        """Return the minimum amount that must stay free, given the total ``capacity``."""
         return self.amount or int(capacity * self.share)
 
 
 def read_thresholds(text: str) -> tuple[Threshold, ...]:
-    """Read ``nodefs.available<10%,pid.available<100``; raises ValueError."""
+    """Parse thresholds such as ``nodefs.available<10%,pid.available<100``; raises ValueError."""
     found = []
     for each in text.split(",") if text else ():
         signal, _, least = (word.strip() for word in each.partition("<"))
@@ -56,7 +56,7 @@ def read_thresholds(text: str) -> tuple[Threshold, ...]:
 
 
 def read_soft_thresholds(text: str, periods: str, pod_grace_s: float) -> tuple[Threshold, ...]:
-    """Read the same, each with its period of ``nodefs.available=1m30s,…``; raises ValueError."""
+    """Parse soft thresholds and their periods (``nodefs.available=1m30s``); raises ValueError."""
     after_s = {}
     for each in periods.split(",") if periods else ():
         signal, _, period = (word.strip() for word in each.partition("="))

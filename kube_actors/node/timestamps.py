@@ -5,7 +5,7 @@ from functools import lru_cache
 
 
 def format_timestamp(moment: float) -> str:
-    """``2026-01-01T00:00:00Z``: a metav1.Time."""
+    """Format unix seconds as a metav1.Time: ``2026-01-01T00:00:00Z``."""
     return _second(int(moment))
 
 
@@ -15,17 +15,17 @@ def _second(moment: int) -> str:
 
 
 def format_micro_timestamp(moment: float) -> str:
-    """``2026-01-01T00:00:00.000000Z``: a metav1.MicroTime."""
+    """Format unix seconds as a metav1.MicroTime: ``2026-01-01T00:00:00.000000Z``."""
     return datetime.fromtimestamp(moment, UTC).isoformat("T", "microseconds")[:26] + "Z"
 
 
 def format_log_timestamp(moment: float) -> str:
-    """``2026-01-01T00:00:00.000000000Z``: as container log lines begin."""
+    """Format unix seconds for a container log line: ``2026-01-01T00:00:00.000000000Z``."""
     return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%dT%H:%M:%S.%f000Z")
 
 
 def parse_timestamp(text: str | None) -> float:
-    """Return unix seconds; 0.0 for nothing. Digits below a microsecond are dropped."""
+    """Parse an RFC 3339 UTC timestamp to unix seconds; return 0.0 for None or ""."""
     if not text:
         return 0.0
     seconds, _, fraction = text.rstrip("Z").partition(".")

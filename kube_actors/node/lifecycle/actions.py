@@ -49,9 +49,7 @@ class Pull:
 
 @frozen
 class Start:
-    """Action: create and start a container; ``attempt`` is 0 at first, ``round`` as in
-    ``Origin``.
-    """
+    """Action: create and start a container; ``attempt`` is its restart count."""
 
     name: str
     attempt: int

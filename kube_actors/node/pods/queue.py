@@ -77,9 +77,7 @@ class PodQueue:
             self._alarm_at = due_at
 
     def close(self) -> None:
-        """Ignore further sync requests, which the runtime may still send after the
-        kubelet stops.
-        """
+        """Ignore further sync requests; the runtime may send some after the kubelet stops."""
         self.closed = True
         if self._alarm is not None:
             self._alarm.cancel()

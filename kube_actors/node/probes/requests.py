@@ -24,9 +24,7 @@ _NOT_FORWARDED = ("Host", "User-Agent", "Content-Length", "Transfer-Encoding", "
 
 @frozen
 class Request:
-    """A probe's or hook's GET request; ``headers`` are its ``httpHeaders``, with
-    canonical names.
-    """
+    """A probe's or hook's GET request; ``headers`` are its custom ones, with canonical names."""
 
     scheme: str
     authority: str

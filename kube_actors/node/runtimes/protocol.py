@@ -21,9 +21,10 @@ Listener = Callable[[str], None]
 
 
 class SandboxState(StrEnum):
-    """STOPPED: its containers are dead and its address may be given away.
+    """The state of a pod sandbox.
 
-    DEAD: it has ended by itself; ``run_sandbox`` puts another in its place.
+    STOPPED: its containers were killed and its IP address may be reused. DEAD: it exited
+    unexpectedly, and ``run_sandbox`` replaces it.
     """
 
     STARTING = "starting"
@@ -33,7 +34,7 @@ class SandboxState(StrEnum):
 
 
 class ContainerState(StrEnum):
-    """CREATED: it has its place but no process yet; EXITED is final, a restart is a new run."""
+    """A container's state; CREATED has no process yet, and EXITED is final (a restart is new)."""
 
     CREATED = "created"
     RUNNING = "running"
@@ -41,7 +42,7 @@ class ContainerState(StrEnum):
 
 
 class ImageState(StrEnum):
-    """FAILED stays until the next pull; how long to wait for that is the kubelet's affair."""
+    """An image's state; FAILED remains until the kubelet retries the pull."""
 
     ABSENT = "absent"
     PULLING = "pulling"
@@ -68,7 +69,7 @@ class RuntimeRefused(Exception):
 
 @frozen
 class MemoryVolume:
-    """A directory whose files are to lie in memory, at most ``bytes_max`` of them (0: no limit)."""
+    """A directory to back with tmpfs, of at most ``bytes_max`` bytes (0: no limit)."""
 
     place: Path
     bytes_max: int = 0
@@ -78,8 +79,8 @@ class MemoryVolume:
 class SandboxConfig:
     """A pod sandbox's configuration: IP address, directory and annotations.
 
-    ``hostname`` is what its containers are called; "" means the pod's name. ``handler`` is its
-    RuntimeClass's. ``of_node`` are the namespaces that it shares with its node: net, pid, ipc.
+    An empty ``hostname`` means the pod's name. ``handler`` comes from its RuntimeClass. ``of_node``
+    lists the namespaces that it shares with the host: net, pid, ipc.
     """
 
     pod_uid: str
@@ -104,8 +105,8 @@ class SandboxConfig:
 class SandboxStatus:
     """A pod sandbox's state in the runtime; ``created_at`` is in unix seconds.
 
-    ``enforces`` names the fields of a pod that not every runtime follows, and this one does here.
-    ``former`` are the ids of runs in a sandbox before this one.
+    ``enforces`` names the optional pod features that the runtime enforces for this sandbox.
+    ``former`` holds the IDs of containers from the pod's previous sandboxes.
     """
 
     pod_uid: str
@@ -120,9 +121,10 @@ class SandboxStatus:
 
 @frozen
 class ImageSpec:
-    """``has_command``: the pod says what to run, so the image need not bring an entry point.
+    """An image that a pod needs, for a container or as an image volume.
 
-    ``volume`` is ``volume/<name>`` if it is wanted for its files, which nothing can stand in for.
+    ``has_command``: the container sets a command, so the image needs no entry point. ``volume`` is
+    ``volume/<name>`` for an image volume, which always needs the real image.
     """
 
     image: str
@@ -132,7 +134,7 @@ class ImageSpec:
 
 @frozen
 class ImageStatus:
-    """``reason`` (ErrImagePull, InvalidImageName …) and ``message`` are set when it FAILED."""
+    """An image's pull state; if FAILED, with a ``reason`` (ErrImagePull …) and ``message``."""
 
     state: ImageState
     ref: str = ""
@@ -143,11 +145,10 @@ class ImageStatus:
 
 @frozen
 class Mount:
-    """``host_path`` appears at ``container_path`` inside the container.
+    """A mount of ``host_path`` at ``container_path`` inside a container.
 
-    ``volume`` is the directory that it must not leave, whatever links are planted there.
-    ``propagation`` is the pod's word for who sees what is mounted there later. With an ``image``,
-    ``host_path`` is a path in that one.
+    ``host_path`` must resolve inside ``volume``, even through symbolic links. ``propagation`` is
+    the pod's ``mountPropagation``. If ``image`` is set, ``host_path`` is a path in that image.
     """
 
     container_path: str
@@ -160,10 +161,10 @@ class Mount:
 
 @frozen
 class Origin:
-    """What a run was started from, kept with it for whichever kubelet finds it.
+    """The spec that a container was started from, stored with it to survive kubelet restarts.
 
-    ``definition`` stands for all that cannot change without a new run; "" is not known. ``round``
-    counts how often all containers of the pod were begun anew.
+    ``definition`` encodes the values whose change requires a restart ("" if unknown). ``round``
+    counts the restarts of all the pod's containers (``RestartAllContainers``).
     """
 
     definition: str = ""
@@ -172,15 +173,15 @@ class Origin:
 
 @frozen
 class ContainerConfig:
-    """``attempt`` counts from 0 and is the restart count; ``env`` is ordered, later wins.
+    """The configuration for creating one container.
 
-    Values of ``env`` are bytes: those that are not UTF-8 are held as by ``surrogateescape``.
-
-    ``managed`` are the kubelet's own files (/etc/hosts …), for runtimes that can put them there.
-    ``stdin`` stays open for who attaches, until the first is done with it if ``stdin_once``.
-    ``init`` containers and those ``of_job`` are meant to end. With ``message_from_log``
-    a run that fails without a termination message has the end of its log as one. ``target`` is the
-    container whose processes it is to see.
+    - ``attempt``: the restart count, from 0.
+    - ``env``: ordered, later entries win; bytes that are not UTF-8 use ``surrogateescape``.
+    - ``managed``: kubelet-managed files (/etc/hosts …), for runtimes that can mount them.
+    - ``stdin``: keep stdin open for attach; with ``stdin_once``, until the first client detaches.
+    - ``init``, ``of_job``: the container is expected to run to completion.
+    - ``message_from_log``: on failure, the termination message defaults to the log's tail.
+    - ``target``: the container whose processes this one can see.
     """
 
     pod_uid: str
@@ -208,7 +209,7 @@ class ContainerConfig:
 
 @frozen
 class ContainerStatus:
-    """Times are unix seconds, 0.0 when it has not happened; ``id`` has the runtime's scheme."""
+    """The status of one container run; times are unix seconds, or 0.0 if not reached yet."""
 
     id: str
     pod_uid: str
@@ -229,9 +230,10 @@ class ContainerStatus:
 
 @frozen
 class ExecResult:
-    """``exit_code`` is -1 when ``timed_out``; ``output`` is stdout and stderr, at most 10 kB.
+    """The result of an exec command; ``output`` is its stdout and stderr, at most 10 kB.
 
-    ``errored``: the command could not be started, and ``output`` says why.
+    ``exit_code`` is -1 if it ``timed_out``. If ``errored``, the command could not be started and
+    ``output`` holds the reason.
     """
 
     exit_code: int
@@ -242,7 +244,7 @@ class ExecResult:
 
 @frozen
 class ScriptedProbe:
-    """What a runtime without processes answers to a probe: it holds until ``valid_until``."""
+    """A simulated probe result, which stays the same until ``valid_until``."""
 
     success: bool
     valid_until: float
@@ -251,9 +253,9 @@ class ScriptedProbe:
 
 @frozen
 class ContainerStats:
-    """CPU seconds used since the start and resident bytes, summed over its processes.
+    """A container's total CPU seconds and resident bytes, summed over its processes.
 
-    ``tasks`` each hold a process number. ``written_*`` lie outside of its pod's directory.
+    ``tasks`` is the number of PIDs in use. ``written_*`` is disk usage outside the pod's directory.
     """
 
     cpu_s: float = 0.0
@@ -265,7 +267,7 @@ class ContainerStats:
 
 @frozen
 class LogQuery:
-    """Which part of a container's log; -1 means no limit; ``since`` is unix seconds."""
+    """Options for reading a container's log; -1 means no limit; ``since`` is unix seconds."""
 
     follow: bool = False
     timestamps: bool = False
@@ -275,27 +277,27 @@ class LogQuery:
 
 
 class ContainerRuntime(Protocol):
-    """Everything a kubelet needs; see the module for what commands promise.
+    """The interface through which a kubelet manages sandboxes, images and containers.
 
-    ``uses_files`` says whether volumes, environment and logs are real: a runtime without them
-    is never asked to resolve a ConfigMap. ``root_dir`` is then the node's directory.
+    If ``uses_files`` is true, volumes, environment and logs are real and ``root_dir`` is the node's
+    directory. Otherwise the kubelet does not resolve references such as ConfigMaps.
     """
 
     @property
     def name(self) -> str:
-        """The scheme of its container ids and images: ``process``, ``simulated``."""
+        """The runtime's name, used as the scheme of its IDs: ``process``, ``simulated``."""
 
     @property
     def version(self) -> str:
-        """What the Node's ``nodeInfo`` shows as the version of the runtime."""
+        """The runtime's version, as shown in the Node's ``nodeInfo``."""
 
     @property
     def uses_files(self) -> bool:
-        """Return whether there are real files and processes; see the class."""
+        """True if containers have real files and processes, False if they are simulated."""
 
     @property
     def root_dir(self) -> Path | None:
-        """The directory that is this node's own, None without files."""
+        """The node's private directory; None for a simulated runtime."""
 
     def attach(self, listener: Listener, now: Callable[[], float]) -> None:
         """Call ``listener`` with a pod's uid after each change; ``now`` gives unix seconds.
@@ -304,13 +306,13 @@ class ContainerRuntime(Protocol):
         """
 
     async def run(self) -> None:
-        """Drive the runtime until cancelled; returns at once if ``advance`` is all it needs.
+        """Drive the runtime until cancelled; return at once if it only needs ``advance``.
 
-        What runs goes on when nobody drives it: only the news of it waits.
+        Containers keep running while this is not active; only their state updates are delayed.
         """
 
     async def aclose(self) -> None:
-        """End everything that still runs and release it; done by whoever made the runtime."""
+        """Stop all containers and release resources; the runtime's creator calls this."""
 
     def shortcoming(self) -> str:
         """Return a description of features that this machine does not support, or "".
@@ -319,13 +321,13 @@ class ContainerRuntime(Protocol):
         """
 
     def handles(self, handler: str) -> bool:
-        """Check whether it runs pods whose RuntimeClass names this handler."""
+        """Check whether the runtime supports this RuntimeClass handler."""
 
     def next_due(self) -> float:
         """Return when ``advance`` must be called next (unix seconds, inf if it drives itself)."""
 
     def advance(self, now: float) -> None:
-        """Let everything happen that is due; listeners are called for what changed."""
+        """Apply all state changes that are due at ``now``, and notify the listener."""
 
     async def run_sandbox(self, config: SandboxConfig, now: float) -> None:
         """Begin to create the pod's sandbox; it may be STARTING for a while.
@@ -334,13 +336,13 @@ class ContainerRuntime(Protocol):
         """
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
-        """Kill what runs in the pod at once; its status stays until it is removed."""
+        """Kill the pod's containers at once; the sandbox's status stays until it is removed."""
 
     async def remove_sandbox(self, pod_uid: str) -> None:
-        """Kill what is left of the pod at once and forget it, its containers and its logs."""
+        """Kill the pod's remaining processes, and remove its sandbox, containers and logs."""
 
     def sandboxes(self) -> Sequence[SandboxStatus]:
-        """Return all pods that the runtime knows, also those of a former kubelet."""
+        """Return all pod sandboxes, including those that an earlier kubelet created."""
 
     def sandbox(self, pod_uid: str) -> SandboxStatus | None:
         """Return the pod's sandbox, None before it is run and once it is removed."""
@@ -348,33 +350,36 @@ class ContainerRuntime(Protocol):
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
     ) -> None:
-        """Begin to pull for a pod; a failure shows in ``image``, nothing is raised.
+        """Start pulling an image for a pod; a failure is reported by ``image``, not raised.
 
-        ``logins`` are ``user:password`` for its registry, the best first.
+        ``logins`` are ``user:password`` credentials for the registry, best match first.
         """
 
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
-        """Return whether the pod could use the image now, and why not when its pull FAILED."""
+        """Return the image's status for this pod, with the error if its pull failed."""
 
     async def create_container(self, config: ContainerConfig, now: float) -> str:
-        """Return the container's id. Raises RuntimeRefused (CreateContainerError …)."""
+        """Create a container and return its ID. Raises RuntimeRefused (CreateContainerError …)."""
 
     async def start_container(self, container_id: str, now: float) -> None:
-        """Raises RuntimeRefused (RunContainerError …); the container is then EXITED with 128."""
+        """Start a created container.
+
+        Raises RuntimeRefused (RunContainerError …); the container is then EXITED with code 128.
+        """
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
-        """Ask it to end, make it end after ``grace_s``. Asking again can only shorten."""
+        """Signal a container and kill it after ``grace_s``; later calls can only shorten that."""
 
     async def remove_container(self, container_id: str) -> None:
-        """Forget a run that has EXITED, with its log; otherwise do nothing."""
+        """Remove a container and its log if it has exited; otherwise do nothing."""
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
         """The pod's containers with all kept attempts, oldest first."""
 
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
-        """Run a command beside the container's program for at most ``timeout_s``.
+        """Run a command in the container for at most ``timeout_s``.
 
-        Nothing is raised: what cannot be run has ``errored``, with the reason as its output.
+        Never raises: if the command cannot start, the result is ``errored`` and holds the reason.
         """
 
     def open_session(
@@ -382,8 +387,8 @@ class ContainerRuntime(Protocol):
     ) -> AbstractAsyncContextManager[Session]:
         """Open an exec or attach session; leaving the context ends a running command.
 
-        Entering raises RuntimeRefused: ``NotRunning`` for the container, other reasons for the
-        command.
+        Entering raises RuntimeRefused, with reason ``NotRunning`` if the container is not running
+        and another reason if the command cannot start.
         """
 
     def scripted_probe(
@@ -392,7 +397,7 @@ class ContainerRuntime(Protocol):
         """Return a simulated probe result, or None if a real probe must be run."""
 
     def read_log(self, container_id: str, query: LogQuery) -> AsyncGenerator[bytes, None]:
-        """Chunks of whole lines until the end, or while it runs if ``follow``."""
+        """Yield a container's log in chunks of whole lines; with ``follow``, until it exits."""
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, ContainerStats]:
         """Return the usage of those containers that are real and running, from one sample."""

@@ -13,11 +13,11 @@ AUDIT_WRITE AUDIT_CONTROL SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG WAKE_ALARM BLOCK
 PERFMON BPF CHECKPOINT_RESTORE
 """
 CAPABILITIES = tuple(_NAMES.split())
-"""By their numbers in linux/capability.h."""
-# What container engines leave to root, but for making device nodes: those would open any disk.
+"""Linux capability names, indexed by their numbers in linux/capability.h."""
+# The default capabilities of container engines, except MKNOD: device nodes could open any disk.
 _USUAL = frozenset(CAPABILITIES[n] for n in (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 29, 31))
 OF_USER_NAMESPACE = _USUAL - {"NET_RAW"} | {"DAC_READ_SEARCH", "SYS_ADMIN", "SYS_PTRACE"}
-"""What is of use to the root of a user namespace that does not own the pod's network."""
+"""The capabilities that take effect in a user namespace that does not own the pod's network."""
 _CALLS = """
 acct add_key bpf clock_settime delete_module finit_module init_module io_uring_setup kexec_file_load
 kexec_load keyctl open_by_handle_at perf_event_open pivot_root reboot request_key settimeofday
@@ -44,9 +44,9 @@ CPU_PERIOD_US = 100_000
 
 @frozen
 class Security:
-    """A container's ``securityContext`` over its pod's; None is the image's user or group.
+    """A container's effective ``securityContext``; a None user or group means the image's.
 
-    ``seccomp`` asks for the runtime's default profile.
+    ``seccomp`` selects the runtime's default profile.
     """
 
     user: int | None = None
@@ -62,7 +62,7 @@ class Security:
 
     @property
     def capabilities(self) -> tuple[str, ...]:
-        """What it has as root: ALL is added and dropped first, then single ones."""
+        """The container's capabilities as root; ALL is applied before individual names."""
         first = () if "ALL" in self.drop else CAPABILITIES if "ALL" in self.add else _USUAL
         held = {*first, *self.add}.difference(self.drop)
         return tuple(name for name in CAPABILITIES if self.privileged or name in held)
@@ -75,7 +75,7 @@ class Security:
         return (*_CALLS.split(), *(() if "SYS_ADMIN" in self.capabilities else _ADMIN_CALLS))
 
     def refusal(self, image_user: int) -> str:
-        """Return why it must not run; "" if it may."""
+        """Return an error for an unknown capability or a ``runAsNonRoot`` violation, else ""."""
         if unknown := sorted({*self.add, *self.drop} - {"ALL", *CAPABILITIES}):
             return f"there is no capability {unknown[0]}: see capabilities(7)"
         if self.non_root and self.user == 0:
@@ -95,15 +95,15 @@ class User:
 
     @classmethod
     def of(cls, uid: int, gid: int, groups: Iterable[int]) -> "User":
-        """Make one as container engines do: its own group comes first among the others."""
+        """Create a ``User`` with ``gid`` as its first supplementary group, as engines do."""
         return cls(uid, gid, tuple(dict.fromkeys((gid, *groups))))
 
 
 @frozen
 class Limits:
-    """Millicores and bytes; 0 is no limit. ``pod`` is for all of a pod's containers together.
+    """CPU (millicores) and memory (bytes) limits; 0 means no limit.
 
-    ``request_m`` is what counts when processors are short.
+    ``pod`` holds the pod-level limits. ``request_m`` is the CPU request, which sets the CPU weight.
     """
 
     cpu_m: int = 0
@@ -113,16 +113,16 @@ class Limits:
 
     @property
     def shares(self) -> int:
-        """The weight in cgroups of version 1, as a kubelet's ``MilliCPUToShares`` has it."""
+        """The cgroup v1 ``cpu.shares``, computed like the kubelet's ``MilliCPUToShares``."""
         return min(max(self.request_m * 1024 // 1000, 2), 1 << 18)
 
     @property
     def weight(self) -> int:
-        """That in version 2, by runc's curve: least, usual and most are the same in both."""
+        """The cgroup v2 ``cpu.weight``, converted from ``shares`` with runc's formula."""
         power = math.log2(self.shares)
         return math.ceil(round(math.pow(10, (power * power + 125 * power) / 612 - 7 / 34), 6))
 
     @property
     def quota_us(self) -> int:
-        """Processor time in each ``CPU_PERIOD_US``; the kernel takes no less than a millisecond."""
+        """The CPU quota per ``CPU_PERIOD_US``, at least the kernel's minimum of 1 ms; 0 if none."""
         return self.cpu_m and max(self.cpu_m * CPU_PERIOD_US // 1000, 1000)

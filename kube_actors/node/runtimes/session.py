@@ -9,9 +9,9 @@ from attrs import frozen
 
 @frozen
 class SessionConfig:
-    """``command`` is run beside the container's program; without one it is that program itself.
+    """Options of an exec session, or of an attach session if ``command`` is empty.
 
-    With ``tty`` the command gets a terminal, and all it says is its stdout.
+    With ``tty`` the command gets a terminal, and all its output arrives as stdout.
     """
 
     command: tuple[str, ...] = ()
@@ -24,30 +24,30 @@ class Session(Protocol):
 
     @property
     def exit_code(self) -> int:
-        """A command's exit code, once ``output`` has ended; who attaches gets 0, as in CRI."""
+        """The command's exit code, once ``output`` has ended; 0 for attach, as in CRI."""
 
     def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give ``stdout`` or ``stderr`` with bytes of it, until the program has ended.
+        """Yield (``stdout`` or ``stderr``, data) pairs until the program exits.
 
-        Raises RuntimeRefused when it can be heard no more.
+        Raises RuntimeRefused if the stream breaks.
         """
 
     async def write(self, data: bytes) -> int:
-        """Wait until the program takes some of its input, and say how much; all if it never will.
+        """Write to stdin, waiting for room, and return the byte count; discard all if it is closed.
 
-        It may be cancelled: nothing is taken then.
+        If cancelled, nothing has been written.
         """
 
     def end_input(self) -> None:
-        """Say that nothing more will come."""
+        """Signal EOF on the program's stdin."""
 
     def resize(self, columns: int, rows: int) -> None:
-        """Give the terminal other measures; a program without one hears nothing of it."""
+        """Set the terminal's size; do nothing if the program has no terminal."""
 
 
 @runtime_checkable
 class PortForwarder(Protocol):
-    """A runtime whose pods have a loopback that only it can reach, as CRI's ``PortForward``."""
+    """A runtime that can connect to a pod's loopback interface, like CRI's ``PortForward``."""
 
     def forward_port(self, pod_uid: str, port: int) -> AbstractAsyncContextManager[Session]:
-        """Connect to a port there; entering or the output raises RuntimeRefused."""
+        """Connect to a pod's loopback port; entering or reading may raise RuntimeRefused."""

@@ -32,7 +32,7 @@ STREAMS_MAX = 256
 
 
 class LogServer:
-    """At most ``STREAMS_MAX`` logs are read at a time."""
+    """Dispatches kubelet API requests, and serves at most ``STREAMS_MAX`` log streams at once."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class LogServer:
         self._streams = 0
 
     def answer(self, delivery: Delivery) -> None:
-        """Begin to answer; what a kubelet is not asked is refused as BadRequest."""
+        """Start handling a request; reject an unknown message type with BadRequest."""
         if isinstance(delivery.message, ReadMetrics):
             delivery.reply(self._metrics())
         elif isinstance(delivery.message, ReadPods):
@@ -105,12 +105,12 @@ class LogServer:
             self._streams -= 1
 
     async def _stop_when_unread(self, delivery: Delivery, scope: anyio.CancelScope) -> None:
-        """A reader that left must not keep a follower waiting for output that never comes."""
+        """Cancel a log stream when its client disconnects, even if no more output arrives."""
         await delivery.wait_cancelled()
         scope.cancel()
 
     def _find_running(self, request: OpenSession) -> str:
-        """Return the id of the container's run, or the pod's uid. Raises KubeletRefused."""
+        """Return the container's ID, or for port-forward the pod's UID. Raises KubeletRefused."""
         entry = self._entry(request, request.uid)
         if not request.container:
             self._check_ports(entry)
@@ -122,7 +122,7 @@ class LogServer:
 
     def _check_ports(self, entry: PodEntry) -> None:
         sandbox = self._runtime.sandbox(entry.uid)
-        # The address of a pod that has ended may be another's by now.
+        # A terminated pod's IP address may already belong to another pod.
         if sandbox is None or sandbox.state is not SandboxState.READY:
             raise KubeletRefused("Internal", f'pod "{entry.name}" is not running')
         if not self._runtime.uses_files:
@@ -149,7 +149,7 @@ class LogServer:
         name = self._container(entry, request)
         runs = [r for r in self._runtime.containers(entry.uid) if r.name == name]
         if request.previous:
-            # While it waits to start again, the run before is the last one.
+            # While the container waits for a restart, its latest run is the "previous" one.
             last = (container_statuses(entry.object()).get(name) or {}).get("lastState") or {}
             if runs and (last.get("terminated") or {}).get("containerID") == runs[-1].id:
                 return runs[-1].id

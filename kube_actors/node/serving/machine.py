@@ -17,9 +17,9 @@ _BLOCK_BYTES = 512
 
 
 def left_of(resource: str, directory: Path) -> tuple[int, int]:
-    """Return what is available and all that there is, of pids or of a directory's file system.
+    """Return the available and total amount of PIDs, or of a file system's bytes or inodes.
 
-    One that counts no inodes has 0 of 0. Raises OSError.
+    A file system without inode counts gives (0, 0). Raises OSError.
     """
     if resource == "pids":
         most = min(int(Path("/proc/sys/kernel", n).read_text()) for n in ("pid_max", "threads-max"))
@@ -31,7 +31,7 @@ def left_of(resource: str, directory: Path) -> tuple[int, int]:
 
 
 def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> DiskUsage:
-    """Measure a pod's directory; ``elsewhere`` is what an engine keeps for each container."""
+    """Return a pod's disk usage: its directory plus the engine's usage in ``elsewhere``."""
     volumes = Counter[str]()
     containers = Counter({name: each.written_bytes for name, each in elsewhere.items()})
     inodes, linked = sum(each.written_inodes for each in elsewhere.values()), set[int]()
@@ -48,7 +48,7 @@ def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> Disk
 
 
 def _below(top: Path) -> Iterator[os.stat_result]:
-    """Follow no link and enter no other file system; files come and go meanwhile."""
+    """Yield the stat of each file below ``top``, skipping link targets and other file systems."""
     todo, device = [str(top)], None
     while todo:
         with suppress(OSError):

@@ -23,7 +23,7 @@ class _Connection:
         self._sent.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        # A reset is this connection's end; told as an error, kubectl would give up all others.
+        # Treat a reset as EOF: on an error, kubectl would drop all other connections too.
         with suppress(anyio.EndOfStream, anyio.BrokenResourceError, OSError):
             while True:
                 yield "stdout", await self._stream.receive(_PIECE_BYTES)
@@ -37,7 +37,7 @@ class _Connection:
         self._queue(b"")
 
     def _queue(self, data: bytes) -> None:
-        # In a task of its own: of a send that is cancelled nobody knows how far it came.
+        # Send in a separate task: after a cancelled send, the amount written is unknown.
         before, self._sent = self._sent, anyio.Event()
         self._tasks.start_soon(self._send, data, before, self._sent)
 

@@ -34,7 +34,7 @@ class _Held:
 
 
 class SessionServer:
-    """``find`` gives the container's id, or for a port the pod's uid; raises KubeletRefused."""
+    """Serves streaming sessions; ``find`` resolves a request to a container ID or pod UID."""
 
     def __init__(self, runtime: ContainerRuntime, find: Callable[[OpenSession], str]) -> None:
         self._runtime = runtime
@@ -43,7 +43,7 @@ class SessionServer:
         self._opened = 0
 
     async def serve(self, delivery: Delivery, request: OpenSession) -> None:
-        """Hold one session from its beginning to its end."""
+        """Serve one exec, attach or port-forward session until it ends."""
         writer = delivery.open()
         try:
             if len(self._held) >= SESSIONS_MAX:
@@ -59,7 +59,7 @@ class SessionServer:
             if refusal.reason == "NotRunning":
                 writer.close(not_found(request))
             else:
-                # There is a container, and it has no such command: that is the session's answer.
+                # The container exists but the command failed: report that as the session's result.
                 await _say(writer, SessionOpened(0), SessionEnded(-1, refusal.message))
         except KubeletRefused as refusal:
             writer.close(refusal)
@@ -84,7 +84,7 @@ class SessionServer:
                 del self._held[key]
 
     def take(self, delivery: Delivery) -> None:
-        """Pass on what is said to a session; what comes for one that is over is answered so."""
+        """Forward input or a resize to its session; reply NotFound if the session has ended."""
         message = delivery.message
         assert isinstance(message, SessionInput | SessionSize)
         held = self._held.get((str(delivery.source), message.session))
@@ -104,7 +104,7 @@ async def _say(writer: StreamWriter, *messages: object) -> None:
 
 
 async def _tell(session: Session, writer: StreamWriter, request: OpenSession, number: int) -> None:
-    """Pass on what the program says, as fast as it is read, and how it ended."""
+    """Stream a session's output to the client, with backpressure, and then its exit code."""
     wanted = {"stdout": request.stdout, "stderr": request.stderr}
     with suppress(anyio.BrokenResourceError):
         await writer.send(SessionOpened(number))
@@ -137,5 +137,5 @@ async def _stop_when_unread(delivery: Delivery, scope: anyio.CancelScope) -> Non
 
 
 def not_found(request: OpenSession) -> KubeletRefused:
-    """Say, as kubelets do, that a container is not running."""
+    """Return the upstream kubelet's error for a container that is not running."""
     return KubeletRefused("Internal", f'container not found ("{request.container}")')

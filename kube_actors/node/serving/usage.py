@@ -22,9 +22,9 @@ from kube_actors.node.runtimes import (
 from kube_actors.node.runtimes.simulated import ANNOTATION_PREFIX
 
 WINDOW_S_MIN = 1.0
-"""A shorter one would show the kernel's ticks of 10 ms."""
+"""The shortest CPU sampling window; in a shorter one, the kernel's 10 ms ticks would show."""
 WINDOW_S = 10.0
-"""Looks that are nearer to each other than this are not kept."""
+"""The minimum interval between stored usage samples."""
 WINDOW_S_MAX = 60.0
 _SAYS_MEMORY = f"{ANNOTATION_PREFIX}memory".encode()
 
@@ -47,7 +47,7 @@ class UsageMeter:
         self._looks: list[_Look] = []
 
     async def read(self) -> NodeUsage:
-        """Return what each pod uses that runs now; it may take ``WINDOW_S_MIN`` seconds."""
+        """Return the usage of each running pod; this may take ``WINDOW_S_MIN`` seconds."""
         if not self._runtime.uses_files:
             return NodeUsage(self._clock.now(), tuple(self._made_up()))
         since = self._since()
@@ -58,9 +58,10 @@ class UsageMeter:
         return NodeUsage(look.at, tuple(self._measured(since, look)))
 
     def memory(self) -> dict[str, int]:
-        """Return the bytes of each pod that runs by its uid, at once; none if they cannot be many.
+        """Return each running pod's memory usage in bytes, by UID, without waiting.
 
-        Simulated pods that say nothing use what they request, which the node had for them.
+        On a simulated node the result is empty unless a pod has a memory annotation: otherwise pods
+        use only their requests, which fit the node.
         """
         if self._runtime.uses_files:
             return {
@@ -75,7 +76,7 @@ class UsageMeter:
         }
 
     def stats(self) -> dict[str, dict[str, ContainerStats]]:
-        """Return what real containers that run use now, by their pod's uid and their name."""
+        """Return the current usage of real running containers, by pod UID and container name."""
         stats = self._look().stats if self._pods else {}
         return {
             uid: {run.name: stats[run.id] for run in self._running(uid) if run.id in stats}
@@ -83,7 +84,7 @@ class UsageMeter:
         }
 
     def _since(self) -> _Look:
-        """Return the newest look that is old enough, the oldest if none is, else one of now."""
+        """Return the CPU baseline: the newest sample ``WINDOW_S`` old, else the oldest one."""
         now = self._clock.now()
         self._looks = [each for each in self._looks if now - each.at <= WINDOW_S_MAX]
         if not self._looks:
@@ -108,7 +109,7 @@ class UsageMeter:
                 if stats is None:
                     continue
                 before = since.stats.get(run.id, ContainerStats()).cpu_s
-                # It may have begun since: then all that it used counts, by its own time.
+                # A container that started after the baseline is averaged over its own run time.
                 own_s = window_s if run.id in since.stats else look.at - run.started_at
                 window_s = min(window_s, own_s)
                 rate = max(stats.cpu_s - before, 0.0) / max(own_s, WINDOW_S_MIN)

@@ -20,15 +20,16 @@ _GENERATION = re.compile(r"\.\.([0-9]{1,18})", re.ASCII)
 
 
 def make_volume(directory: Path, group: int | None = None) -> None:
-    """Make one that every user of a pod may write; what is made in it belongs to ``group``.
+    """Create a volume directory that any user in the pod can write; new files get ``group``.
 
-    The directories above it keep out everybody else.
+    Its private parent directories keep other host users out.
     """
     if not directory.exists():
         make_private_directory(directory)
         directory.chmod(0o777)
         if group is not None:
-            # Only root can give files away; the pod is told where fsGroup is not enforced.
+            # Only root can chown; without root, the pod gets a warning that fsGroup is not
+            # enforced.
             with suppress(OSError):
                 os.chown(directory, -1, group)
                 directory.chmod(0o777 | stat.S_ISGID)
@@ -61,7 +62,7 @@ def write_volume(directory: Path, files: Mapping[str, File]) -> bool:
 
 
 def _target(link: Path) -> str | None:
-    """Return the generation in use. What runs in the pod may have put another link there."""
+    """Return the generation directory that ``..data`` points to; None if missing or tampered."""
     try:
         found = os.readlink(link)
     except OSError:
@@ -82,7 +83,7 @@ def _link_names(directory: Path, names: set[str]) -> None:
 
 
 def _current(directory: Path) -> dict[str, File] | None:
-    """Return what is there, None when it holds what was never written there: a link, a pipe."""
+    """Read a generation's files; return None if it contains a link or another special file."""
     found: dict[str, File] = {}
     if directory.is_symlink():
         return None

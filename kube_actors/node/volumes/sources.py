@@ -31,7 +31,7 @@ _FILE_SOURCES = ("configMap", "secret", "downwardAPI", "projected")
 
 @frozen
 class File:
-    """A file's content and its permission bits; an ``owner`` is the same for a pod's whole life."""
+    """A volume file's content, mode and owner; the owner never changes, so it is not compared."""
 
     data: bytes = field(repr=False)
     mode: int
@@ -48,7 +48,7 @@ class Token:
 
 
 def has_files(volume: dict[str, Any]) -> bool:
-    """The volume's content comes from the API and may change while it is mounted."""
+    """Check whether the volume's content comes from the API, and may change while mounted."""
     return any(volume.get(key) is not None for key in _FILE_SOURCES)
 
 
@@ -58,7 +58,7 @@ def is_supported(volume: dict[str, Any]) -> bool:
 
 
 def references(volume: dict[str, Any]) -> list[Reference]:
-    """Name the ConfigMaps and Secrets behind a volume."""
+    """Return the ConfigMaps and Secrets that a volume refers to."""
     found: dict[Reference, None] = {}
     for source in _sources(volume):
         if source.get("configMap") is not None:
@@ -70,12 +70,12 @@ def references(volume: dict[str, Any]) -> list[Reference]:
 
 
 def has_bundles(volume: dict[str, Any]) -> bool:
-    """Return whether the volume shows ClusterTrustBundles."""
+    """Check whether the volume projects a ClusterTrustBundle."""
     return any("clusterTrustBundle" in source for source in _sources(volume))
 
 
 def tokens(volume: dict[str, Any]) -> list[Token]:
-    """Return the tokens the volume asks for; one that names no lifetime lives for an hour."""
+    """Return the service account tokens that the volume projects; the default lifetime is 1 h."""
     return [
         Token(
             source["serviceAccountToken"]["path"],
@@ -116,9 +116,10 @@ def contents(
 
 
 def _guarded(pod: Object, data: bytes, mode: int | None) -> File:
-    """Keep a token or trust anchors to their readers where those are known, whatever the ``mode``.
+    """Build a token or trust bundle file, with mode 0600 if its readers are known.
 
-    That is the one user of all containers, and the fsGroup, which is given its share later.
+    They are known if all containers have the same ``runAsUser``, or if the pod has an ``fsGroup``
+    (whose read permission is added later).
     """
     context = pod["spec"].get("securityContext") or {}
     users = {
@@ -131,11 +132,11 @@ def _guarded(pod: Object, data: bytes, mode: int | None) -> File:
 
 
 def _placed(files: Mapping[str, File], volume: str) -> dict[str, File]:
-    """Return files by clean paths, the last of those with the same; raises ValueError."""
+    """Normalize and validate file paths; the last duplicate wins. Raises ValueError."""
     placed: dict[str, File] = {}
     for path, file in files.items():
         pure = PurePosixPath(path)
-        # What begins with two dots is the volume's own: ``..data`` and what it leads to.
+        # Names that start with ".." are reserved for ``..data`` and the generation directories.
         if pure.is_absolute() or ".." in pure.parts or not path.strip("./") or path[:2] == "..":
             raise ValueError(f"invalid path {path!r} in volume {volume}")
         placed[str(pure)] = file
@@ -149,7 +150,7 @@ def _placed(files: Mapping[str, File], volume: str) -> dict[str, File]:
 
 
 def _first(*modes: int | None) -> int:
-    """Return the first mode that is given; 0 is one: a file that nobody may read."""
+    """Return the first mode that is not None; 0 is a valid mode."""
     return next(mode for mode in modes if mode is not None)
 
 
@@ -167,7 +168,7 @@ def _of_source(
 
 
 def _anchors(source: dict[str, Any], sources: Sources) -> bytes:
-    """Return the certificates of the bundles that are meant as PEM, each once."""
+    """Return the distinct certificates of the selected ClusterTrustBundles, as PEM."""
     selector = from_label_selector(source.get("labelSelector"))
     meant = [
         bundle

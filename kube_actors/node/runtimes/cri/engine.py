@@ -44,9 +44,7 @@ _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
 
 
 async def _dial(path: str) -> BareStream:
-    """Connect to a Unix socket; anyio's stream would log a traceback if cancelled as data
-    arrives.
-    """
+    """Connect to a Unix socket; avoids anyio's stream, which may log a traceback on cancel."""
     await anyio.lowlevel.checkpoint()
     with ExitStack() as unless_taken:
         sock = unless_taken.enter_context(socket.socket(socket.AF_UNIX))

@@ -35,9 +35,7 @@ _SAID_BYTES_MAX = 64 << 10
 async def streamed(
     url: str, begin: Callable[[ByteStream], "CommandSession | PortSession"]
 ) -> AsyncGenerator[Session, None]:
-    """Open a session at the URL that Exec, Attach or PortForward returned. Raises
-    RuntimeRefused.
-    """
+    """Open a session at the URL from Exec, Attach or PortForward. Raises RuntimeRefused."""
     try:
         parts = urlsplit(url)
         stream = await anyio.connect_tcp(parts.hostname or "", parts.port or 80)

@@ -1,9 +1,9 @@
-"""A program in a session and process group of its own, that can be killed whole.
+"""Process groups: each program runs in its own session and group, so it can be killed as a whole.
 
-It starts behind a gate: a shell, for one, waits for a line on its standard input before it becomes
-the program. Until the group is on record with the keeper the gate is shut, and if this process dies
-in between, the shell reads the end of the file and leaves. So there is no moment at which a program
-runs that nobody would kill. Everything here is synchronous: no cancellation can fall in between.
+A program is spawned paused: a wrapper, such as a shell, waits for a byte on a pipe (the "gate")
+before it execs the program. The gate opens only after the group is registered with the ``Reaper``.
+If our process dies before that, the wrapper reads EOF and exits, so no program can be orphaned.
+Everything here is synchronous, so cancellation cannot interrupt these steps.
 """
 
 import contextlib
@@ -32,15 +32,15 @@ _DEATH_MS_MAX = 1000
 
 
 class Stdin(StrEnum):
-    """What a program reads."""
+    """The source of a program's standard input: /dev/null, a pipe or a terminal."""
 
     NOTHING = "nothing"
     PIPE = "pipe"
     TERMINAL = "terminal"
 
 
-# The shell takes no more of a pipe than its one line. A session's leader that opens a terminal
-# (whose path is $0) has it as its own from then on.
+# The shell reads only one line from the pipe. A session leader that opens a terminal (its path is
+# $0) acquires it as its controlling terminal.
 _GATES = {
     Stdin.NOTHING: 'read -r _ && exec "$@" </dev/null',
     Stdin.PIPE: 'read -r _ && exec "$@"',
@@ -50,10 +50,10 @@ _GATES = {
 
 @frozen
 class Streams:
-    """What a new program is given, as descriptors; ``terminal`` is the path of one, "" without.
+    """The file descriptors for a new process; ``terminal`` is its terminal's path, or "".
 
-    One byte at the ``gate`` lets it begin, an end of file makes it leave. What follows that byte is
-    its input, if that is a pipe.
+    One byte on the ``gate`` pipe starts the program, and EOF makes the process exit. If ``stdin``
+    is a pipe, any further bytes are the program's input.
     """
 
     gate: int
@@ -64,23 +64,23 @@ class Streams:
 
 
 class Child(Protocol):
-    """The group's first process as a child of this one; ``subprocess.Popen`` is one."""
+    """The group leader, a child of our process; ``subprocess.Popen`` implements this protocol."""
 
     pid: int
 
     def poll(self) -> int | None:
-        """Reap it if it has ended: its exit code, negative for a signal."""
+        """Return the exit code (negative for a signal) if the process has exited, else None."""
 
     def wait(self, timeout: float | None = None) -> int:
-        """Wait for its end. Raises subprocess.TimeoutExpired."""
+        """Wait for the process to exit and return its code. Raises subprocess.TimeoutExpired."""
 
 
 Spawn = Callable[[Streams], Child]
-"""Starts a program that waits at its gate."""
+"""A function that spawns a program paused, waiting on its ``gate`` pipe."""
 
 
 def behind_shell(argv: Sequence[str], directory: Path, env: Mapping[str, str]) -> Spawn:
-    """A program of the machine, started as it is."""
+    """Return a ``Spawn`` that runs a host program through a shell wrapper, without isolation."""
     return partial(_open_shell, argv, directory, env)
 
 
@@ -99,19 +99,21 @@ def _open_shell(
 
 
 class ProcessGroup:
-    """``outputs`` maps the read ends of its pipes to ``stdout`` and ``stderr``.
+    """A spawned process group, with its pipes and its leader's pidfd.
 
-    ``input`` is where its input is written, -1 without one. With a terminal all it says is stdout.
-    A leader that ``stands_in`` for its children, as runc does, has them in groups of their own.
-    One that ``kills_when_asked`` ends them on its ``stop_signal``, also those that it is starting;
-    it dies of SIGUSR1 if it could not start them, and has ``failed_to_start`` once it is reaped.
+    ``outputs`` maps the pipes' read ends to "stdout" or "stderr"; terminal output counts as stdout.
+    ``input`` is the write end of stdin, or -1.
+
+    ``stands_in``: the leader is a proxy such as runc, whose children have their own groups.
+    ``kills_when_asked``: the leader kills its children on ``stop_signal``, even while starting
+    them. Such a leader dies of SIGUSR1 if it cannot start them, which sets ``failed_to_start``.
     """
 
     stands_in = kills_when_asked = failed_to_start = False
     stop_signal: int = signal.SIGTERM
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:
-        """Spawn it behind its gate. Raises what ``spawn`` raises, OSError."""
+        """Spawn the program, paused until ``open_gate``. Raises OSError or ``spawn``'s errors."""
         self.has_terminal = stdin is Stdin.TERMINAL
         master, self._terminal = os.openpty() if self.has_terminal else (-1, -1)
         name = os.ttyname(self._terminal) if self.has_terminal else ""
@@ -141,7 +143,7 @@ class ProcessGroup:
         self.started_ticks = start_ticks(self.pid)
 
     def open_gate(self) -> None:
-        """Let the program begin."""
+        """Release the paused process, so that it executes its program."""
         with contextlib.suppress(BrokenPipeError):
             os.write(self._gate, b"\n")
         if self._gate != self.input:
@@ -149,13 +151,13 @@ class ProcessGroup:
         self._gate = -1
 
     def close_input(self) -> None:
-        """End its input; no-op without one."""
+        """Close the program's stdin, if it is open."""
         if self.input >= 0:
             close_descriptor(self.input)
             self.input = -1
 
     def take_outputs(self) -> dict[int, str]:
-        """Give the read ends away; who takes them closes them."""
+        """Hand the output descriptors over to the caller, who must close them."""
         taken, self.outputs = self.outputs, {}
         return taken
 
@@ -170,16 +172,16 @@ class ProcessGroup:
             os.killpg(self.pid, number)
 
     def inner_inputs(self) -> list[str]:
-        """Return where the inputs are of those that the leader stands in for."""
+        """Return the /proc paths of the children's stdin, if the leader is a proxy like runc."""
         return [f"/proc/{child}/fd/0" for child in (_children(self.pid) if self.stands_in else ())]
 
     def kill(self) -> None:
-        """Kill the group, unless it is reaped: its number may be another's by then."""
+        """Send SIGKILL to the group, unless it was reaped and its ID may have been reused."""
         if self.pidfd >= 0:
             self.signal(signal.SIGKILL)
 
     def terminate(self) -> None:
-        """Ask the leader, and only the leader, to end: as a container's first process is asked."""
+        """Send the stop signal to the leader only, as container runtimes do to PID 1."""
         with contextlib.suppress(ProcessLookupError):
             pidfd_send_signal(self.pidfd, self.stop_signal)
 
@@ -194,22 +196,22 @@ class ProcessGroup:
         return 128 - code if code < 0 else code
 
     def read(self, end: int) -> bytes | None:
-        """Read what is there; b"" at the end of the stream, None when nothing is there yet."""
+        """Read from an output descriptor; return b"" at EOF, or None if no data is ready."""
         try:
             return os.read(end, READ_BYTES)
         except BlockingIOError:
             return None
         except OSError:
-            # A terminal that nobody has open any more.
+            # A terminal raises once its other end is closed.
             return b""
 
     def close_output(self, end: int) -> None:
-        """Close one of its pipes; who still writes into it gets SIGPIPE."""
+        """Close one output pipe; a process that still writes to it gets SIGPIPE."""
         del self.outputs[end]
         close_descriptor(end)
 
     def kill_and_reap(self, timeout_s: float) -> int | None:
-        """End it all, waiting for the leader; None when the kernel would not let it go."""
+        """Kill the group and return the leader's exit code, or None if the wait times out."""
         self.signal(signal.SIGKILL)
         try:
             self._child.wait(timeout_s)
@@ -218,7 +220,7 @@ class ProcessGroup:
         return self.poll()
 
     def close(self) -> None:
-        """Release what this process holds of it; the leader has been reaped."""
+        """Close all of the group's descriptors, after its leader has been reaped."""
         for end in list(self.outputs):
             self.close_output(end)
         for end in {self.pidfd, self._gate, self._terminal, self.input}:
@@ -228,9 +230,7 @@ class ProcessGroup:
 
 
 def start_ticks(pid: int) -> int:
-    """Return when a process started, in clock ticks since boot: with the pid it names it
-    for good.
-    """
+    """Return a process's start time in clock ticks since boot, which detects PID reuse."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except (FileNotFoundError, ProcessLookupError):
@@ -239,7 +239,7 @@ def start_ticks(pid: int) -> int:
 
 
 def family(pid: int) -> list[int]:
-    """Return a process and all that descend from it."""
+    """Return the PIDs of a process and all its descendants."""
     found = [pid]
     for each in found:
         found.extend(_children(each))
@@ -255,7 +255,7 @@ def _children(pid: int) -> list[int]:
 
 
 def group_members(pgid: int) -> list[int]:
-    """Return the living processes of a group (zombies are not living)."""
+    """Return the PIDs in a process group, excluding zombies."""
     members = []
     for pid in _pids():
         try:
@@ -268,7 +268,7 @@ def group_members(pgid: int) -> list[int]:
 
 
 def marked_processes(marker: str) -> list[int]:
-    """Return the processes whose environment holds ``NAME=value``, wherever they fled to."""
+    """Return the PIDs of all processes whose environment contains ``marker`` (``NAME=value``)."""
     wanted = marker.encode()
     found = []
     for pid in _pids():
@@ -282,11 +282,10 @@ def marked_processes(marker: str) -> list[int]:
 
 
 def kill_marked(marker: str) -> bool:
-    """Kill all ``marked_processes`` and see them dead; False when some would not die.
+    """Kill all ``marked_processes`` and wait for them to exit; return False if some survive.
 
-    Blocks for as long as dying takes, about a millisecond. What is killed may have forked in
-    between, and a process in the midst of an exec shows no environment, so it looks until two
-    looks in a row find nothing.
+    Blocks until they exit, about a millisecond. A process may fork before it is killed, and shows
+    no environment during exec, so this scans until two consecutive scans find nothing.
     """
     clean = 0
     for _ in range(_KILL_ROUNDS):

@@ -13,10 +13,10 @@ LOOK_S = 0.25
 
 
 def clear_leftovers(root_dir: Path) -> None:
-    """Kill what a former owner of the directory left running, then empty its pods.
+    """Kill the processes that a previous runtime left in ``root_dir``, and delete its pods.
 
-    A pid file counts only while the process started when the file says: numbers are reused.
-    And only in the directory whose inode it names: a copy's processes belong to the original.
+    PIDs are reused, so a PID file counts only if the process's start time matches. The directory's
+    inode must match too: in a copied directory, the processes belong to the original.
     """
     pods = root_dir / "pods"
     for pid_file in sorted(pods.glob("*/containers/*/*.pid")):
@@ -29,10 +29,11 @@ def clear_leftovers(root_dir: Path) -> None:
 
 
 class Stragglers:
-    """Ends what a container's program has started, once that has ended itself.
+    """Kills the processes that remain after a container's main program has exited.
 
-    The kernel does so for one with processes of its own. Those of the others are known by their
-    environment; runc and crun wait for them, so there the program's end is looked for.
+    The kernel does this for a container with its own PID namespace. For other containers the
+    processes are found by their environment. runc and crun wait for such processes, so this polls
+    for the exit of the main program itself.
     """
 
     def __init__(self) -> None:
@@ -40,12 +41,12 @@ class Stragglers:
         self._more = anyio.Event()
 
     def follow(self, container: ProcessContainer) -> None:
-        """Look after a run that has begun."""
+        """Start tracking a container that has just started."""
         self._followed.append(container)
         self._more.set()
 
     async def sweep(self) -> None:
-        """Return when nothing is left of the programs that have ended."""
+        """Kill the remaining processes of every tracked container that has exited."""
         for container in [each for each in self._followed if each.has_ended]:
             marker = f"KUBE_ACTORS_CONTAINER={container.status.id}"
             await anyio.to_thread.run_sync(kill_marked, marker)
@@ -53,7 +54,7 @@ class Stragglers:
                 self._followed.remove(container)
 
     async def run(self) -> None:
-        """Sweep until cancelled."""
+        """Call ``sweep`` periodically while any container is tracked, until cancelled."""
         while True:
             self._more = anyio.Event()
             while self._followed:

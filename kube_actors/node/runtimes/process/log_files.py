@@ -1,9 +1,9 @@
-"""Container logs on disk, in CRI's format: ``<timestamp> <stream> <F|P> <text>`` a line.
+"""Container logs on disk, in CRI's line format: ``<timestamp> <stream> <F|P> <text>``.
 
-``LogFile`` appends what a container writes and wakes its readers; ``read_log`` answers what
-``kubectl logs`` asks (tail, since, timestamps, follow). A file is rotated once it is full and one
-older file is kept, so a chatty container cannot fill the disk; a line longer than 16 kB is cut in
-parts marked P, and reading joins them again.
+``LogFile`` appends a container's output and wakes its readers; ``read_log`` serves ``kubectl logs``
+(tail, since, timestamps, follow). A full file is rotated and one older file is kept, so a chatty
+container cannot fill the disk. A line longer than 16 kB is split into partial (P) lines, which are
+rejoined on reading.
 """
 
 import os
@@ -26,21 +26,21 @@ _APPENDING = os.O_WRONLY | os.O_CREAT | os.O_APPEND | getattr(os, "O_NOFOLLOW", 
 
 
 class Log(Protocol):
-    """A log as its readers know it, whoever writes it; ``generation`` counts its rotations."""
+    """The read interface of a container log; ``generation`` counts its rotations."""
 
     path: Path
     generation: int
 
     @property
     def ended(self) -> bool:
-        """Return whether nothing more can come."""
+        """Check whether the log is complete, so that no more lines will be written."""
 
     async def wait_changed(self) -> None:
-        """Wait until there may be more."""
+        """Wait until the log may have new lines."""
 
 
 class LogFile:
-    """One run's log. ``ended`` is set once nothing more can come."""
+    """Writer of one container's log file; ``ended`` is set once the log is closed."""
 
     def __init__(self, path: Path, now: Callable[[], float]) -> None:
         self.path = path
@@ -54,7 +54,7 @@ class LogFile:
         self._changed = anyio.Event()
 
     def write(self, stream: str, data: bytes) -> None:
-        """Append what came on ``stream`` (stdout or stderr); an unfinished line waits."""
+        """Append output from ``stream`` (stdout or stderr), buffering an incomplete last line."""
         *lines, rest = (self._partial.get(stream, b"") + data).split(b"\n")
         stamp = format_log_timestamp(self._now())
         out = [_entries(stamp, stream, line, whole=True) for line in lines]
@@ -65,7 +65,7 @@ class LogFile:
         self._append(b"".join(out))
 
     def end(self) -> None:
-        """Write what is unfinished and let followers go."""
+        """Flush incomplete lines, close the log, and wake readers that follow it."""
         if self.ended:
             return
         stamp = format_log_timestamp(self._now())
@@ -124,13 +124,13 @@ class LogLine:
 
 
 def parse_line(line: bytes) -> LogLine:
-    """Read one line of the format; raises ValueError when it is none."""
+    """Parse one line in CRI log format; raises ValueError if it is malformed."""
     stamp, stream, tag, text = line.split(b" ", 3)
     return LogLine(stamp, stream, tag == b"F", text)
 
 
 class _Renderer:
-    """Turns stored lines into what the asker sees, within its limits."""
+    """Formats stored log lines for a client, applying its ``LogQuery`` options."""
 
     def __init__(self, query: LogQuery) -> None:
         self._since = format_log_timestamp(query.since).encode() if query.since >= 0 else b""
@@ -180,7 +180,7 @@ async def read_log(log: Log, query: LogQuery) -> AsyncGenerator[bytes, None]:
 
 
 def last_words(log: Log) -> str:
-    """Return the end of a log as a termination message: 80 lines or 2,048 bytes, what is less."""
+    """Return the log's tail as a termination message: at most 80 lines and 2,048 bytes."""
     try:
         offset = max(0, log.path.stat().st_size - CHUNK_BYTES)
         lines = _read_lines(log.path, offset)[1][bool(offset) :]
@@ -210,7 +210,7 @@ def _stored(path: Path, render: _Renderer) -> tuple[int, list[bytes]]:
 
 
 def _read_lines(path: Path, offset: int) -> tuple[int, list[bytes]]:
-    """Whole lines from ``offset`` on and the offset after them."""
+    """Read the complete lines from ``offset`` on; return the next offset and the lines."""
     with path.open("rb") as file:
         file.seek(offset)
         data = file.read()

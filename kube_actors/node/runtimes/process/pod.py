@@ -33,10 +33,11 @@ from kube_actors.serialization import remove_tree
 
 @define
 class ProcessPod:
-    """``oci`` is the program that runs its images, None if the machine's files stand in for them.
+    """A pod's state in the process runtime.
 
-    ``images`` are held until it is removed, so that nobody collects them; ``pulls`` have not
-    succeeded yet.
+    ``oci`` is the path of runc or crun, or None if host programs substitute for images. ``images``
+    stay locked against garbage collection until the pod is removed. ``pulls`` holds the pending and
+    failed pulls.
     """
 
     config: SandboxConfig
@@ -50,16 +51,16 @@ class ProcessPod:
 
     @property
     def alive(self) -> bool:
-        """Return whether any process of it is not reaped yet."""
+        """Check whether any of the pod's processes has not been reaped yet."""
         held = self.namespaces is not None and self.namespaces.alive
         return held or any(each.group for each in self.containers)
 
     def stored(self, name: str) -> StoredImage | None:
-        """Return what an image's name meant when it was last pulled."""
+        """Return the image that ``name`` last resolved to for this pod, or None."""
         return dict(self.images).get(name)
 
     def hold(self, name: str, image: StoredImage) -> None:
-        """Let a name mean this image from now on."""
+        """Resolve ``name`` to this image from now on, and keep the image open."""
         if (known := self.stored(name)) and known.id == image.id:
             image.close()
         else:
@@ -73,7 +74,7 @@ class ProcessPod:
         now: float,
         clock: Callable[[], float],
     ) -> ProcessContainer:
-        """Make a run's place on the disk; nothing runs yet. Raises RuntimeRefused."""
+        """Create a container and its files on disk, without starting it. Raises RuntimeRefused."""
         key = f"{self.config.directory}/{config.name}/{config.attempt}/{self.status.created_at}"
         digest = hashlib.sha256(key.encode()).hexdigest()
         stored = self.stored(config.image) if self.oci else None
@@ -102,7 +103,7 @@ class ProcessPod:
         return made
 
     def kill(self) -> None:
-        """Kill all of it without grace; the ends are noted when they are reaped."""
+        """Kill all of the pod's processes at once; exits are recorded when they are reaped."""
         for container in self.containers:
             if container.group is not None:
                 container.group.kill()
@@ -110,7 +111,7 @@ class ProcessPod:
             self.namespaces.end()
 
     def release(self) -> None:
-        """Let go of what it holds outside of its directory."""
+        """Release the pod's log handles, cgroups, image locks and namespaces."""
         for container in self.containers:
             container.log.end()
             container.cgroup.remove()
@@ -120,7 +121,7 @@ class ProcessPod:
             self.namespaces.close()
 
     def remove_files(self) -> None:
-        """Once released: take its directory off the disk, and the images that only it has kept."""
+        """Delete the pod's directory and garbage-collect unused images; call after ``release``."""
         assert self.config.directory is not None
         remove_tree(self.config.directory)
         if self.images:
@@ -131,7 +132,7 @@ class ProcessPod:
         if not mount.image:
             return mount
         if self.namespaces is None:
-            # Through a link it could change what all pods of the machine share.
+            # Through a symbolic link, the pod could modify an image that all pods share.
             raise OSError("image volumes need namespaces")
         stored = self.stored(mount.image)
         if stored is None or not (part := stored.find(str(mount.host_path))).exists():
@@ -147,7 +148,7 @@ class ProcessPod:
                 own, config, config.working_dir or image.working_dir, self.config.namespace
             )
         if self.oci and not self.namespaces.is_alone(config):
-            # It would see runc, which has the machine's files and all rights.
+            # Drop SYS_PTRACE: it could trace runc, which has the host's files and full privileges.
             dropped = (*config.security.drop, "SYS_PTRACE")
             config = evolve(config, security=evolve(config.security, drop=dropped))
         if stored and self.oci:

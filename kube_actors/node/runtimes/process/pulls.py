@@ -32,13 +32,13 @@ class Pulls:
         self._pulling: anyio.CancelScope | None = None
 
     async def held(self) -> Sequence[HeldImage]:
-        """Return the machine's images, unless they are of no use to most pods. Raises OSError."""
+        """Return the stored images if pods use OCI images by default, else (). Raises OSError."""
         if not self._by_default:
             return ()
         return await anyio.to_thread.run_sync(self._store.held, abandon_on_cancel=True)
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
-        """Check whether the pod could use it now; without images, any will do beside a command."""
+        """Return an image's status; without OCI images, it is PRESENT if a command is given."""
         name = spec.image
         may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
         if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):
@@ -58,12 +58,12 @@ class Pulls:
         return bool(spec.volume or (pod.oci and (pod.stored(spec.image) or not stands_in)))
 
     def give_up(self, pod: ProcessPod) -> None:
-        """Keep nobody waiting behind what is being pulled for a pod that has been stopped."""
+        """Cancel a stopped pod's current pull, so that it does not block other pulls."""
         if self._pulling is not None and self._waiting and self._waiting[0][0] is pod:
             self._pulling.cancel()
 
     def begin(self, pod: ProcessPod, spec: ImageSpec, logins: Sequence[str], now: float) -> None:
-        """Ask its registry, also if it is there: the name may mean another image by now."""
+        """Queue an image pull, even if the image is present: its tag may have moved."""
         if self._is_real(pod, spec):
             pod.pulls[spec.image] = ImageStatus(ImageState.PULLING)
             self._waiting.append((pod, spec.image, logins))
@@ -72,7 +72,7 @@ class Pulls:
             pod.pulls[spec.image] = _failed(f'"{spec.image}" {_NO_IMAGES}', now)
 
     async def run(self, changed: Callable[[str], None], now: Callable[[], float]) -> None:
-        """Pull until cancelled; the next kubelet begins again what this one has not finished."""
+        """Process queued pulls until cancelled; the next kubelet restarts an unfinished one."""
         while True:
             while not self._waiting:
                 self._asked = anyio.Event()

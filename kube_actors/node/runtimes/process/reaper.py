@@ -1,9 +1,9 @@
 """Reaper: kills all containers when the process that owns them dies, however it dies.
 
-A kubelet's process can be killed with SIGKILL, and then no handler of its own runs. The keeper is
-one tiny shell per runtime in a session of its own that reads process groups from a pipe; when the
-pipe ends, because its only writer is gone, it kills the groups it was told of. (PR_SET_PDEATHSIG
-would not do: it fires when the forking *thread* ends, and worker threads come and go.)
+If the kubelet's process gets SIGKILL, none of its handlers run. So each runtime starts a small
+shell in a separate session, which reads process group IDs from a pipe. When the pipe closes because
+its only writer has died, the shell kills those groups. (PR_SET_PDEATHSIG would not work: it fires
+when the forking *thread* exits, and worker threads come and go.)
 """
 
 import contextlib
@@ -36,11 +36,11 @@ class Reaper:
 
     @property
     def pid(self) -> int | None:
-        """The shell that stands by to kill; None before the first group and after ``close``."""
+        """The reaper shell's PID; None before the first group is added and after ``close``."""
         return self._popen.pid if self._popen is not None else None
 
     def add(self, pgid: int) -> None:
-        """From here on the group dies with this process."""
+        """Register a process group, to be killed when our process dies."""
         self._groups[pgid] = None
         if self._popen is None:
             self._start()
@@ -48,13 +48,13 @@ class Reaper:
             self._tell(f"+ {pgid}\n")
 
     def discard(self, pgid: int) -> None:
-        """The group is gone; its number may be given to another."""
+        """Unregister a process group that has exited, since its ID may be reused."""
         if pgid in self._groups:
             del self._groups[pgid]
             self._tell(f"- {pgid}\n")
 
     def close(self) -> None:
-        """End the keeper first and its pipe after, so that it kills nothing."""
+        """Stop the reaper before closing its pipe, so that it kills nothing."""
         if self._popen is not None:
             self._popen.kill()
             self._popen.wait()

@@ -1,10 +1,10 @@
-"""Containers as real processes: no root, no daemon, and images only if they are wanted.
+"""Containers as real processes: no root, no daemon, and images are optional.
 
-Each container is a process group of its own (``group``) in a root of its own (``place``), with
-the pod's address in ``POD_IP`` and its output in CRI-format files (``log_files``). One
-task watches all of them through one epoll descriptor, so a container costs no task and no thread.
-Closing the runtime, also when cancelled, kills and reaps every group; if this process is killed
-itself, the ``keeper`` does, and the next start clears what a pid file still names.
+Each container is a process group (``group``) with its own root (``sandbox``), the pod's address in
+``POD_IP`` and its output in CRI-format files (``log_files``). One task watches all of them through
+one epoll descriptor, so a container needs no task or thread. Closing the runtime kills and reaps
+every group, even under cancellation. If our process is killed, the ``reaper`` kills them, and the
+next start cleans up any process that a PID file still names.
 """
 
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
@@ -64,12 +64,12 @@ def _has_seccomp() -> bool:
 
 
 class ProcessRuntime:
-    """A ``ContainerRuntime`` below ``root_dir``, which must be one node's own.
+    """A ``ContainerRuntime`` that runs host processes; each node needs its own ``root_dir``.
 
-    Whoever makes it closes it: ``aclose`` (or leaving ``async with``) leaves no process. ``images``
-    are added to the built-in ones. ``handler`` is for pods without a RuntimeClass: "process", or
-    "oci", "runc" or "crun" for real images. With a ``network`` each pod has a namespace in it.
-    Raises OSError when the directory cannot be made.
+    The creator must close it: ``aclose`` (or leaving ``async with``) kills all its processes.
+    ``images`` are added to the built-in ones. ``handler`` applies to pods without a RuntimeClass:
+    "process", or "oci", "runc" or "crun" for real images. With a ``network``, each pod gets its own
+    network namespace. Raises OSError if the directory cannot be created.
     """
 
     uses_files = True
@@ -105,20 +105,20 @@ class ProcessRuntime:
         self.close()
 
     async def aclose(self) -> None:
-        """Kill and reap everything, and leave the network."""
+        """Kill and reap all containers, and detach the pods from the network."""
         self.close()
         if self._network:
             await self._network.detach_all()
 
-    # Facts
+    # Queries
 
     def attach(self, listener: Listener, now: Callable[[], float]) -> None:
-        """Tell ``listener`` of changes from now on; ``now`` also stamps ends and log lines."""
+        """Set the listener for pod changes, and the clock that timestamps exits and logs."""
         self._listener = listener
         self._now = now
 
     def shortcoming(self) -> str:
-        """Return why containers have no namespaces of their own, if they were to have them."""
+        """Return a warning if namespace isolation was requested but is unavailable, else ""."""
         refused = self._isolation.refused
         return refused and (
             f"containers have no namespaces of their own here ({refused}): their volumes lie below "
@@ -126,18 +126,18 @@ class ProcessRuntime:
         )
 
     def handles(self, handler: str) -> bool:
-        """What the machine has: who asks for a sandbox of another make must not get a process."""
+        """Check whether a RuntimeClass handler is "process" or an installed OCI runtime."""
         return handler == "process" or oci_program(handler) is not None
 
     def next_due(self) -> float:
-        """Never: the ends of processes are not known in advance."""
+        """Return inf: this runtime needs no ``advance`` calls."""
         return float("inf")
 
     def advance(self, now: float) -> None:
-        """Nothing: a task of its own watches the processes."""
+        """Do nothing: ``run`` drives this runtime."""
 
     def sandboxes(self) -> Sequence[SandboxStatus]:
-        """Return the pods that have a directory here, also stopped ones."""
+        """Return all pod sandboxes, including stopped ones."""
         return [pod.status for pod in self._pods.values()]
 
     def sandbox(self, pod_uid: str) -> SandboxStatus | None:
@@ -151,22 +151,22 @@ class ProcessRuntime:
         return [each.status for each in pod.containers] if pod else []
 
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
-        """Look into the catalogue, and for pods of real images into the machine's store."""
+        """Return an image's status from the catalogue or, for OCI pods, from the image store."""
         return self._pulls.status(self._pods.get(pod_uid), image)
 
     def scripted_probe(
         self, container_id: str, kind: ProbeKind, now: float
     ) -> ScriptedProbe | None:
-        """None, always: there is a real process to ask."""
+        """Return None: probes run against the real process."""
         return None
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, ContainerStats]:
-        """Sum over the processes of each container that runs now."""
+        """Return each running container's resource usage, summed over its processes."""
         pids = ((each, self.pid(each)) for each in container_ids)
         return tree_stats({each: pid for each, pid in pids if pid is not None})
 
     def pid(self, container_id: str) -> int | None:
-        """The leader of a running container's process group."""
+        """Return the PID of a running container's process group leader, or None."""
         container = self._containers.get(container_id)
         return container.group.pid if container is not None and container.group else None
 
@@ -189,7 +189,7 @@ class ProcessRuntime:
         if self._network and "net" not in config.of_node:
             network = await self._network.attach(config.pod_uid, config.ip, config.ports)
         if oci:
-            # Nothing else would end a container whose runtime is killed.
+            # Ignore hostPID: only a PID namespace ends a container whose runtime is killed.
             config = evolve(config, of_node=tuple(set(config.of_node) - {"pid"}))
         status = SandboxStatus(
             config.pod_uid,
@@ -214,7 +214,7 @@ class ProcessRuntime:
         return self._isolation.enforces.union(filter(given.get, given))
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
-        """Kill the pod's groups without grace; their ends are noted when they are reaped."""
+        """Kill the pod's processes at once; exits are recorded when they are reaped."""
         if pod := self._pods.get(pod_uid):
             pod.kill()
             self._pulls.give_up(pod)
@@ -224,9 +224,9 @@ class ProcessRuntime:
             self._changed(pod_uid)
 
     async def remove_sandbox(self, pod_uid: str) -> None:
-        """Kill, wait up to ``REAP_S_MAX`` for the ends, then remove directory and logs.
+        """Kill the pod, wait up to ``REAP_S_MAX`` for it to exit, and delete its files.
 
-        Without a namespace, processes that left their group are found by their environment.
+        Without a PID namespace, processes that left their group are found by their environment.
         """
         pod = self._pods.get(pod_uid)
         if pod is None or pod.config.directory is None:
@@ -246,14 +246,14 @@ class ProcessRuntime:
         for container in pod.containers:
             self._containers.pop(container.status.id, None)
         self._pods.pop(pod_uid, None)
-        # The kernel may take a tenth of a second over it, and all masters are on this loop.
+        # In a thread: deletion can take 0.1 s, and the control plane shares this event loop.
         with anyio.CancelScope(shield=True):
             await anyio.to_thread.run_sync(pod.remove_files)
 
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
     ) -> None:
-        """Begin to; for a pod without real images, what the catalogue lacks has FAILED at once."""
+        """Start an image pull; in a non-OCI pod, an image not in the catalogue fails at once."""
         self._pulls.begin(self._pods[pod_uid], image, logins, now)
         self._changed(pod_uid)
 
@@ -267,9 +267,9 @@ class ProcessRuntime:
         return container.status.id
 
     async def start_container(self, container_id: str, now: float) -> None:
-        """Spawn the group, put it on record with the keeper, then let it begin."""
+        """Spawn the container's process group, register it with the reaper, then let it run."""
         container = self._containers[container_id]
-        # A kubelet that ends now must leave a run that has begun or failed: no other starts it.
+        # Shielded: the next kubelet would never start a container that is left as created.
         with anyio.CancelScope(shield=True):
             await self._start(container)
         await container.begin(now, partial(self._changed, container.config.pod_uid))
@@ -279,7 +279,7 @@ class ProcessRuntime:
         await self._isolation.open()
         await self._stragglers.sweep()
         try:
-            # In a thread: on a busy machine this takes longer than the loop may stand still.
+            # In a thread: on a busy machine, spawning would block the event loop too long.
             group = await anyio.to_thread.run_sync(container.spawn)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)
@@ -293,7 +293,7 @@ class ProcessRuntime:
         self._watch.admit(group, container.write, partial(self._ended, container))
 
     async def limit(self, container_id: str, limits: Limits) -> None:
-        """Change a container's control group, where there are any."""
+        """Update a container's cgroup limits, if cgroups are available."""
         container = self._containers[container_id]
         try:
             if self._cgroups and limits != container.cgroup.limits:
@@ -302,14 +302,14 @@ class ProcessRuntime:
             raise RuntimeRefused("ResizeError", f"its limits stay: {error.strerror}") from error
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
-        """Send SIGTERM to its first process and, after ``grace_s``, SIGKILL to all."""
+        """Send the stop signal to the main process and, after ``grace_s``, SIGKILL to all."""
         container = self._containers.get(container_id)
         if container is None or container.group is None:
             return
         self._watch.kill_after(container.group, grace_s)
 
     async def remove_container(self, container_id: str) -> None:
-        """Forget an ended run with its files; one that still runs is left alone."""
+        """Remove an exited container and its files; do nothing if it is still running."""
         container = self._containers.get(container_id)
         if container is not None and container.group is None:
             container.remove()
@@ -317,10 +317,10 @@ class ProcessRuntime:
             del self._containers[container_id]
 
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
-        """Run a command beside the program, in its directory and environment.
+        """Run a command in the container, with its working directory and environment.
 
-        126 with the reason when it cannot be started; a command that is late or whose caller is
-        cancelled is killed.
+        If the command cannot start, the result has exit code 126 and the reason. The command is
+        killed on timeout or cancellation.
         """
         container = self._containers.get(container_id)
         if container is None or container.group is None:
@@ -344,7 +344,7 @@ class ProcessRuntime:
     async def open_session(
         self, container_id: str, config: SessionConfig
     ) -> AsyncGenerator[Session, None]:
-        """Talk to a command of its own, or to the container's program."""
+        """Open an exec session for a new command, or attach to the container's main process."""
         container = self._containers.get(container_id)
         if container is None or container.group is None:
             raise RuntimeRefused("NotRunning", "container is not running")
@@ -360,15 +360,15 @@ class ProcessRuntime:
                 yield attached
 
     def signal_container(self, container_id: str, number: int) -> None:
-        """Fault verb: SIGKILL, SIGSTOP, SIGCONT … to a container's whole process group."""
+        """Inject a fault: send a signal (SIGKILL, SIGSTOP …) to a container's process group."""
         container = self._containers.get(container_id)
         if container is not None and container.group is not None:
             container.group.signal(number)
 
-    # Ends
+    # Main loop and shutdown
 
     async def run(self) -> None:
-        """Move the containers' output, note their ends and pull images until cancelled."""
+        """Copy container output, record exits and pull images, until cancelled."""
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._pulls.run, self._changed, self._now)
             tasks.start_soon(self._stragglers.run)

@@ -1,8 +1,8 @@
 """Exec and attach streams for the process runtime.
 
-A command's output is read here as fast as the reader takes it, so that a slow reader slows the
-command. The container's own program also writes its log, which nobody may hold up: who attaches to
-it and falls ``BEHIND_BYTES_MAX`` behind is cut off.
+An exec command's output is read only as fast as the client consumes it (backpressure). A
+container's main process also feeds its log and must not be blocked, so an attached client that
+falls ``BEHIND_BYTES_MAX`` behind is disconnected.
 """
 
 import contextlib
@@ -30,14 +30,14 @@ _PTS_MAJOR = 136
 
 
 def _widen(pipe: int) -> None:
-    """Let a pipe that was full hold more: a message costs the same, whatever it carries."""
-    # A terminal is no pipe, and a user may have only so much in all of his.
+    """Enlarge a full pipe's buffer, so that data moves in fewer and larger messages."""
+    # This fails for a terminal, or when the user's total pipe buffer limit is reached.
     with contextlib.suppress(OSError):
         fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _WIDE_BYTES)
 
 
 def _resize_at(path: str, size: bytes) -> None:
-    """Open nothing but a terminal: a container chooses what lies there."""
+    """Resize the terminal at ``path``; check its type first, since the container controls it."""
     with contextlib.suppress(OSError), contextlib.ExitStack() as opened:
         opened.callback(os.close, found := os.open(path, os.O_PATH))
         about = os.fstat(found)
@@ -57,7 +57,7 @@ class ProcessInput:
             os.set_blocking(self._end, False)
 
     async def write(self, data: bytes) -> int:
-        """Write what fits, waiting until something does; a program that reads no more takes all."""
+        """Write to stdin once it has room and return the count; discard all if it is closed."""
         while self._end >= 0:
             try:
                 return os.write(self._end, data)
@@ -70,7 +70,7 @@ class ProcessInput:
         return len(data)
 
     def end_input(self) -> None:
-        """End the input; on a terminal as its user would, with ^D."""
+        """Signal EOF on stdin: close the pipe, or send ^D to a terminal."""
         if self._group.has_terminal:
             with contextlib.suppress(OSError):
                 os.write(self._end, _END_OF_INPUT)
@@ -79,7 +79,7 @@ class ProcessInput:
             self._group.close_input()
 
     def resize(self, columns: int, rows: int) -> None:
-        """Tell the terminal, which tells its programs (SIGWINCH)."""
+        """Set the terminal's size, which sends SIGWINCH to its programs."""
         if self._group.has_terminal and self._end >= 0:
             size = struct.pack("HHHH", rows, columns, 0, 0)
             fcntl.ioctl(self._end, termios.TIOCSWINSZ, size)
@@ -88,7 +88,7 @@ class ProcessInput:
                 _resize_at(path, size)
 
     def close(self) -> None:
-        """Let go of everything, once nobody reads or writes any more."""
+        """Close the stdin descriptor; call this after all reads and writes have finished."""
         self._let_go()
 
     def _let_go(self) -> None:
@@ -98,21 +98,21 @@ class ProcessInput:
 
 
 class CommandSession(ProcessInput):
-    """A command of its own; made before it begins, as it takes the group's outputs over."""
+    """An exec session; it takes over the group's outputs, so create it before the command runs."""
 
     def __init__(self, group: ProcessGroup) -> None:
         super().__init__(group)
         self._outputs = group.take_outputs()
         self._ended = anyio.Event()
         self._poller = select.epoll()
-        # The group's own will be closed as soon as it is reaped.
+        # Duplicate the pidfd: the group closes its own as soon as it is reaped.
         self._death = os.dup(group.pidfd)
         for end in (self._death, *self._outputs):
             self._poller.register(end, select.EPOLLIN)
         self.exit_code = -1
 
     def ended(self, code: int) -> None:
-        """Note the end, when the whole group is dead."""
+        """Record the exit code, once the whole process group has exited."""
         self.exit_code = code
         self._ended.set()
 
@@ -122,7 +122,7 @@ class CommandSession(ProcessInput):
         return self._ended.is_set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Read what the pipes have, whichever has something, and the rest after its end."""
+        """Yield stdout and stderr data as it arrives; drain the pipes after the command exits."""
         while not self.over:
             await anyio.wait_readable(self._poller.fileno())
             for end, _ in self._poller.poll(0):
@@ -140,7 +140,7 @@ class CommandSession(ProcessInput):
         except BlockingIOError:
             return b""
         except OSError:
-            # A terminal that nobody has open any more.
+            # A terminal raises once its other end is closed.
             data = b""
         if len(data) == READ_BYTES:
             _widen(end)
@@ -150,7 +150,7 @@ class CommandSession(ProcessInput):
         return data
 
     def close(self) -> None:
-        """Let go of everything, once nobody reads or writes any more."""
+        """Close all descriptors; call this after all reads and writes have finished."""
         super().close()
         self._poller.close()
         for end in (self._death, *self._outputs):
@@ -158,7 +158,7 @@ class CommandSession(ProcessInput):
 
 
 class AttachedSession(ProcessInput):
-    """The container's own program, from now on; ``once`` is its ``stdinOnce``."""
+    """A session attached to a container's main process; ``once`` is its ``stdinOnce``."""
 
     exit_code = 0
 
@@ -171,26 +171,26 @@ class AttachedSession(ProcessInput):
         self._over = False
 
     def end_input(self) -> None:
-        """End the program's input if that was for one only; else leave it, as with containerd."""
+        """Close the program's stdin if ``stdinOnce`` is set; else detach, as containerd does."""
         if self._once:
             super().end_input()
         else:
             self.ended()
 
     def hear(self, stream: str, data: bytes) -> None:
-        """Keep what the program wrote until it is read."""
+        """Buffer the program's output until the client reads it."""
         if self._size <= BEHIND_BYTES_MAX:
             self._heard.append((stream, data))
             self._size += len(data)
         self._news.set()
 
     def ended(self) -> None:
-        """Note the program's end."""
+        """Mark the session as finished, and wake its reader."""
         self._over = True
         self._news.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Return what was heard; raises RuntimeRefused for who reads too slowly."""
+        """Yield the buffered output; raises RuntimeRefused if the client falls too far behind."""
         while self._heard or not self._over:
             if not self._heard:
                 self._news = anyio.Event()

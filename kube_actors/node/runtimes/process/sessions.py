@@ -11,14 +11,14 @@ from kube_actors.node.runtimes.session import SessionConfig
 
 
 def beside(container: ProcessContainer, config: SessionConfig) -> ProcessGroup:
-    """Start a command that somebody talks to, behind its gate. Raises RuntimeRefused, OSError."""
+    """Spawn an exec session's command, paused until released. Raises RuntimeRefused, OSError."""
     stdin = Stdin.PIPE if config.stdin else Stdin.NOTHING
     return container.spawn_beside(config.command, Stdin.TERMINAL if config.tty else stdin)
 
 
 @contextmanager
 def talk(group: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
-    """Let a command begin; it ends with the talk at the latest."""
+    """Release a paused command and yield its session; kill it on exit if it is still running."""
     session = CommandSession(group)
     watch.admit(group, ended=session.ended)
     try:
@@ -31,7 +31,7 @@ def talk(group: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
 
 @contextmanager
 def attach(container: ProcessContainer) -> Iterator[AttachedSession]:
-    """Hear the container's own program; what it reads stays open unless that was for one only."""
+    """Attach to the container's main process; on exit, close its stdin only if ``stdinOnce``."""
     group = container.group
     assert group is not None
     session = AttachedSession(group, once=container.config.stdin_once)

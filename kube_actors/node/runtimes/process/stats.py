@@ -17,10 +17,10 @@ class _Process(NamedTuple):
 
 
 def tree_stats(leaders: Mapping[str, int]) -> dict[str, ContainerStats]:
-    """Sum CPU time and resident memory below each of ``leaders``, whose values are their pids.
+    """Sum CPU time and resident memory for each process tree; ``leaders`` maps names to root PIDs.
 
-    A process belongs to the leader of its session, else to the nearest one that it descends from.
-    What its ended children used counts as its own. The table is read once for all of them.
+    A process counts for its session leader, or else for its nearest ancestor in ``leaders``. Its
+    CPU time includes that of its exited children. /proc is scanned once for all trees.
     """
     processes = _processes()
     names = {pid: name for name, pid in leaders.items() if pid in processes}

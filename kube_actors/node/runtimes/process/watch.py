@@ -1,8 +1,8 @@
 """Watches any number of process groups through one epoll descriptor and in one task.
 
-It moves their output, notes their ends, kills what outstays its grace, and keeps them on record
-with the keeper from before they begin until they are reaped. ``close`` is synchronous, so that no
-cancellation can come between it and the last process.
+It copies their output, records their exits, and kills those that exceed their grace period. Each
+group is registered with the ``Reaper`` from before it runs until it is reaped. ``close`` is
+synchronous, so cancellation cannot leave a process behind.
 """
 
 import os
@@ -28,7 +28,7 @@ class _Watched:
 
 
 class GroupWatch:
-    """``ended`` is called with the exit code once the group is dead and its output is moved."""
+    """Monitors process groups, and passes their output and exit codes to callbacks."""
 
     def __init__(self) -> None:
         self._ends: dict[int, _Watched] = {}
@@ -45,7 +45,7 @@ class GroupWatch:
         write: Callable[[str, bytes], None] = lambda stream, data: None,
         ended: Callable[[int], None] = lambda code: None,
     ) -> None:
-        """Put the group on record, then let it begin."""
+        """Register a paused group and let it run; ``ended`` is called after its last ``write``."""
         self._keeper.add(group.pid)
         watched = _Watched(group, write, ended)
         for end in (group.pidfd, *group.outputs):
@@ -54,7 +54,7 @@ class GroupWatch:
         group.open_gate()
 
     def kill_after(self, group: ProcessGroup, grace_s: float) -> None:
-        """Ask the group to end, and kill it after ``grace_s``; later calls only shorten."""
+        """Send the stop signal, and SIGKILL after ``grace_s``; later calls can only shorten it."""
         deadline = anyio.current_time() + grace_s
         if group not in self._kill_at and grace_s > 0:
             group.terminate()
@@ -62,14 +62,14 @@ class GroupWatch:
         os.eventfd_write(self._waker, 1)
 
     def abandon(self, group: ProcessGroup) -> None:
-        """End a command that has not ended, and that nobody waits for any more."""
+        """Kill a running command whose result is no longer needed."""
         if group.kills_when_asked:
             self.kill_after(group, REAP_S_MAX)
         else:
             group.signal(signal.SIGKILL)
 
     async def run(self) -> None:
-        """Watch until cancelled."""
+        """Handle the groups' output, exits and kill deadlines, until cancelled."""
         while True:
             due = min(self._kill_at.values(), default=_INF)
             with anyio.CancelScope(deadline=due):
@@ -82,22 +82,22 @@ class GroupWatch:
             self._collect()
 
     async def wait_end(self) -> None:
-        """Wait until some group has ended."""
+        """Wait until any watched process group exits."""
         await self._changed.wait()
 
     def kill_all(self) -> None:
-        """Kill and reap every group now, noting the ends as usual."""
+        """Kill and reap every group now, calling the exit callbacks as usual."""
         every = [w for end, w in list(self._ends.items()) if end == w.group.pidfd]
         for watched in every:
             watched.group.signal(signal.SIGKILL)
-        # The first process of a namespace does not end before all later ones are reaped.
+        # Newest first: PID 1 of a namespace does not exit until the others are reaped.
         for watched in reversed(every):
             code = watched.group.kill_and_reap(REAP_S_MAX)
             if code is not None:
                 self._finish(watched, code)
 
     def close(self) -> None:
-        """Kill and reap every group, then let go of the keeper and the descriptors."""
+        """Kill and reap every group, then stop the reaper and close the descriptors."""
         self.kill_all()
         self._keeper.close()
         self._poller.close()
@@ -119,7 +119,7 @@ class GroupWatch:
                 self._finish(watched, code)
 
     def _pump(self, watched: _Watched, end: int) -> bool:
-        """Move one read's worth of output; False when there is no more for now."""
+        """Copy one chunk of a group's output; return False if none is available."""
         data = watched.group.read(end)
         if data:
             watched.write(watched.group.outputs[end], data)
@@ -134,7 +134,7 @@ class GroupWatch:
         group.close_output(end)
 
     def _finish(self, watched: _Watched, code: int) -> None:
-        """The leader ended: its group goes with it, and what it wrote is kept."""
+        """Handle a leader's exit: kill the rest of its group, drain its output, call ``ended``."""
         group = watched.group
         group.signal(signal.SIGKILL)
         self._keeper.discard(group.pid)

@@ -5,7 +5,7 @@ from kube_actors.node.timestamps import format_log_timestamp
 
 
 def log_lines(run: ContainerStatus, query: LogQuery) -> list[bytes]:
-    """Return the lines so far that the query asks for."""
+    """Return the container's log lines so far, filtered by ``query``."""
     said = (
         (run.started_at, f"simulated {run.image} started"),
         (run.finished_at, f"exited with {run.exit_code}"),

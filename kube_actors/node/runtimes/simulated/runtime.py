@@ -68,9 +68,9 @@ class _Pod:
 
 
 class SimulatedRuntime:
-    """A ``ContainerRuntime``; ``by_image`` maps image names (with or without tag) to scripts.
+    """A simulated ``ContainerRuntime``; ``by_image`` maps image names (tag optional) to scripts.
 
-    ``rng`` may be a way to get it: most scripts leave nothing to chance.
+    ``rng`` may be a function that returns the generator, since most scripts need no randomness.
     """
 
     name = "simulated"
@@ -105,24 +105,24 @@ class SimulatedRuntime:
         return stage.failure_rate > 0.0 and stage.fails(self._random)
 
     def attach(self, listener: Listener, now: Callable[[], float]) -> None:
-        """Tell ``listener`` of changes; the time comes with every command and ``advance``."""
+        """Set the listener for pod changes; ``now`` is unused, as each command passes the time."""
         self._listener = listener
 
     async def run(self) -> None:
-        """Nothing to drive: ``advance`` is all it needs."""
+        """Return at once: ``advance`` drives this runtime."""
 
     async def aclose(self) -> None:
-        """Forget everything, as a machine does that loses its power."""
+        """Drop all pods and containers at once, as in a power loss."""
         self._pods.clear()
         self._containers.clear()
         self._timers = Timers()
 
     def shortcoming(self) -> str:
-        """Nothing: a script can do all that it says."""
+        """Return "": there is no limitation to report."""
         return ""
 
     def handles(self, handler: str) -> bool:
-        """Any: nothing runs."""
+        """Return True: every RuntimeClass handler can be simulated."""
         return True
 
     def next_due(self) -> float:
@@ -130,11 +130,11 @@ class SimulatedRuntime:
         return self._timers.due_at
 
     def advance(self, now: float) -> None:
-        """Let scripted changes happen in the order of their times, then of their planning."""
+        """Apply the scripted changes that are due, by time and then in scheduling order."""
         self._now = now
         self._timers.fire(now)
 
-    # Facts
+    # Queries
 
     def sandboxes(self) -> Sequence[SandboxStatus]:
         """Return all pods in the order in which they were run."""
@@ -151,7 +151,7 @@ class SimulatedRuntime:
         return [container.status for container in pod.containers] if pod is not None else ()
 
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
-        """A pull and its failure are the pod's own; what was pulled is there for all."""
+        """Return an image's status; pulls and failures are per pod, pulled images are shared."""
         pod = self._pods.get(pod_uid)
         own = pod.pulls.get(image.image) if pod is not None and pod.pulls else None
         return own or self._images.get(image.image, _ABSENT)
@@ -159,7 +159,7 @@ class SimulatedRuntime:
     def scripted_probe(
         self, container_id: str, kind: ProbeKind, now: float
     ) -> ScriptedProbe | None:
-        """Answer by ``set_probe`` first, then by the script, with how long that holds."""
+        """Return the probe result that ``set_probe`` forced, or else the script's."""
         container = self._containers.get(container_id)
         if container is None or container.status.state is not ContainerState.RUNNING:
             return ScriptedProbe(False, _INF, "container is not running")
@@ -173,11 +173,11 @@ class SimulatedRuntime:
         return ScriptedProbe(ready, _INF if ready else container.ready_at, "simulated: not yet")
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, ContainerStats]:
-        """Nothing is used: there is no process."""
+        """Return no usage: simulated containers have no processes."""
         return {}
 
     async def read_log(self, container_id: str, query: LogQuery) -> AsyncGenerator[bytes, None]:
-        """A line for the start and one for the end."""
+        """Yield the simulated log: one line for the container's start and one for its exit."""
         written = 0
         while container_id in self._containers:
             status = self._containers[container_id].status
@@ -192,7 +192,7 @@ class SimulatedRuntime:
     # Commands
 
     async def run_sandbox(self, config: SandboxConfig, now: float) -> None:
-        """Keep the pod's annotations, which script it, and make it ready after its delay."""
+        """Create the sandbox, which becomes ready after its scripted delay."""
         status = SandboxStatus(
             config.pod_uid, config.namespace, config.name, config.ip, SandboxState.STARTING, now
         )
@@ -208,7 +208,7 @@ class SimulatedRuntime:
         self._after(self._duration_s(stage), now, ready)
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
-        """End every run that has not exited with 137, at once."""
+        """Stop the sandbox; its remaining containers exit at once with code 137."""
         pod = self._pods.get(pod_uid)
         if pod is not None:
             for container in pod.containers:
@@ -217,7 +217,7 @@ class SimulatedRuntime:
             self._changed(pod_uid)
 
     async def remove_sandbox(self, pod_uid: str) -> None:
-        """Forget the pod and its runs without a call of the listener."""
+        """Remove the pod and its containers, without notifying the listener."""
         pod = self._pods.pop(pod_uid, None)
         if pod is not None:
             for container in pod.containers:
@@ -226,7 +226,7 @@ class SimulatedRuntime:
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
     ) -> None:
-        """Pull by the script of image and pod."""
+        """Simulate an image pull, using the image's script and the pod's annotations."""
         pod, name = self._pods[pod_uid], image.image
         script = annotated(self._for_image(name), pod.annotations)
         pulls = pod.pulls = pod.pulls or {}
@@ -239,7 +239,7 @@ class SimulatedRuntime:
                 text = f'failed to pull and unpack image "{name}": {why}'
                 pulls[name] = ImageStatus(ImageState.FAILED, "", "ErrImagePull", text, at)
             else:
-                # What takes a login is not lent to pods that have none.
+                # An image that needs credentials is not shared with other pods.
                 pulls.pop(name, None)
                 kept = pulls if script.login else self._images
                 kept[name] = ImageStatus(ImageState.PRESENT, f"simulated://{name}")
@@ -249,7 +249,7 @@ class SimulatedRuntime:
         self._after(self._duration_s(script.pull), now, pulled)
 
     async def create_container(self, config: ContainerConfig, now: float) -> str:
-        """Fix the run's script: default, image and annotations, the last win."""
+        """Create a container; annotations override its image's script or the default script."""
         pod = self._pods.get(config.pod_uid)
         if pod is None or pod.status.state is not SandboxState.READY:
             raise RuntimeRefused("CreateContainerError", "the pod's sandbox is not ready")
@@ -276,9 +276,9 @@ class SimulatedRuntime:
         return container_id
 
     async def start_container(self, container_id: str, now: float) -> None:
-        """Plan the run: its start, when it is ready, and its end if it has one.
+        """Schedule the container's scripted start, readiness and exit.
 
-        Nothing is raised; a start that fails by the script is a run that EXITED with 128.
+        Never raises: after a scripted start failure, the container is EXITED with code 128.
         """
         container = self._containers[container_id]
         script = container.script
@@ -302,7 +302,7 @@ class SimulatedRuntime:
         self._after(self._duration_s(script.start), now, started)
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
-        """End it when the script says, with 137 if that is beyond ``grace_s``."""
+        """Stop the container after its scripted delay, or with code 137 after ``grace_s``."""
         container = self._containers.get(container_id)
         if container is None:
             return
@@ -311,7 +311,7 @@ class SimulatedRuntime:
         self._after(min(wanted_s, grace_s), now, lambda at: self._exit(container, code, at))
 
     async def remove_container(self, container_id: str) -> None:
-        """Forget a run that has exited; its followers' logs end."""
+        """Remove an exited container, and end any log streams that follow it."""
         container = self._containers.get(container_id)
         if container is not None and container.status.state is ContainerState.EXITED:
             self._forget(container)
@@ -327,7 +327,7 @@ class SimulatedRuntime:
     async def open_session(
         self, container_id: str, config: SessionConfig
     ) -> AsyncGenerator[Session, None]:
-        """Answer any command as the script says; who attaches hears the log until the end."""
+        """Open an exec session with scripted output, or an attach session that follows the log."""
         container = self._containers.get(container_id)
         if container is None or container.status.state is not ContainerState.RUNNING:
             raise RuntimeRefused("NotRunning", "container is not running")
@@ -340,16 +340,16 @@ class SimulatedRuntime:
             yield SimulatedSession(said, 0)
         await said.aclose()
 
-    # Fault verbs
+    # Fault injection
 
     def crash_container(
         self, container_id: str, now: float, exit_code: int = 1, reason: str = ""
     ) -> None:
-        """End a running container as by its own fault (137 with OOMKilled, 139, 1 …)."""
+        """Make a running container exit as if it crashed (137 with OOMKilled, 139, 1 …)."""
         self._exit(self._containers[container_id], exit_code, now, reason)
 
     def set_probe(self, container_id: str, kind: ProbeKind, success: bool | None) -> None:
-        """Decide a probe's answer from now on; None gives it back to the script."""
+        """Force a probe's result from now on; None restores the scripted result."""
         container = self._containers[container_id]
         container.overrides = container.overrides or {}
         if success is None:

@@ -41,14 +41,14 @@ BRIEFLY, FOR_EVER = Stage(0.1), Stage(float("inf"))
 
 @frozen
 class Script:
-    """After ``run`` it exits with ``exit_code``; inf: it runs until it is stopped.
+    """The behaviour of a simulated container, as one ``Stage`` per lifecycle step.
 
-    Without ``run`` init containers and those of Jobs and hooks end at once (``BRIEFLY``), and
-    others never.
-    An image with a ``login`` (``user:password``) is pulled only for pods that have that secret.
-    A failing ``run`` ends with 1. ``ready`` is when startup and readiness probes begin to succeed
-    after the start; a failing one never does. ``unhealthy_after_s``: when liveness fails.
-    ``exec_output`` and ``exec_exit_code`` answer every command that somebody runs in it.
+    - ``run``: how long it runs (inf: until stopped). It exits with ``exit_code``, or 1 on failure.
+      If None, init, Job and hook containers exit quickly (``BRIEFLY``) and others never do.
+    - ``ready``: the delay until startup and readiness probes pass; on failure they never do.
+    - ``unhealthy_after_s``: the delay until the liveness probe fails.
+    - ``login``: the ``user:password`` that a pod's pull secret needs for this image.
+    - ``exec_output``, ``exec_exit_code``: the result of every exec session.
     """
 
     sandbox: Stage = Stage()
@@ -76,7 +76,7 @@ _STAGES = {
 
 
 def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
-    """Apply a pod's annotations; one that makes no sense is ignored."""
+    """Return the script with a pod's annotations applied; invalid ones are ignored."""
     for key, text in annotations:
         if not key.startswith(ANNOTATION_PREFIX):
             continue
@@ -123,6 +123,6 @@ def runs_to_completion(pod: dict[str, Any]) -> bool:
 
 
 def of_init_container(annotations: Iterable[tuple[str, str]]) -> Iterable[tuple[str, str]]:
-    """Return those that count for init containers, whose ends have names of their own."""
+    """Return an init container's annotations: ``init-*`` replace ``run-s`` and ``exit-code``."""
     ends = (f"{ANNOTATION_PREFIX}run-s", f"{ANNOTATION_PREFIX}exit-code")
     return ((key.replace("/init-", "/"), text) for key, text in annotations if key not in ends)

@@ -6,30 +6,30 @@ import anyio
 
 
 class SimulatedSession:
-    """It ends with ``exit_code`` once ``said`` has ended."""
+    """A session that outputs the data from ``said``, then exits with ``exit_code``."""
 
     def __init__(self, said: AsyncGenerator[bytes, None], exit_code: int) -> None:
         self._said = said
         self.exit_code = exit_code
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give it as stdout."""
+        """Yield the scripted output as stdout."""
         async for data in self._said:
             yield "stdout", data
 
     async def write(self, data: bytes) -> int:
-        """Take it all."""
+        """Discard the input, and report all of it as written."""
         await anyio.lowlevel.checkpoint()
         return len(data)
 
     def end_input(self) -> None:
-        """Nobody reads it."""
+        """Do nothing: a simulated session ignores its input."""
 
     def resize(self, columns: int, rows: int) -> None:
-        """There is no terminal."""
+        """Do nothing: a simulated session has no terminal."""
 
 
 async def scripted(text: str) -> AsyncGenerator[bytes, None]:
-    """Say a text at once."""
+    """Yield ``text`` as a single chunk of bytes, unless it is empty."""
     if text:
         yield text.encode()

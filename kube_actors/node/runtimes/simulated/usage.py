@@ -1,8 +1,7 @@
 """Resource usage of simulated containers, from pod annotations or requests. Pure.
 
-``simulate.kube-actors.dev/cpu: 250m`` and ``…/memory: 64Mi`` are what each container of the pod
-uses from now on; whoever annotates the pod anew changes its load. Without them a container uses
-what it requests.
+``simulate.kube-actors.dev/cpu: 250m`` and ``…/memory: 64Mi`` set the usage of each container in the
+pod, so updating them changes its load. Without them, a container uses what it requests.
 """
 
 from typing import Any
@@ -14,7 +13,7 @@ SCRIPTED, REQUESTED = "scripted", "requested"
 
 
 def simulated_usage(pod: dict[str, Any]) -> tuple[str, dict[str, tuple[float, int]]]:
-    """Return where the numbers come from, and by container its cores of CPU and its bytes."""
+    """Return the usage's source (scripted or requested), and cores and bytes per container."""
     annotations = pod["metadata"].get("annotations") or {}
     said = {
         resource: annotations[ANNOTATION_PREFIX + resource]
@@ -31,7 +30,7 @@ def simulated_usage(pod: dict[str, Any]) -> tuple[str, dict[str, tuple[float, in
 
 
 def _amount(text: str | int) -> float:
-    """Read a quantity; what makes no sense is nothing, as in every annotation of a script."""
+    """Parse a quantity; an invalid one counts as 0."""
     try:
         return parse_quantity(text).nano / 1e9
     except MalformedQuantity:

@@ -1,9 +1,9 @@
 """Container sandboxes of the process runtime, in three implementations.
 
-``MountedPlace`` has namespaces of its own, where volumes lie at their true paths; ``LinkedPlace``
-is a directory with links to them, for kernels that refuse the first. Neither needs root or images:
-the machine's programs are there in both. ``Isolation`` knows which it is here. ``BundlePlace`` is
-an image's, by runc or crun.
+``MountedPlace`` uses Linux namespaces and mounts volumes at their real paths. ``LinkedPlace``, the
+fallback if the kernel denies namespaces, is a directory with symbolic links to the volumes. Both
+run host programs and need neither root nor images; ``Isolation`` detects which to use.
+``BundlePlace`` runs an OCI image with runc or crun.
 """
 
 from kube_actors.node.runtimes.process.sandbox.bundle import BundlePlace, oci_program, oci_version

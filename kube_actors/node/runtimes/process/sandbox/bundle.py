@@ -1,7 +1,7 @@
-"""A container from an image, by runc or crun: a bundle of the OCI Runtime Specification 1.0.
+"""Runs a container from an image with runc or crun, as an OCI Runtime Specification 1.0 bundle.
 
-The runtime stays in the foreground and stands in for the program, so all else is as for a process.
-It runs inside our namespaces for the container: nothing of it outlives them, however it dies.
+The OCI runtime stays in the foreground as the program's proxy, so it is managed like any other
+process. It runs inside the namespaces that we create for the container, so nothing outlives them.
 """
 
 import hashlib
@@ -29,7 +29,8 @@ from kube_actors.serialization import remove_tree
 _WITHOUT_CGROUPS = {"runc": "--rootless=true", "crun": "--cgroup-manager=disabled"}
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _RUN = ("--log", "log", "--log-format", "json", "run", "--no-new-keyring")
-# A container that its kubelet stopped waiting for counts as running while it is still being made.
+# Wait for the PID file: after a cancelled start, a container counts as running while it is still
+# being created.
 _ONCE_MADE = ("sh", "-c", 'until [ -e pid ]; do sleep 0.01; done; exec "$@"', "sh")
 _USUAL = (
     ("/dev", "tmpfs", "tmpfs", "nosuid,mode=755,size=65536k"),
@@ -39,7 +40,7 @@ _USUAL = (
 
 
 def oci_program(handler: str) -> str | None:
-    """Find what a handler stands for on this machine: ``runc``, ``crun``, or ``oci`` for either."""
+    """Return the path of the OCI runtime for ``runc``, ``crun`` or ``oci`` (either), or None."""
     path = f"{os.environ.get('PATH', os.defpath)}:{_PATH}"
     found = (shutil.which(name, path=path) for name in _WITHOUT_CGROUPS if handler in (name, "oci"))
     return next(filter(None, found), None)
@@ -47,10 +48,10 @@ def oci_program(handler: str) -> str | None:
 
 @cache
 def oci_version(handler: str) -> str:
-    """Ask a handler's program for its version; "" if there is none, or it does not say."""
+    """Return the version of a handler's OCI runtime, or "" if it is missing or unknown."""
     if program := oci_program(handler):
         with suppress(OSError, IndexError, subprocess.SubprocessError):
-            # Even for this crun makes the directory of its state, unless that is there.
+            # Pass an existing --root: crun creates its state directory even for --version.
             asked = [program, "--root", "/", "--version"]
             return subprocess.check_output(asked, text=True, timeout=5).split()[2]
     return ""
@@ -61,7 +62,10 @@ def _propagation(mounts: Sequence[Mount]) -> str:
 
 
 class BundlePlace:
-    """``directory`` is its own, ``program`` the runtime's. Raises RuntimeRefused, OSError."""
+    """A container sandbox as an OCI bundle in ``directory``, run by ``program`` (runc or crun).
+
+    Raises RuntimeRefused, OSError.
+    """
 
     env: Mapping[str, str] = {"PATH": _PATH}
 
@@ -89,7 +93,7 @@ class BundlePlace:
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
     ) -> ProcessGroup:
-        """Write the bundle and start the runtime, behind its gate."""
+        """Write the bundle and spawn the OCI runtime, paused until released."""
         spec = self._spec() | {"process": self._process(argv, env, stdin)}
         (self._directory / "config.json").write_bytes(orjson.dumps(spec))
         order = self._order(*_RUN, "--pid-file", "pid", "container")
@@ -110,14 +114,14 @@ class BundlePlace:
         running: ProcessGroup,
         stdin: Stdin = Stdin.NOTHING,
     ) -> ProcessGroup:
-        """Have the runtime run another program in there, as it ran the first."""
+        """Spawn a command in the running container, using the OCI runtime's ``exec``."""
         process = orjson.dumps(self._process(argv, env, stdin))
-        # By its content: a probe is the same for ever.
+        # Name the file by its hash, so that repeated probes reuse one file.
         name = f"{hashlib.sha256(process).hexdigest()}.json"
         (staged := self._directory / f"{threading.get_ident()}.new").write_bytes(process)
         staged.replace(self._directory / name)
         terminal = ("--tty",) * (stdin is Stdin.TERMINAL)
-        # With a log of its own runc says what went wrong without time and level.
+        # With --log, runc prints errors without a timestamp and level.
         order = self._order("--log", os.devnull, "exec", *terminal, "--process", name, "container")
         order["argv"][:0] = _ONCE_MADE
         order["detached"] = not terminal
@@ -131,7 +135,7 @@ class BundlePlace:
         return (self._directory / "pid").exists()
 
     def has_ended(self, runtime: ProcessGroup) -> bool:
-        """Check whether the program has been there and is gone, by the runtime's own ``/proc``."""
+        """Check in the OCI runtime's ``/proc`` whether the program has started and exited."""
         with suppress(OSError, ValueError):
             pid = int((self._directory / "pid").read_text())
             processes = Path(f"/proc/{runtime.pid}/root/proc")
@@ -139,7 +143,7 @@ class BundlePlace:
         return False
 
     def failure(self) -> str:
-        """Say, once the runtime has ended, why it could not start the program; "" if it could."""
+        """Return the exited OCI runtime's error if it failed to start the program, else ""."""
         with suppress(OSError, LookupError, ValueError):
             if not self.is_made():
                 last = (self._directory / "log").read_text(errors="replace").splitlines()[-1]
@@ -147,7 +151,7 @@ class BundlePlace:
         return ""
 
     def remove(self) -> None:
-        """Take the bundle off the disk, with all that the container wrote."""
+        """Delete the bundle, including everything that the container wrote."""
         remove_tree(self._directory)
 
     def _order(self, *arguments: str) -> dict[str, Any]:

@@ -22,9 +22,9 @@ _WITH_USERS = (
 
 
 class Isolation:
-    """``auto`` takes namespaces where the kernel gives them, ``none`` never asks for any.
+    """A runtime's isolation mode: ``auto`` uses namespaces if the kernel allows, ``none`` never.
 
-    ``launcher`` is None without them. Raises ValueError for any other word.
+    ``launcher`` is None without namespaces. Raises ValueError for any other mode.
     """
 
     def __init__(self, wanted: str, inside: Sequence[str] = ()) -> None:
@@ -35,7 +35,7 @@ class Isolation:
         self.refused = ""
 
     async def open(self) -> None:
-        """See that containers can be started: somebody may have killed the launcher."""
+        """Start the launcher if it is not running; disable isolation if its first start fails."""
         if self.launcher is not None and not self.launcher.running:
             refused = await self.launcher.open()
             if refused and not self._proven:
@@ -44,12 +44,12 @@ class Isolation:
 
     @property
     def enforces(self) -> frozenset[str]:
-        """The fields of a pod that are followed for these namespaces."""
+        """The pod fields that the available namespaces can enforce."""
         if self.launcher is None:
             return frozenset()
         return frozenset((*_ISOLATED, *(_WITH_USERS if "users" in self.launcher.can else ())))
 
     def close(self) -> None:
-        """End the launcher; what it started goes on."""
+        """Stop the launcher; the containers that it started keep running."""
         if self.launcher is not None:
             self.launcher.close()

@@ -1,8 +1,8 @@
-"""How a process finds the cluster it runs in: a kubeconfig where clients look for one.
+"""Writes an in-cluster kubeconfig for a container that has no mount namespace.
 
-Clients expect a pod's token at ``/var/run/secrets/kubernetes.io/serviceaccount``, which is the
-host's here (see ``root``). So its own home has ``.kube/config`` with the paths that are meant. The
-token is named, not copied: it is renewed.
+Clients expect a pod's token at ``/var/run/secrets/kubernetes.io/serviceaccount``, but here that is
+a host path (see ``linked``). So ``.kube/config`` in the container's home gives the actual paths. It
+refers to the token file rather than copying it, because the token is renewed.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,7 +21,7 @@ PLACE = "/var/run/secrets/kubernetes.io/serviceaccount"
 def write_kubeconfig(
     root: Path, mounts: Sequence[Mount], namespace: str, env: Mapping[str, str]
 ) -> None:
-    """Write ``.kube/config`` below a container's root if it has a token and the API an address."""
+    """Write ``.kube/config`` below ``root`` if the container has a token and an API address."""
     place, host = f"{root}{PLACE}", env.get("KUBERNETES_SERVICE_HOST")
     if not host or not any(mount.container_path == PLACE for mount in mounts):
         return
@@ -40,6 +40,6 @@ def write_kubeconfig(
         "contexts": [{"name": "own", "context": context}],
         "current-context": "own",
     }
-    # What a volume has put there is the pod's own.
+    # Do not overwrite a file that one of the pod's volumes provides.
     with suppress(OSError):
         write_new(root, (".kube", "config"), orjson.dumps(config), 0o600)

@@ -1,7 +1,7 @@
 """Launcher client: requests new processes and waits until they are ready to exec.
 
-Starting is synchronous, as in ``group``, and done in threads: no cancellation can come between a
-process and the record of it.
+As in ``group``, starting is synchronous (it runs in threads), so cancellation cannot leave a
+process spawned but unrecorded.
 """
 
 import marshal
@@ -34,14 +34,15 @@ from {_PACKAGE}.orders import main
 main()
 """
 Joined = Sequence[tuple[int, tuple[str, ...]]]
-"""Descriptors of processes or of namespaces, each with the namespaces that are to be shared."""
+"""The namespaces to join: pairs of a pidfd or namespace descriptor, and namespace types."""
 _ANSWER_S_MAX = 30.0
 
 
 class Launcher:
-    """One per runtime; its process ends with this one, however this one ends.
+    """Client of a runtime's launcher process, which exits whenever our process does.
 
-    ``inside`` is a command to run it by. ``can`` has ``users`` and ``pid`` where there are such.
+    ``inside`` is a command prefix to run it with. ``can`` contains ``users`` if it can switch
+    users, and ``pid`` if it can create PID namespaces.
     """
 
     def __init__(self, inside: Sequence[str] = ()) -> None:
@@ -56,11 +57,11 @@ class Launcher:
 
     @property
     def running(self) -> bool:
-        """Return whether it takes orders."""
+        """Check whether the launcher is running and accepts requests."""
         return self._ready and self._popen is not None and self._popen.poll() is None
 
     async def open(self) -> str:
-        """Start it; return why the kernel does not let it work, "" if it does."""
+        """Start the launcher; return the reason if it cannot work here, or "" on success."""
         async with self._opening:
             if self.running:
                 return ""
@@ -80,7 +81,7 @@ class Launcher:
             return ""
 
     def close(self) -> None:
-        """End it; what it started goes on."""
+        """Stop the launcher; the processes that it started keep running."""
         self._ready = False
         if self._popen is not None:
             self._popen.kill()
@@ -97,7 +98,7 @@ class Launcher:
         joined: Joined = (),
         holder: "LaunchedProcess | None" = None,
     ) -> ProcessGroup:
-        """Start a program behind its gate, if its ``holder`` gets ready too.
+        """Spawn a paused program; wait until it and its pause process ``holder`` are ready.
 
         Raises RuntimeRefused, OSError.
         """
@@ -113,7 +114,7 @@ class Launcher:
     def begin(
         self, order: Mapping[str, Any], stdin: Stdin, joined: Joined = ()
     ) -> tuple[ProcessGroup, "LaunchedProcess"]:
-        """Have a process forked, which makes itself ready meanwhile. Raises OSError."""
+        """Ask the launcher to fork a process, without waiting for its setup. Raises OSError."""
         joined = [(descriptor, names) for descriptor, names in joined if names]
         launched: list[LaunchedProcess] = []
 
@@ -125,14 +126,14 @@ class Launcher:
         return ProcessGroup(spawn, stdin), launched[0]
 
     def ask(self, order: Mapping[str, Any], descriptors: Sequence[int] = ()) -> list[int]:
-        """Send one order and return its answer. Raises OSError with the launcher's reason."""
+        """Send one request and return the PIDs that it forked. Raises OSError if it fails."""
         with self._asking:
             return self._ask(order, descriptors)
 
     def _ask(self, order: Mapping[str, Any], descriptors: Sequence[int]) -> list[int]:
         if self._orders is None:
             raise OSError("the launcher of this node's containers is not running")
-        # An environment may be larger than any message.
+        # Pass the request in a memfd: an environment may exceed the socket's message size.
         with open(memfd_create("order"), "w+b") as file:
             marshal.dump(dict(order), file)
             file.flush()
@@ -187,7 +188,7 @@ class Launcher:
 
 
 class LaunchedProcess:
-    """A child of this process that another has started; at ``report`` it says how that went."""
+    """A child that the launcher forked for us; it sends its setup result on the ``report`` pipe."""
 
     def __init__(self, pid: int, report: int = -1) -> None:
         self.pid = pid
@@ -195,7 +196,7 @@ class LaunchedProcess:
         self._report, self._refusal = report, ""
 
     def refusal(self) -> str:
-        """Wait until it is ready, and close its report; say why it will not be, "" if it is."""
+        """Wait for the process's setup to finish; return its error, or "" on success."""
         report, self._report = self._report, -1
         if report >= 0:
             with open(report, "rb", buffering=0) as lines:
@@ -207,11 +208,11 @@ class LaunchedProcess:
         return self._refusal
 
     def poll(self) -> int | None:
-        """Reap it if it has ended: its exit code, negative for a signal."""
+        """Return the exit code (negative for a signal) if the process has exited, else None."""
         return self._reap(os.WNOHANG)
 
     def wait(self, timeout: float | None = None) -> int:
-        """Wait for its end. Raises subprocess.TimeoutExpired."""
+        """Wait for the process to exit and return its code. Raises subprocess.TimeoutExpired."""
         if self._code is None and timeout is not None:
             handle = pidfd_open(self.pid)
             try:
@@ -226,7 +227,7 @@ class LaunchedProcess:
         return code
 
     def kill(self) -> None:
-        """Send it SIGKILL; it is ours until it is reaped, so its number is no other's."""
+        """Send SIGKILL, unless the process was reaped and its PID may have been reused."""
         if self._code is None:
             os.kill(self.pid, 9)
 
@@ -235,7 +236,7 @@ class LaunchedProcess:
             try:
                 pid, status = os.waitpid(self.pid, options)
             except ChildProcessError:
-                # Somebody else in this process waits for every child: how it ended is lost.
+                # Other code in our process reaped the child, so its exit status is lost.
                 pid, status = self.pid, 0
             if pid:
                 self._code = os.waitstatus_to_exitcode(status)

@@ -1,9 +1,9 @@
 """Fallback sandbox without a mount namespace: a directory with symbolic links to volumes.
 
-Where nobody may mount, the convention is: a container's root is a directory of its own,
-its working directory lies in it, ``KUBE_ACTORS_ROOT`` names it, and a volume mounted at
-``/etc/web`` is the symbolic link ``$KUBE_ACTORS_ROOT/etc/web``. A program that opens
-``etc/web/x`` (relative) or ``$KUBE_ACTORS_ROOT/etc/web/x`` finds it; ``/etc/web/x`` is the host's.
+Each container gets a root directory, named by ``KUBE_ACTORS_ROOT``, that contains its working
+directory. A volume mounted at ``/etc/web`` is the symbolic link ``$KUBE_ACTORS_ROOT/etc/web``. A
+program finds it as ``etc/web/x`` (relative) or ``$KUBE_ACTORS_ROOT/etc/web/x``; ``/etc/web/x`` is a
+host path.
 """
 
 import os
@@ -50,7 +50,7 @@ class LinkedPlace:
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
     ) -> ProcessGroup:
-        """Start it in the working directory. Raises RuntimeRefused when there is no such one."""
+        """Spawn the program in its working directory. Raises RuntimeRefused if it is not found."""
         program = find_program(argv[0], self._root, self._directory, env)
         return ProcessGroup(behind_shell([program, *argv[1:]], self._directory, env), stdin)
 
@@ -61,11 +61,11 @@ class LinkedPlace:
         running: ProcessGroup,
         stdin: Stdin = Stdin.NOTHING,
     ) -> ProcessGroup:
-        """Start it as the container's own: they share the machine and a directory."""
+        """Spawn an exec command just like the main program: there are no namespaces to join."""
         return self.start(argv, env, stdin)
 
     def termination_message(self) -> str:
-        """Return the start of what the program left at the path that the pod names."""
+        """Return the last ``MESSAGE_BYTES_MAX`` bytes of the container's termination log."""
         config = self._config
         try:
             base, parts = place_of(self._root, config.mounts, config.termination_message_path)
@@ -77,7 +77,7 @@ class LinkedPlace:
             return ""
 
     def remove(self) -> None:
-        """Take the root with its links off the disk."""
+        """Delete the container's root directory and its links."""
         remove_tree(self._root)
 
 
@@ -95,7 +95,7 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
                 place_link(base, parts, mount.host_path)
             placed.append(mount)
         base, parts = place_of(root, placed, working_dir)
-        # A link in a volume is the pod's own and may be followed as far as it stays there.
+        # Links that the pod made in a volume may be followed if they stay inside it.
         if parts or base != root:
             inside_of(base, parts)
     except Escapes as error:
@@ -104,10 +104,9 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
 
 
 def place_of(root: Path, mounts: Sequence[Mount], path: str) -> tuple[Path, tuple[str, ...]]:
-    """Return in which directory of ours a path of the container lies, and where below it.
+    """Map a container path to a host directory (root or volume) and the components below it.
 
-    Only our own links to volumes are followed that way, none that the container made. Raises
-    Escapes.
+    Only the volume mounts are considered, never links that the container created. Raises Escapes.
     """
     parts = parts_below(path)
     found, depth = root, 0
@@ -127,7 +126,7 @@ def inside(root: Path, path: str) -> Path:
 
 
 def find_program(name: str, root: Path, directory: Path, env: Mapping[str, str]) -> str:
-    """Return what to execute: a mounted file goes before the host's. Raises RuntimeRefused."""
+    """Find an executable, preferring a mounted file over the host's. Raises RuntimeRefused."""
     if "/" in name:
         places = (inside(root, name), Path(name)) if name.startswith("/") else (directory / name,)
         found = next(filter(None, map(shutil.which, map(str, places))), None)

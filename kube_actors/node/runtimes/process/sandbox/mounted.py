@@ -1,8 +1,8 @@
-"""A container in namespaces of its own: its mounts, its processes, its name, its user.
+"""Container sandbox with its own mount, PID, UTS and user namespaces.
 
-The machine's directories are there, read-only, in place of an image; volumes lie at their true
-paths. The root is a directory on the disk, so what a program writes beside its volumes takes no
-memory. The mounts are made by the ``launcher`` for each run, and end with its last process.
+The host's directories are mounted read-only instead of an image, and volumes are at their real
+paths. The root is a directory on disk, so writes outside volumes use no memory. The ``launcher``
+creates the mounts for each run; they disappear when its last process exits.
 """
 
 import os
@@ -26,7 +26,7 @@ from kube_actors.node.runtimes.security import (
 )
 from kube_actors.serialization import remove_tree
 
-# Of these a container has its own; everything else of the machine is there, read-only.
+# A container gets its own copy of these; all other host directories are mounted read-only.
 _PRIVATE = ("dev", "proc", "run", "sys", "tmp")
 _OURS = tuple({sys.prefix, sys.base_prefix, str(Path(__file__).parents[5])})
 _OF_PROGRAMS = ("bin", "sbin", "lib", "lib64", "libexec", "pyvenv.cfg")
@@ -34,10 +34,10 @@ _OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 
 
 class MountedPlace:
-    """``directory`` is its own; ``hidden`` is the machine's that no pod sees.
+    """A namespaced container sandbox in ``directory``; the host path ``hidden`` is masked.
 
-    Among real images it is ``bare``: of the machine it has programs and libraries, and the files
-    that its image names. Raises RuntimeRefused, OSError.
+    In a pod with OCI images it is ``bare``: it sees only the host's programs and libraries, and the
+    files that its catalogue image names. Raises RuntimeRefused, OSError.
     """
 
     env: Mapping[str, str] = {"HOME": "/", "TMPDIR": "/tmp", "KUBE_ACTORS_ROOT": "/"}
@@ -84,7 +84,7 @@ class MountedPlace:
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
     ) -> ProcessGroup:
-        """Build the root around a new process that waits to become the program."""
+        """Spawn the container's process and build its root; it is paused until released."""
         order = {**self._root, **self._program, "argv": list(argv), "env": dict(env)}
         return self._pod.start(self._config, order, stdin)
 
@@ -95,17 +95,17 @@ class MountedPlace:
         running: ProcessGroup,
         stdin: Stdin = Stdin.NOTHING,
     ) -> ProcessGroup:
-        """Join the namespaces of the container's program, and be whom that is."""
+        """Spawn an exec command in the container's namespaces, as the container's user."""
         order = {**self._program, "argv": list(argv), "env": dict(env)}
         return self._pod.launcher.start(order, stdin, self._pod.beside(running))
 
     def remove(self) -> None:
-        """Take root, layers and message off the disk."""
+        """Delete the container's root, overlay layers and termination log."""
         remove_tree(self._directory)
 
 
 def _identity(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]:
-    """Without root there is one user only; he can have any number, though."""
+    """Return the launcher's user and privilege settings; without root, the UID is only mapped."""
     uid, gid, held = user.uid, user.gid, asked.capabilities
     return {
         **({"become": (uid, gid, list(user.groups))} if has_users else {"appear_as": (uid, gid)}),
@@ -120,17 +120,17 @@ def _directories() -> list[str]:
 
 
 def _programs(named: Sequence[str]) -> list[str]:
-    """Return where the machine has programs and what they are linked with, this Python too."""
+    """Return the host paths of programs and libraries, including this Python installation."""
     pythons = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix))
     tops = dict.fromkeys(("/", "/usr", "/usr/local", *pythons))
     every = [*(Path(top, name) for top in tops for name in _OF_PROGRAMS), *map(Path, _OF_LINKING)]
-    # The links at the top are there anyway.
+    # Skip top-level symbolic links: the launcher recreates them anyway.
     found = [e for e in every if e.exists() and not (len(e.parts) == 2 and e.is_symlink())]
     files = (Path(each) for each in named if each.startswith("/") and os.path.isfile(each))
     return [*map(str, (*found, *(e for e in files if set(e.parents).isdisjoint(every))))]
 
 
 def _is_private(path: str) -> bool:
-    """Return whether a path of the machine lies where a container has its own."""
+    """Check whether a host path is below a directory that containers replace, such as /tmp."""
     parts = Path(path).parts
     return len(parts) > 2 and parts[0] == "/" and parts[1] in _PRIVATE and Path(path).exists()

@@ -1,9 +1,9 @@
 """A pod's Linux namespaces, held open by pause processes that wait for EOF on a pipe.
 
-Such a holder is the first process of a container, as with ``docker run --init``: the program takes
-signals as anywhere else, and when the pipe ends, however that comes, the kernel kills all in there.
-It has no files and no rights, for a container that may trace processes can make it do anything.
-What outlasts a run needs no process: a descriptor holds the IPC namespace, a path the network.
+A pause process ("holder") is PID 1 of its container, as with ``docker run --init``. The program
+thus handles signals normally, and when the pipe closes for any reason, the kernel kills the whole
+PID namespace. It has no files or privileges, because a container with ptrace could control it. The
+IPC and network namespaces outlive containers: a descriptor and a path keep them open.
 """
 
 import os
@@ -25,9 +25,9 @@ _SHARED_BYTES = 64 << 20
 
 
 class PodNamespaces:
-    """``network`` is the path of its network namespace, "" for the machine's.
+    """A pod's namespaces; ``network`` is its network namespace's path, or "" for the host's.
 
-    The runtime takes holders out of ``unwatched``, and reaps them.
+    New pause processes are put in ``unwatched``, from which the runtime takes and reaps them.
     """
 
     def __init__(self, launcher: Launcher, config: SandboxConfig, network: str) -> None:
@@ -47,7 +47,7 @@ class PodNamespaces:
         self.shared_memory = Mount("/dev/shm", shm.place if self._ipc else Path("/dev/shm"))
 
     def _remember(self) -> None:
-        """A launcher that was killed takes what was in memory from containers that start later."""
+        """Mount the pod's tmpfs volumes; a restarted launcher mounts new, empty ones."""
         group = self._config.fs_group if "users" in self.launcher.can else None
         for volume in self._memory:
             volume.place.mkdir(parents=True, exist_ok=True)
@@ -57,24 +57,25 @@ class PodNamespaces:
         self._remembered = self.launcher.lives
 
     def forget(self) -> None:
-        """Give back what the pod has in memory."""
+        """Unmount the pod's tmpfs volumes."""
         for volume in self._memory:
             with suppress(OSError):
                 self.launcher.ask({"forget": str(volume.place)})
 
     @property
     def alive(self) -> bool:
-        """Return whether a holder is not reaped yet; one ends after all others in its namespace."""
+        """Check whether a pause process is not yet reaped; it exits last in its namespace."""
         return any(each.pidfd >= 0 for each in self._holders.values())
 
     def start(self, config: ContainerConfig, order: dict[str, Any], stdin: Stdin) -> ProcessGroup:
-        """Start a run in the namespaces it is to have, which are made if they are not there.
+        """Spawn a container in its namespaces, creating those that do not exist yet.
 
-        A new holder makes itself ready at the same time. Raises RuntimeRefused, OSError.
+        A new pause process is set up concurrently. Raises RuntimeRefused, OSError.
         """
         if self._remembered != self.launcher.lives:
             self._remember()
-        # Only the pod's own volumes: others would show a mount to every pod, and outlive this one.
+        # Share only the pod's own volumes: elsewhere, a mount would be visible to every pod and
+        # would outlive this one.
         for each in config.mounts:
             if (
                 each.propagation != "None"
@@ -89,7 +90,7 @@ class PodNamespaces:
             name, living = "", self._living("")
         holder, new = (living, None) if living else self._hold(name)
         try:
-            # Not the holder's IPC: a new one may still be in the machine's.
+            # Use the IPC descriptor: a new pause process may still be in the host's namespace.
             joined = ((self._ipc_descriptor, self._ipc), (holder.pidfd, self._pid))
             return self.launcher.start(order | self._in_network, stdin, joined, new)
         except (OSError, RuntimeRefused):
@@ -99,16 +100,16 @@ class PodNamespaces:
             raise
 
     def is_alone(self, config: ContainerConfig) -> bool:
-        """Check whether a container is to see no processes but its own."""
+        """Check whether a container should see only its own processes."""
         return not (self._config.shares_processes or config.target)
 
     def beside(self, running: ProcessGroup) -> Joined:
-        """Return what a program joins that is to run beside a container's own."""
+        """Return the namespaces that an exec command must join to enter a running container."""
         net = ("net",) * bool(self._network)
         return ((running.pidfd, ("mnt", "uts", *self._ipc, *self._pid, *net)),)
 
     def end(self, config: ContainerConfig | None = None) -> None:
-        """Kill whatever is left of a run, or of the whole pod."""
+        """Kill the remaining processes of one container, or by default of the whole pod."""
         for name, holder in list(self._holders.items()):
             if config is None or name == _run(config):
                 holder.kill()
@@ -116,13 +117,13 @@ class PodNamespaces:
             self.close()
 
     def close(self) -> None:
-        """Let the IPC namespace end with the last process in it."""
+        """Release the IPC namespace, so that it is destroyed when its last process exits."""
         if self._ipc_descriptor >= 0:
             os.close(self._ipc_descriptor)
             self._ipc_descriptor = -1
 
     def _sysctls(self) -> list[tuple[str, str]]:
-        """Never those of the machine."""
+        """Return the pod's sysctls, except those for namespaces that it shares with the host."""
         own_net = bool(self._network) and "net" not in self._config.of_node
         asked = self._config.sysctls
         return [each for each in asked if (own_net if each[0].startswith("net.") else self._ipc)]
@@ -132,7 +133,7 @@ class PodNamespaces:
         return holder if holder is not None and holder.pidfd >= 0 else None
 
     def _hold(self, name: str) -> tuple[ProcessGroup, LaunchedProcess | None]:
-        """The pod's first holder makes what all later ones join."""
+        """Start a pause process; the pod's first creates the IPC namespace and sets sysctls."""
         is_first = not self._holders
         self._empty.mkdir(exist_ok=True)
         order = {
@@ -145,7 +146,8 @@ class PodNamespaces:
         }
         joined = () if is_first else ((self._ipc_descriptor, self._ipc),)
         if order["sysctls"]:
-            # One that is refused must not count as the first: the next would leave them out.
+            # Wait for the result: if a failed one counted as first, the next would skip the
+            # sysctls.
             holder, new = self.launcher.start(order, Stdin.PIPE, joined), None
         else:
             holder, new = self.launcher.begin(order, Stdin.PIPE, joined)
@@ -156,7 +158,7 @@ class PodNamespaces:
             try:
                 self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
             except OSError:
-                # First: until it is ready it may have no group to be killed by.
+                # Wait for its setup first: until then it may have no process group to kill.
                 if new:
                     new.refusal()
                 holder.kill()

@@ -8,10 +8,10 @@ from kube_actors.node.runtimes.security import User
 
 
 class Place(Protocol):
-    """One run of a container: its root on the disk, with its volumes.
+    """The sandbox of one container run: its root directory and its volumes.
 
-    ``env`` says where things are in it; it is added to what the container is given anyway.
-    ``user`` is the identity of its processes.
+    ``env`` holds extra environment variables with the sandbox's paths. ``user`` is the identity of
+    its processes.
     """
 
     env: Mapping[str, str]
@@ -29,10 +29,10 @@ class Place(Protocol):
         running: ProcessGroup,
         stdin: Stdin = Stdin.NOTHING,
     ) -> ProcessGroup:
-        """Start another program where the container's own is running. Raises as ``start``."""
+        """Spawn an exec command in the running container. Raises RuntimeRefused, OSError."""
 
     def termination_message(self) -> str:
-        """Return what the program left; only a file of the container's or its volumes' counts."""
+        """Return the termination message, read only from the container's own files or volumes."""
 
     def remove(self) -> None:
-        """Take it off the disk."""
+        """Delete the sandbox's files."""

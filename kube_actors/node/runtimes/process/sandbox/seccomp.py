@@ -7,7 +7,7 @@ from functools import cache
 
 @cache
 def compiled(denied: tuple[str, ...]) -> bytes:
-    """Return the BPF program that refuses these; nothing without the library, or any to refuse."""
+    """Compile a BPF filter that denies these syscalls; b"" if there are none or no libseccomp."""
     if not denied:
         return b""
     try:

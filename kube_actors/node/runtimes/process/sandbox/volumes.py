@@ -1,4 +1,4 @@
-"""All that is mounted into one run of a container, its termination log among it."""
+"""The full set of mounts for one container run, including its termination log."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -10,9 +10,9 @@ MESSAGE_BYTES_MAX = 4096
 
 
 class Volumes:
-    """``mounts`` are by path, outer ones first; the pod's own cover ``defaults``.
+    """A container's ``mounts`` by path, parents first; the pod's own override ``defaults``.
 
-    ``message`` is made as the termination log. Raises RuntimeRefused, OSError.
+    Creates the file ``message`` as the termination log. Raises RuntimeRefused, OSError.
     """
 
     def __init__(
@@ -32,14 +32,14 @@ class Volumes:
 
     @property
     def order(self) -> list[tuple[str, str, str, bool, str]]:
-        """The mounts as the launcher takes them."""
+        """The mounts in the format of a launcher request."""
         return [
             (path, str(each.host_path), str(each.volume or ""), each.read_only, each.propagation)
             for path, each in self.mounts.items()
         ]
 
     def termination_message(self) -> str:
-        """Return the start of what the program wrote to its termination log."""
+        """Return the last ``MESSAGE_BYTES_MAX`` bytes of the container's termination log."""
         try:
             base, name = self._message.parent, self._message.name
             found = read_some(base, (name,), MESSAGE_BYTES_MAX, last=True)
@@ -49,7 +49,7 @@ class Volumes:
 
 
 def clean(path: str) -> str:
-    """Return a container's path from its root. Raises RuntimeRefused."""
+    """Normalize a container path to an absolute one. Raises RuntimeRefused for ``..``."""
     try:
         return "/" + "/".join(parts_below(path))
     except Escapes as error:

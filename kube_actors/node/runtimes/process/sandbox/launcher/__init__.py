@@ -1,13 +1,13 @@
-"""Starts containers in namespaces of their own: a small program beside the node's process.
+"""Launcher: a small helper process that starts containers in new Linux namespaces.
 
-The kernel makes a user namespace only for a process with one thread, and forking a large process is
-slow. So this one, which imports next to nothing, forks in the node's place: what it forks is the
-node's child (``CLONE_PARENT``), builds the container's root around itself, waits at its gate and
-becomes the container's program. A program beside that one joins its namespaces instead.
+The kernel creates a user namespace only for a single-threaded process, and forking a large process
+is slow. So the launcher, which imports almost nothing, forks on the node's behalf. Each new process
+is a child of the node (``CLONE_PARENT``); it builds the container's root, waits to be released, and
+execs the program. An exec command joins the container's namespaces instead.
 
-It has a mount namespace of its own, from which those of containers are copied; volumes in memory
-are mounted there, so that all containers of a pod find the same one. No mount is ever made in the
-machine's own namespace: with the last process the kernel takes all of them away.
+The launcher has its own mount namespace, from which the containers' are copied. In-memory volumes
+are mounted there, so that all containers of a pod share them. Nothing is mounted in the host's
+namespace, so the kernel removes all mounts when the last process exits.
 
-It runs without the packages above this one; ``launching`` is its other end.
+The launcher does not import its parent packages; ``launching`` is its client.
 """

@@ -1,6 +1,6 @@
 """Shim process for a command that runc or crun executes detached in a container.
 
-In the foreground runc would not end before all that the command began has closed its output.
+In the foreground, runc would not exit until all of the command's children had closed their output.
 """
 
 import os
@@ -14,9 +14,9 @@ _PR_SET_CHILD_SUBREAPER = 36
 
 
 def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn:
-    """End as the command does; ``argv`` ends with the container's name.
+    """Run the command detached and exit with its status; ``argv`` ends with the container's name.
 
-    SIGTERM kills the command's group, as soon as there is one: nobody else knows when that is.
+    SIGTERM kills the command's process group as soon as it exists, which only this process knows.
     """
     call_itself("exec")
     check(libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
@@ -27,7 +27,7 @@ def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn
     runtime = os.posix_spawn(program, argv, env, setsigmask=())
     os.closerange(0, 1 << 20)
     if status := os.waitpid(runtime, 0)[1]:
-        # Any exit code could be the command's own, so a signal says that there was no command.
+        # Report a failed start by a signal, since any exit code could be the command's own.
         signal.signal(signal.SIGUSR1, signal.SIG_DFL)
         os.kill(os.getpid(), signal.SIGUSR1)
         _end_as(status)
@@ -35,7 +35,7 @@ def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn
         command = int(file.read())
     os.unlink(noted)
     while True:
-        # Where a pod shares its processes, the command's orphans come here too.
+        # In a shared PID namespace, the command's orphans are also reparented to us.
         ended, status = os.waitpid(-1, os.WNOHANG)
         if ended == command:
             _end_as(status)

@@ -22,14 +22,14 @@ _PROPAGATIONS = {"None": _MS_PRIVATE, "HostToContainer": MS_SLAVE, "Bidirectiona
 _MNT_DETACH, _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = 2, -100, 0x1000, 0x8000
 _OPEN_TREE_CLONE, _FROM_DESCRIPTOR, _TO_FOLLOWED = 1, 0x4, 0x10
 _ARGUMENTS = slice(45, 47)
-"""Where ``arg_start`` and ``arg_end`` are in proc_pid_stat(5), counted from behind the name."""
+"""The positions of ``arg_start`` and ``arg_end`` in proc_pid_stat(5), after the name field."""
 
-# PyDLL never lets go of the interpreter's lock, so that a fork finds it as the child needs it.
+# PyDLL never releases the GIL, so a forked child starts out holding it.
 libc = ctypes.PyDLL(None, use_errno=True)
 
 
 class Refused(OSError):
-    """Its text is for the pod's status as it stands."""
+    """A container setup error whose message appears unchanged in the pod's status."""
 
 
 def _flags(names: Iterable[str]) -> int:
@@ -44,17 +44,17 @@ def fork_sibling(*new: str) -> int:
 
 
 def unshare(*names: str) -> None:
-    """Take new namespaces."""
+    """Move this process into new namespaces of the named types; see unshare(2)."""
     check(libc.unshare(_flags(names)))
 
 
 def join(descriptor: int, names: Iterable[str]) -> None:
-    """Enter namespaces of a process, or one that was opened."""
+    """Enter the named namespaces of a pidfd or a namespace descriptor; see setns(2)."""
     check(libc.setns(descriptor, _flags(names)), "its namespaces")
 
 
 def appear_as(uid: int, gid: int) -> None:
-    """Take a user namespace in which we have these numbers, and nobody else has any."""
+    """Create a user namespace that maps only our own user and group, to ``uid`` and ``gid``."""
     ours = os.geteuid(), os.getegid()
     unshare("user")
     write("/proc/self/setgroups", "deny")
@@ -63,7 +63,7 @@ def appear_as(uid: int, gid: int) -> None:
 
 
 def call_itself(name: str) -> None:
-    """Change what ``ps`` shows of this process: its name, and its command line, which is longer."""
+    """Set the process name and command line that ``ps`` shows; ``name`` must fit the old line."""
     with open("/proc/self/stat") as file:
         start, end = map(int, file.read().rpartition(")")[2].split()[_ARGUMENTS])
     ctypes.memset(start, 0, end - start)
@@ -72,20 +72,20 @@ def call_itself(name: str) -> None:
 
 
 def drop_capabilities() -> None:
-    """Give up all that this process has."""
+    """Drop all Linux capabilities of this process."""
     header = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION_3, 0)
     check(libc.capset(header, (ctypes.c_uint32 * 6)()))
 
 
 def clone_tree(path: str, read_only: bool = False, propagation: str = "HostToContainer") -> int:
-    """Clone a mount with all that is mounted below; it is nowhere until it is moved."""
+    """Clone a mount tree and return its descriptor; it stays detached until ``move_tree``."""
     flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
     tree = check(libc.syscall(_SYS_OPEN_TREE, _AT_FDCWD, path.encode(), flags), path)
     return _adjusted(tree, path, read_only, propagation)
 
 
 def bind_tree(path: str, place: str, read_only: bool, propagation: str) -> int:
-    """Clone it, to lie at ``place`` until it is moved: what is nowhere hears of no new mount."""
+    """Bind-mount a tree at ``place`` until it is moved: a detached tree gets no propagation."""
     mount(path, place, "", MS_REC | MS_BIND)
     return _adjusted(os.open(place, os.O_PATH), path, read_only, propagation)
 
@@ -98,7 +98,7 @@ def _adjusted(tree: int, path: str, read_only: bool, propagation: str) -> int:
 
 
 def share(path: str) -> None:
-    """Let clones of a place hear of what is mounted there; it becomes a mount if it is none."""
+    """Give ``path`` shared mount propagation, first making it a mount point if necessary."""
     try:
         mount("none", path, "", MS_REC | _MS_SHARED)
     except OSError:
@@ -107,37 +107,37 @@ def share(path: str) -> None:
 
 
 def move_tree(tree: int, path: str) -> None:
-    """Mount it there, and close it."""
+    """Attach a mount tree at ``path``, and close its descriptor."""
     flags = _FROM_DESCRIPTOR | _TO_FOLLOWED
     check(libc.syscall(_SYS_MOVE_MOUNT, tree, b"", _AT_FDCWD, path.encode(), flags), path)
     os.close(tree)
 
 
 def seal(path: str) -> None:
-    """Make one mount read-only, and none of those below it."""
+    """Make one mount read-only, without affecting the mounts below it."""
     wanted = (ctypes.c_uint64 * 4)(MS_RDONLY, 0, 0, 0)
     check(libc.syscall(_SYS_MOUNT_SETATTR, _AT_FDCWD, path.encode(), 0, wanted, 32), path)
 
 
 def mount(source: str, target: str, kind: str, flags: int, data: str = "") -> None:
-    """As mount(2)."""
+    """Mount a file system; see mount(2)."""
     texts = source.encode(), target.encode(), kind.encode()
     check(libc.mount(*texts, ctypes.c_ulong(flags), data.encode()), target)
 
 
 def unmount(path: str) -> None:
-    """Take it away as soon as nobody uses it."""
+    """Unmount ``path`` lazily (``MNT_DETACH``)."""
     check(libc.umount2(path.encode(), _MNT_DETACH), path)
 
 
 def write(path: str, text: str) -> None:
-    """Tell a file of the kernel's."""
+    """Write a string, unbuffered, to a kernel file such as one in /proc."""
     with open(path, "wb", buffering=0) as file:
         file.write(text.encode())
 
 
 def check(result: int, about: str = "") -> int:
-    """Return what a call gave, unless it failed."""
+    """Return a libc call's result, or raise OSError from errno if it is negative."""
     if result < 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), *([about] if about else []))

@@ -38,7 +38,7 @@ _TIOCSCTTY = 0x540E
 
 
 def main() -> None:
-    """Say what the kernel lets us, then take orders until the node's process is gone."""
+    """Report which namespaces the kernel allows, then serve requests until the node exits."""
     orders = _socket.socket(fileno=0)
     os.umask(0o022)
     try:
@@ -63,10 +63,10 @@ def main() -> None:
 
 
 def _leave_host() -> list[str]:
-    """Take namespaces of our own; say whether there can be other ``users``, and ``pid`` namespaces.
+    """Enter a private mount namespace; return the supported features, ``users`` and ``pid``.
 
-    Root keeps his user namespace: ports under 1024 of the machine's network belong to it. Raises
-    OSError, or KeyError for a processor whose call numbers are not known.
+    Root stays in the host's user namespace, which it needs to bind host ports below 1024. Raises
+    OSError, or KeyError for an architecture whose syscall numbers are unknown.
     """
     SYS_CLONE[os.uname().machine]
     try:
@@ -77,7 +77,7 @@ def _leave_host() -> list[str]:
     mount("none", "/", "", MS_REC | MS_SLAVE)
     os.close(clone_tree("/usr", read_only=True))
     if os.fork() == 0:
-        # Inside another's container a new /proc is often refused.
+        # Test mounting a new /proc, which is often denied inside another container.
         try:
             unshare("mnt", "pid")
             if os.fork() == 0:
@@ -91,7 +91,7 @@ def _leave_host() -> list[str]:
 
 
 def _way_home() -> int | None:
-    """Open our own pid namespace, if we may come back to it from another: it takes root."""
+    """Open our own PID namespace for rejoining it later; return None if denied (needs root)."""
     try:
         home = os.open("/proc/self/ns/pid", os.O_RDONLY)
         join(home, ("pid",))
@@ -101,7 +101,7 @@ def _way_home() -> int | None:
 
 
 def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> list[int]:
-    """Return the ids of the processes that it took; the last becomes the program."""
+    """Execute one request; return the PIDs that it forked, of which the last runs the program."""
     if "memory" in order:
         place, options = order["memory"]
         mount("tmpfs", place, "tmpfs", MS_NOSUID | MS_NODEV, options)
@@ -124,7 +124,7 @@ def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> 
 
 
 def _fork(order: dict[str, Any], received: list[int], *, by_heir: bool) -> list[int]:
-    """Nobody changes his own number: only children are in a pid namespace that was joined."""
+    """Fork the process; ``by_heir`` forks twice, as only children enter a joined PID namespace."""
     if not by_heir:
         if (child := fork_sibling(*order.get("new", ()))) == 0:
             _become(order, received, None)
@@ -138,11 +138,11 @@ def _fork(order: dict[str, Any], received: list[int], *, by_heir: bool) -> list[
 
 
 def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> None:
-    """Turn this new process into the program; tell why it cannot be, or "+" once it can."""
+    """Set up the forked process and exec the program; first report "+" if ready, or the error."""
     gate, report, *streams = received[:5]
     try:
         if order["terminal"]:
-            # Where it goes there may be other terminals of this name.
+            # Open the terminal now: in the new namespaces this path may be another terminal.
             streams = [os.open(order["terminal"], os.O_RDWR | os.O_NOCTTY)] * 3
         _enter(order, received[5:], heirs)
         os.chdir(order["directory"])
@@ -165,16 +165,16 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
         try:
             os.write(report, str(text).encode(errors="surrogateescape"))
         except OSError:
-            # It had been let in: who reads its log is told.
+            # The report pipe is already closed, so write the error to the container's log.
             os.write(2, f"exec {order['argv'][0]!r}: {text}\n".encode())
     finally:
         os._exit(126)
 
 
 def _hold(empty: str, report: int) -> NoReturn:
-    """Wait for the end of the input, with nothing to take for who gets into this process."""
+    """Act as the pause process: drop all files and privileges, and wait for EOF on stdin."""
     call_itself("pause")
-    # Above a mount that is attached nowhere there is nothing, for whoever looks.
+    # Chroot into a detached mount, which has no parent directory to escape to.
     os.fchdir(clone_tree(empty, read_only=True))
     os.chroot(".")
     drop_capabilities()
@@ -196,7 +196,7 @@ def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
         os.close(heirs)
     os.setsid()
     if "pid" in order.get("new", ()):
-        # Orphans come to the first process, and are reaped by the kernel if that does not care.
+        # Orphans are reparented to PID 1; if it ignores SIGCHLD, the kernel reaps them.
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     if "network" in order:
         join(os.open(order["network"], os.O_RDONLY), ("net",))
@@ -211,7 +211,7 @@ def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
 
 
 def _restrict(order: dict[str, Any]) -> None:
-    """Give up rights; each step needs some that a later one takes."""
+    """Drop privileges; the order matters, as each step needs privileges that later ones remove."""
     if "appear_as" in order:
         appear_as(*order["appear_as"])
         unshare("mnt")
@@ -225,7 +225,7 @@ def _restrict(order: dict[str, Any]) -> None:
         check(libc.prctl(_PR_SET_SECCOMP, _FILTER, program, 0, 0), "seccomp")
     if "become" in order:
         uid, gid, groups = order["become"]
-        # Programs open /dev/stdout anew.
+        # Programs may reopen /dev/stdout, so the new user must own these descriptors.
         os.fchown(1, uid, -1)
         os.fchown(2, uid, -1)
         os.setgroups(groups)

@@ -21,15 +21,15 @@ from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
 )
 
 _DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
-# As runc has it.
+# The same options as runc's.
 _DEV_OPTIONS = "mode=0755,size=65536k"
 _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 
 
 def furnish(order: dict[str, Any]) -> None:
-    """Make ``root`` the root: the machine's directories, then what is the container's own.
+    """Build the container's root from host directories and its own mounts, and chroot into it.
 
-    Whatever the pod named or planted is looked up only when nothing but its own root is there.
+    Pod-supplied mount targets and links are followed only after the chroot, so they cannot escape.
     """
     root: str = order["root"]
     private: tuple[str, ...] = order["private"]
@@ -41,7 +41,7 @@ def furnish(order: dict[str, Any]) -> None:
     ]
     _own_processes(order)
     own = [("/proc", clone_tree("/proc")), ("/sys", clone_tree("/sys", True))]
-    # They are the machine's own: a read-only device can be written, but not given another mode.
+    # Mount host devices read-only: they can still be written, but not chmod-ed.
     names = _DEVICES if order["own_terminals"] else (*_DEVICES, "ptmx", "pts")
     devices = filter(os.path.exists, (f"/dev/{name}" for name in names))
     own += [(path, clone_tree(path, path != "/dev/pts")) for path in devices]
@@ -57,8 +57,8 @@ def furnish(order: dict[str, Any]) -> None:
     for above, layer in layers:
         _add_layer(above, layer, root + above)
     os.chdir(root)
-    # Nothing leads below a mount that covers the root of a namespace, and to take away what is
-    # there would wait for every processor.
+    # Cover the old root instead of unmounting it: it becomes unreachable, and unmounting would wait
+    # for every CPU.
     mount(root, "/", "", MS_MOVE)
     os.chroot(".")
     os.mkdir("/dev")
@@ -92,14 +92,14 @@ def _guard(order: dict[str, Any]) -> None:
         else:
             mount("/dev/null", path, "", MS_BIND)
     if order["is_first"]:
-        # Who writes to /proc/1/fd/1 means the program, not the holder that has this number.
+        # PID 1 is the pause process, so redirect /proc/1/fd/* to the program's descriptors.
         mount("tmpfs", "/proc/1/fd", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0555,size=4k")
         for number in range(3):
             os.symlink(f"/proc/{os.getpid()}/fd/{number}", f"/proc/1/fd/{number}")
 
 
 def lay_bundle(order: dict[str, Any]) -> None:
-    """Give an OCI runtime the root and the volumes that its bundle names."""
+    """Mount the root file system and the volumes that an OCI bundle refers to."""
     bundle, image = order["bundle"], order["image"]
     mounts = _volumes(order, bundle)
     _own_processes(order)
@@ -110,20 +110,20 @@ def lay_bundle(order: dict[str, Any]) -> None:
         os.mkdir(name)
     try:
         layers = f"lowerdir={image.translate(_ESCAPES)},upperdir=upper,workdir=work"
-        # What a container writes ends with it: nobody need wait for a disk then.
+        # "volatile" skips fsync: the container's writes are discarded when it is removed.
         mount("overlay", "rootfs", "overlay", 0, f"{layers},userxattr,volatile")
     except OSError:
         if os.spawnlp(os.P_WAIT, "cp", "cp", "-a", "--reflink=auto", f"{image}/.", "rootfs"):
             raise Refused(0, "the image can be neither overlaid nor copied") from None
-    # Limits are the node's affair: a killed runtime would leave its cgroups behind. And crun
-    # refuses a machine that has both versions of them.
+    # The node manages cgroups itself, since a killed OCI runtime would leak them. Hide the v2
+    # hierarchy, because crun rejects a machine that has both versions.
     if os.path.ismount("/sys/fs/cgroup/unified"):
         mount("tmpfs", "/sys/fs/cgroup/unified", "tmpfs", MS_RDONLY)
     move_tree(clone_tree("/sys", True), "/sys")
 
 
 def _volumes(order: dict[str, Any], aside: str) -> list[tuple[str, int]]:
-    """Clone them; those that are to hear of new mounts wait below ``aside``."""
+    """Clone the volume mounts; those with mount propagation are staged below ``aside``."""
     numbered = enumerate(order["mounts"])
     return [(path, _source(f"{aside}/waiting/{n}", *source)) for n, (path, *source) in numbered]
 
@@ -136,7 +136,7 @@ def _own_processes(order: dict[str, Any]) -> None:
 def _missing(
     wanted: list[tuple[str, bool]], layers: str, private: tuple[str, ...]
 ) -> list[tuple[str, str]]:
-    """Make layers with the places that the machine's read-only directories lack."""
+    """Create overlay layers with the mount points that the read-only host directories lack."""
     found: dict[str, str] = {}
     for path, is_directory in wanted:
         real = os.path.realpath(path)
@@ -152,10 +152,10 @@ def _missing(
 
 
 def _add_layer(above: str, layer: str, place: str) -> None:
-    """Show a directory of the machine and our layer as one.
+    """Mount a merged view of the host directory ``above`` and our ``layer`` at ``place``.
 
-    An overlay takes one call, but shows nothing that is mounted below, and not every kernel lets
-    everyone make one; then each entry is mounted by itself.
+    An overlay needs one call, but hides submounts and is not always permitted. In those cases each
+    directory entry is mounted separately.
     """
     with open("/proc/self/mountinfo") as lines:
         below = any(line.split()[4].startswith(above + "/") for line in lines)
@@ -182,10 +182,10 @@ _ESCAPES = {ord(each): f"\\{each}" for each in "\\:,"}
 
 
 def _source(aside: str, path: str, volume: str, read_only: bool, propagation: str) -> int:
-    """Clone what is to be mounted, unless a link planted in the volume leads out of it."""
+    """Clone a mount's source path; raise Refused if a symbolic link leads out of its volume."""
     inside = volume and f"{os.path.realpath(volume)}/"
     if volume and not os.path.lexists(path) and os.path.realpath(path).startswith(inside):
-        # The node has made it below what is mounted there now.
+        # The node created this directory, but a later mount hides it: create it again.
         os.makedirs(path)
         os.chmod(path, stat.S_IMODE(os.stat(volume).st_mode))
     found = os.open(path, os.O_PATH | os.O_CLOEXEC)
@@ -212,7 +212,7 @@ def _is_directory(tree: int) -> bool:
 
 
 def _attach(tree: int, path: str) -> None:
-    """Mount it there, through links of the container's own; what is missing on the way is made."""
+    """Attach a mount tree at ``path``, following links and creating the mount point if needed."""
     path = os.path.realpath(path)
     _make(path, _is_directory(tree))
     move_tree(tree, path)
