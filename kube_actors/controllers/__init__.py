@@ -1,7 +1,8 @@
 """The controller manager (kube-controller-manager) and its built-in controllers.
 
 Each controller has a pure ``reconcile`` and one line in ``registry``; the reconcile loop in
-``loop`` runs them all. ``run_controllers`` is one master's actor: it leads, or waits for the Lease.
+``loop`` runs them all. ``run_controllers`` is one master's actor: it runs the controllers while it
+holds the leader election Lease.
 """
 
 from typing import TYPE_CHECKING

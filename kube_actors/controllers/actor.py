@@ -21,7 +21,7 @@ LEASE_NAME = "kube-controller-manager"
 
 
 async def run_controllers(actor: Actor, config: ControllersConfig) -> None:
-    """Take part in the election for ever; run the controllers while elected.
+    """Take part in leader election forever, and run the controllers while leading.
 
     Raises Escalated when a controller keeps crashing.
     """
@@ -43,7 +43,7 @@ async def run_controllers(actor: Actor, config: ControllersConfig) -> None:
         try:
             await _run_all(actor, config, chosen, metrics)
         finally:
-            # A queue holds keys, and a standby nothing.
+            # Drop the work queue metrics: a standby master has no queues.
             metrics.before.clear()
             metrics.forget("workqueue_depth")
 

@@ -8,7 +8,7 @@ from attrs import field, frozen
 from kube_actors.client import ElectionTimes
 
 USER = "system:kube-controller-manager"
-"""Who stands for election and watches: its role reads everything and writes next to nothing."""
+"""The user for leader election and watches. Its role can read everything but write little."""
 GROUPS = ("system:authenticated",)
 
 ACCOUNT_PREFIX = "system:serviceaccount:kube-system:"
@@ -17,26 +17,26 @@ ACCOUNT_GROUPS = (
     "system:serviceaccounts:kube-system",
     "system:authenticated",
 )
-"""Each controller writes as a service account of its own (``--use-service-account-credentials``).
+"""Each controller writes as its own service account (``--use-service-account-credentials``).
 
-A master's process vouches for it, so there need be no token and no ServiceAccount object.
+The master's process asserts this identity, so no token or ServiceAccount object is needed.
 """
 
 NODE_MONITOR_GRACE_S = 40.0
-"""How long a node may be silent before it counts as dead: ``--node-monitor-grace-period``.
+"""Seconds without a heartbeat before a node counts as dead: ``--node-monitor-grace-period``.
 
-The one place of this number. kube-controller-manager had 40 s up to v1.31; since v1.32 it has 50 s,
-more than an HTTP/2 client takes to notice a dead connection (kubernetes/kubernetes#126287). Here it
-still is 40 s.
+This is the only definition of the value. kube-controller-manager used 40 s up to v1.31. Since v1.32
+it uses 50 s, longer than an HTTP/2 client takes to notice a dead connection
+(kubernetes/kubernetes#126287).
 """
 NODE_STARTUP_GRACE_S = 60.0
-"""How long a new node may take until it is first heard of: ``--node-startup-grace-period``."""
+"""Seconds a new node has to send its first heartbeat: ``--node-startup-grace-period``."""
 NODE_MONITOR_PERIOD_S = 5.0
-"""How often a node that is not well is looked at anyway: ``--node-monitor-period``."""
+"""Seconds between rechecks of an unhealthy node: ``--node-monitor-period``."""
 NODE_QUARANTINE_S = 40.0
-"""How long a node that disappeared may come back (quarantineTime in pkg/controller/podgc)."""
+"""Seconds before a deleted node's pods are removed (quarantineTime in pkg/controller/podgc)."""
 TERMINATED_PODS_MAX = 12500
-"""How many finished pods may stay: ``--terminated-pod-gc-threshold``."""
+"""Maximum number of finished pods to keep: ``--terminated-pod-gc-threshold``."""
 
 
 def _positive(_instance: Any, attribute: Any, value: float) -> None:
@@ -45,19 +45,19 @@ def _positive(_instance: Any, attribute: Any, value: float) -> None:
 
 
 class Sign(Protocol):
-    """Signs a PKCS #10 request (PEM) for the API's ``usages``; gives the certificate as PEM."""
+    """A function that signs a PKCS #10 request (PEM) for the given key ``usages``."""
 
     def __call__(
         self, request: bytes, usages: Sequence[str], *, now_s: float, valid_s: float
     ) -> bytes:
-        """Sign it, or raise ValueError."""
+        """Return the signed certificate as PEM, or raise ValueError."""
 
 
 class SignToken(Protocol):
-    """Signs the token of a service account that is kept in a Secret; gives a JSON Web Token."""
+    """A function that signs the service account token stored in a Secret."""
 
     def __call__(self, *, namespace: str, secret: str, account: str, uid: str) -> str:
-        """``uid`` is the account's."""
+        """Return the token as a JWT; ``uid`` is the ServiceAccount's UID."""
 
 
 @frozen
@@ -93,5 +93,5 @@ class ControllersConfig:
 
     @property
     def identity(self) -> str:
-        """Who holds the Lease when this master leads."""
+        """This master's holder identity in the leader election Lease."""
         return f"master-{self.master}"

@@ -43,7 +43,7 @@ _NEEDED_VERBS = ("list", "watch", "delete", "patch")
 
 @readonly
 class GraphNode(Record):
-    """An object's place in the graph; ``kind`` is its group resource."""
+    """A node in the ownership graph: one object's metadata. ``kind`` is its group resource."""
 
     kind: str
     owners: tuple[OwnerReference, ...]
@@ -52,17 +52,17 @@ class GraphNode(Record):
 
     @property
     def in_foreground(self) -> bool:
-        """Return whether it waits for the dependents that block it, before it goes."""
+        """Check whether the object is in foreground deletion, waiting for its dependents."""
         return self.deleting and FOREGROUND in self.finalizers
 
     @property
     def orphaning(self) -> bool:
-        """Return whether it frees its dependents before it goes."""
+        """Check whether the object is being deleted with the orphan policy."""
         return self.deleting and ORPHAN in self.finalizers
 
     @property
     def key(self) -> Key:
-        """The queue's key: ``<group resource> <namespace>/<name>``, for kinds share one queue."""
+        """The work queue key, ``<group resource> <namespace>/<name>``; all kinds share a queue."""
         return f"{self.kind} {self.namespace}/{self.name}"
 
 
@@ -91,7 +91,7 @@ class GraphState:
 
 
 def graph_kinds(kinds: Kinds) -> tuple[Kind, ...]:
-    """Return the kinds whose objects can own or be owned, each resource once; events cannot."""
+    """Return the kinds that the garbage collector watches, one per resource, without events."""
     chosen: dict[str, Kind] = {}
     for kind in kinds.all():
         usable = kind.plural != "events" and all(verb in kind.verbs for verb in _NEEDED_VERBS)
@@ -134,7 +134,7 @@ def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
     """Decide whether to delete an object once its owners have been looked up."""
     node = state.node
     solid, dangling, waiting = _sorted(state.owners, round_)
-    # Its kind is unknown, or the view is behind: it may come and go between two lists, unheard.
+    # An uncached owner (unknown kind or stale cache) may be deleted without an event, so poll.
     unseen = any(owner.node is None and owner.reference.uid in solid for owner in state.owners)
     later = (RequeueAfter(UNSEEN_RECHECK_S),) if unseen else ()
     if not dangling and not waiting:
@@ -143,7 +143,7 @@ def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
         return (_without_owners(node, {*dangling, *waiting}), *later)
     if waiting and state.dependents:
         if any(dependent.in_foreground for dependent in state.dependents):
-            # A circle of blocking owners would wait for itself for ever.
+            # Break a possible cycle of blocking owners, which would otherwise wait forever.
             return (_unblocked(node),)
         return (_delete(node, "Foreground"),)
     if ORPHAN in node.finalizers:
@@ -154,7 +154,7 @@ def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _sorted(owners: Sequence[Owner], round_: Round) -> tuple[list[str], list[str], list[str]]:
-    """Sort owners' uids into those that stay, that are gone, and that wait for dependents."""
+    """Split owner UIDs into existing, deleted, and waiting for dependents (foreground)."""
     solid: list[str] = []
     dangling: list[str] = []
     waiting: list[str] = []
@@ -218,7 +218,7 @@ def _without_finalizer(node: GraphNode, finalizer: str) -> Patch:
 
 
 def _let_go(state: GraphState) -> tuple[Effect, ...]:
-    """Free the dependents, then the owner."""
+    """Orphan the dependents, then remove the owner's orphan finalizer."""
     freed = tuple(_without_owners(dependent, {state.node.uid}) for dependent in state.dependents)
     finish = _without_finalizer(state.node, ORPHAN)
     return (Together(freed), finish) if freed else (finish,)
@@ -297,7 +297,7 @@ def gather(view: View, key: Key) -> GraphState | None:
 
 
 def _placed(view: View, owner: Owner) -> Owner:
-    """Look into the other namespaces for an owner that is missed, and was not seen to go."""
+    """Check other namespaces for an owner that is neither cached nor known to be deleted."""
     wanted = owner.reference
     if owner.node is not None or owner.deleted:
         return owner

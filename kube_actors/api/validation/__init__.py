@@ -1,7 +1,7 @@
 """Validation of API objects before they are stored, with Kubernetes' error messages.
 
-Validation never raises and never modifies anything: it returns causes, and an empty list means
-valid. Each kind has a small function in the file of its family; ``objects`` dispatches to it.
+Validation never raises and never modifies anything: it returns field errors (``Cause``), and an
+empty list means valid. Each kind has a small function, to which ``objects`` dispatches.
 """
 
 from kube_actors.api.validation.access import access_review

@@ -9,13 +9,13 @@ GROUP = "rbac.authorization.k8s.io"
 
 
 def role(obj: Tree) -> Causes:
-    """Apply ``ValidateRole``: a Role's rules cannot name URLs."""
+    """Validate a Role (``ValidateRole``); its rules cannot have non-resource URLs."""
     for index, rule in enumerate(obj.get("rules") or ()):
         yield from policy_rule(rule, f"rules[{index}]", namespaced=True)
 
 
 def cluster_role(obj: Tree) -> Causes:
-    """Apply ``ValidateClusterRole``: URLs may be named, an aggregation needs selectors."""
+    """Validate a ClusterRole (``ValidateClusterRole``); an aggregation rule needs selectors."""
     for index, rule in enumerate(obj.get("rules") or ()):
         yield from policy_rule(rule, f"rules[{index}]", namespaced=False)
     aggregation = obj.get("aggregationRule")
@@ -31,7 +31,7 @@ def cluster_role(obj: Tree) -> Causes:
 
 
 def policy_rule(rule: Tree, path: str, *, namespaced: bool) -> Causes:
-    """Apply ``ValidatePolicyRule``: verbs, and either URLs or groups with resources."""
+    """Validate an RBAC rule: it needs verbs, and either URLs or API groups with resources."""
     if not rule.get("verbs"):
         yield Cause.required(f"{path}.verbs", "verbs must contain at least one value")
     urls = rule.get("nonResourceURLs") or []
@@ -52,12 +52,12 @@ def policy_rule(rule: Tree, path: str, *, namespaced: bool) -> Causes:
 
 
 def role_binding(obj: Tree) -> Causes:
-    """Apply ``ValidateRoleBinding``: it may refer to a Role or a ClusterRole."""
+    """Validate a RoleBinding (``ValidateRoleBinding``), which refers to a Role or ClusterRole."""
     yield from _binding(obj, ("Role", "ClusterRole"))
 
 
 def cluster_role_binding(obj: Tree) -> Causes:
-    """Apply ``ValidateClusterRoleBinding``: service accounts must name their namespace."""
+    """Validate a ClusterRoleBinding; ServiceAccount subjects must have a namespace."""
     yield from _binding(obj, ("ClusterRole",))
 
 
@@ -104,7 +104,7 @@ def binding_update(new: Tree, old: Tree) -> Causes:
 
 
 def access_review(obj: Tree, *, local: bool) -> Causes:
-    """Check the metadata and the selectors of a review, which may be ``local`` to a namespace."""
+    """Validate an access review's metadata and selectors; a ``local`` one has a namespace."""
     allowed = ("managedFields", "namespace") if local else ("managedFields",)
     if any(value for key, value in obj["metadata"].items() if key not in allowed):
         detail = "must be empty except for namespace" if local else "must be empty"
@@ -126,6 +126,6 @@ def _review_selector(selector: Tree, path: str) -> Causes:
     for each, here in each_at(selector, "requirements", path):
         if not each.get("key"):
             yield Cause.required(f"{here}.key", "must be specified")
-        # A newer client may know more operators: its selector is ignored.
+        # Tolerate unknown operators, which a newer client may send.
         if each.get("operator") in SET_OPERATORS:
             yield from set_operator(each["operator"], each.get("values") or [], here)

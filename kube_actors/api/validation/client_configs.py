@@ -31,7 +31,7 @@ def client_config(config: Tree, path: str, *, checked_bundle: bool = True) -> Ca
 
 
 def is_bundle(encoded: str) -> bool:
-    """Check whether base64 text is a bundle of certificates, or as good as empty."""
+    """Check whether a base64 string decodes to PEM certificates or only to whitespace."""
     try:
         data = base64.b64decode(encoded)
         return not data.strip() or bool(x509.load_pem_x509_certificates(data))

@@ -22,7 +22,7 @@ _TOLERATED = ("key", "operator", "value", "effect")
 
 
 def namespace(obj: Tree) -> Causes:
-    """Apply ``ValidateNamespace``: finalizers of the spec are qualified names."""
+    """Validate a Namespace (``ValidateNamespace``): spec finalizers must be qualified names."""
     for finalizer in (obj.get("spec") or {}).get("finalizers") or ():
         for fault in names.qualified_name(finalizer):
             yield Cause.invalid("spec.finalizers", finalizer, fault)
@@ -30,10 +30,10 @@ def namespace(obj: Tree) -> Causes:
 
 
 def node(obj: Tree) -> Causes:
-    """Apply ``ValidateNode``: taints, pod CIDRs, and amounts that are not negative."""
+    """Validate a Node (``ValidateNode``): taints, pod CIDRs and non-negative resources."""
     spec = obj.get("spec") or {}
     if "taints" in spec:
-        # They were an annotation once, and Kubernetes still names that place.
+        # Taints were once an annotation, and Kubernetes still reports them under metadata.
         yield from taints(spec["taints"], "metadata.taints")
     for index, block in enumerate(spec.get("podCIDRs") or ()):
         for fault in names.cidr(block):
@@ -49,7 +49,7 @@ def node(obj: Tree) -> Causes:
 
 
 def node_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateNodeUpdate``: pod CIDRs and provider id are set once."""
+    """Validate a Node update: pod CIDRs and the provider ID cannot change once set."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     was, now = before.get("podCIDRs") or [], spec.get("podCIDRs") or []
     if was and was != now:
@@ -63,7 +63,7 @@ def node_update(new: Tree, old: Tree) -> Causes:
 
 
 def priority_class(obj: Tree) -> Causes:
-    """Apply ``ValidatePriorityClass``: ``system-`` names and high values are the system's."""
+    """Validate a PriorityClass; ``system-`` names and very high values are reserved."""
     name = (obj.get("metadata") or {}).get("name") or ""
     value = obj.get("value", 0)
     if name.startswith("system-"):
@@ -88,7 +88,7 @@ def priority_class(obj: Tree) -> Causes:
 
 
 def priority_class_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidatePriorityClassUpdate``: value and preemption policy stay."""
+    """Validate a PriorityClass update: the value and preemption policy are immutable."""
     if new.get("value", 0) != old.get("value", 0):
         yield Cause.forbidden("value", "may not be changed in an update.")
     policy = new.get("preemptionPolicy")
@@ -96,7 +96,7 @@ def priority_class_update(new: Tree, old: Tree) -> Causes:
 
 
 def lease(obj: Tree) -> Causes:
-    """Apply ``ValidateLease``: a positive duration. A released Lease has an empty holder."""
+    """Validate a Lease: the duration must be positive; an empty holder is allowed."""
     spec = obj.get("spec") or {}
     duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
     if duration is not None and duration <= 0:
@@ -106,10 +106,10 @@ def lease(obj: Tree) -> Causes:
 
 
 def event(obj: Tree) -> Causes:
-    """Apply the legacy ``ValidateEvent`` of core/v1: it lives in its object's namespace."""
+    """Validate a core/v1 Event: its namespace must match that of its involved object."""
     involved = obj.get("involvedObject") or {}
     space, own = involved.get("namespace") or "", obj["metadata"].get("namespace") or ""
-    # Events about what has no namespace live in "default".
+    # Events about cluster-scoped objects belong in "default" or "kube-system".
     if (space or "default") != own and (space or own != "kube-system"):
         detail = "does not match event.namespace"
         yield Cause.invalid("involvedObject.namespace", space, detail)
@@ -117,7 +117,7 @@ def event(obj: Tree) -> Causes:
 
 
 def runtime_class(obj: Tree) -> Causes:
-    """Apply ``ValidateRuntimeClass``: the handler is a DNS label; pod rules apply to the rest."""
+    """Validate a RuntimeClass: its handler (a DNS label), overhead and scheduling."""
     handler = obj.get("handler") or ""
     for fault in names.dns1123_label(handler):
         yield Cause.invalid("handler", handler, fault)
@@ -131,7 +131,7 @@ def runtime_class(obj: Tree) -> Causes:
 
 
 def runtime_class_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateRuntimeClassUpdate``: the handler stays."""
+    """Validate a RuntimeClass update: the handler is immutable."""
     yield from unchanged(new.get("handler"), old.get("handler"), "handler")
 
 

@@ -12,7 +12,7 @@ SIZE_MAX_BYTES = 1024 * 1024
 _SEALED = "field is immutable when `immutable` is set"
 _TOKEN = "kubernetes.io/service-account-token"
 _ACCOUNT = "kubernetes.io/service-account.name"
-# What a secret of each type must hold.
+# The data keys that each Secret type requires.
 _KEYS = {
     "kubernetes.io/dockercfg": (".dockercfg",),
     "kubernetes.io/dockerconfigjson": (".dockerconfigjson",),
@@ -27,7 +27,7 @@ def _decoded_size(text: str) -> int:
 
 
 def config_map(obj: Tree) -> Causes:
-    """Apply ``ValidateConfigMap``: each key in one of the maps, at most 1 MiB in both together."""
+    """Validate a ConfigMap: keys are valid and unique, and the data totals at most 1 MiB."""
     data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
     total = 0
     for key, value in data.items():
@@ -42,12 +42,12 @@ def config_map(obj: Tree) -> Causes:
             yield Cause.invalid(f"binaryData[{key}]", key, fault)
         total += _decoded_size(value)
     if total > SIZE_MAX_BYTES:
-        # Kubernetes names no field here, and this is how it writes that.
+        # Kubernetes uses an empty field path here, which it prints as "[]".
         yield Cause.too_long("[]", SIZE_MAX_BYTES)
 
 
 def config_map_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateConfigMapUpdate``: what is immutable stays so, and stays the same."""
+    """Validate a ConfigMap update: an immutable one cannot change its data or become mutable."""
     if not old.get("immutable"):
         return
     if not new.get("immutable"):
@@ -58,7 +58,7 @@ def config_map_update(new: Tree, old: Tree) -> Causes:
 
 
 def secret(obj: Tree) -> Causes:
-    """Apply ``ValidateSecret``: at most 1 MiB, and the keys that its type demands."""
+    """Validate a Secret: at most 1 MiB of data, with the keys that its type requires."""
     data, kind = obj.get("data") or {}, obj.get("type") or ""
     for key in data:
         for fault in names.config_key(key):
@@ -88,7 +88,7 @@ def _is_json(encoded: str) -> bool:
 
 
 def secret_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateSecretUpdate``: the type stays; an immutable one stays altogether."""
+    """Validate a Secret update: the type cannot change, nor can an immutable Secret's data."""
     yield from unchanged(new.get("type"), old.get("type"), "type")
     if not old.get("immutable"):
         return

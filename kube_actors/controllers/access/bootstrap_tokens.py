@@ -45,7 +45,7 @@ class BootstrapToken(Record):
     secret: str
 
     def over(self, now_s: float) -> bool:
-        """Check whether the token is no longer good."""
+        """Check whether the token has expired."""
         return self.ends_s is not None and self.ends_s <= now_s
 
 
@@ -59,14 +59,14 @@ class ClusterInfo(Record):
 
 @frozen
 class Signing:
-    """The ConfigMap and every token there is."""
+    """Reconcile input: the ``cluster-info`` ConfigMap and all bootstrap tokens."""
 
     info: ClusterInfo
     tokens: Sequence[BootstrapToken]
 
 
 def bootstrap_token(obj: Object) -> BootstrapToken:
-    """Cache what a token is for and until when."""
+    """Build the cache record of a bootstrap token Secret."""
 
     def text(member: str) -> str:
         try:
@@ -81,7 +81,7 @@ def bootstrap_token(obj: Object) -> BootstrapToken:
 
 
 def cluster_info(obj: Object) -> ClusterInfo:
-    """Cache what is signed and its signatures."""
+    """Build the cache record of the ``cluster-info`` ConfigMap."""
     data = obj.get("data") or {}
     known = {key: text for key, text in data.items() if key.startswith(SIGNATURE)}
     return ClusterInfo(*identity(obj), data.get(KUBECONFIG, ""), known)

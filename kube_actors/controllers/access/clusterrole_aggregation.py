@@ -29,7 +29,7 @@ from kube_actors.controllers.loop import (
 
 @frozen
 class RoleRecord(Record):
-    """A ClusterRole's labels and, as JSON, its rules; ``selectors`` are empty without a rule."""
+    """A ClusterRole's labels, rules (JSON) and aggregation selectors (empty if it has none)."""
 
     labels: Mapping[str, str]
     rules: bytes
@@ -45,7 +45,7 @@ class AggregationState:
 
 
 def role_record(obj: Object) -> RoleRecord:
-    """Cache a role's labels, rules and aggregation selectors."""
+    """Build the cache record of a ClusterRole."""
     rule = obj.get("aggregationRule")
     selectors = kept_json(rule.get("clusterRoleSelectors") or []) if rule is not None else b""
     return RoleRecord(*identity(obj), labels_of(obj), kept_json(obj.get("rules") or []), selectors)

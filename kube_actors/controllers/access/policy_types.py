@@ -33,7 +33,7 @@ class PolicyRecord(Record):
 
 
 def policy_record(obj: Object) -> PolicyRecord:
-    """Check a policy whose status is behind."""
+    """Build a policy's cache record, type-checking the policy if its status is outdated."""
     generation = obj["metadata"].get("generation") or 0
     if (obj.get("status") or {}).get("observedGeneration") == generation:
         return PolicyRecord(*identity(obj), generation, None)
@@ -43,18 +43,18 @@ def policy_record(obj: Object) -> PolicyRecord:
 
 
 def policy_keys(_view: View, _: PolicyRecord | None, new: PolicyRecord | None) -> tuple[Key, ...]:
-    """Enqueue a policy whose status is behind."""
+    """Enqueue a policy whose status is outdated."""
     return (new.name,) if new is not None and new.warnings is not None else ()
 
 
 def gather(view: View, key: Key) -> PolicyRecord | None:
-    """Find the policy."""
+    """Return the cached policy, or None."""
     found: PolicyRecord | None = view.get(_PLURAL, "", key)
     return found
 
 
 def reconcile(policy: PolicyRecord, _round: Round) -> tuple[Effect, ...]:
-    """Write the status that is due."""
+    """Write the type-checking warnings and observed generation to the policy's status."""
     if policy.warnings is None:
         return ()
     found = [{"fieldRef": place, "warning": text} for place, text in policy.warnings]

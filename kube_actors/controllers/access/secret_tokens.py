@@ -45,7 +45,7 @@ class TokenSecret(Record):
 
     @property
     def account_key(self) -> str:
-        """The account as a key."""
+        """The ``namespace/name`` key of the Secret's ServiceAccount."""
         return key_of(self.namespace, self.account)
 
 
@@ -60,7 +60,7 @@ class TokenSecretState:
 
 
 def token_secret(obj: Object) -> TokenSecret:
-    """Cache what tells whether a Secret is complete."""
+    """Build the cache record of a token Secret, without the token itself."""
     told = obj["metadata"].get("annotations") or {}
     data = obj.get("data") or {}
     return TokenSecret(
@@ -74,7 +74,7 @@ def token_secret(obj: Object) -> TokenSecret:
 
 
 def reconcile(state: TokenSecretState, round_: Round) -> tuple[Effect, ...]:
-    """Fill a Secret, or delete the one of an account that is gone."""
+    """Populate a token Secret, or delete it if its ServiceAccount no longer exists."""
     secret, uid = state.secret, state.uid
     if not uid or secret.account_uid not in ("", uid):
         look = Look("ServiceAccount", secret.namespace, secret.account)

@@ -1,8 +1,8 @@
 """The HorizontalPodAutoscaler (HPA) controller.
 
-What a metric says, how many pods that makes, and how fast a workload may follow are decided apart
-from each other. Metrics are read from the API groups that other servers stand behind:
-``metrics.k8s.io``, ``custom.metrics.k8s.io`` and ``external.metrics.k8s.io``.
+Reading metrics, computing the replica count and limiting the scaling rate are separate modules.
+Metrics come from the aggregated APIs ``metrics.k8s.io``, ``custom.metrics.k8s.io`` and
+``external.metrics.k8s.io``.
 """
 
 from kube_actors.controllers.autoscaling.autoscaler import AUTOSCALER

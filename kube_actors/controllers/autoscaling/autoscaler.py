@@ -98,11 +98,11 @@ class _Judgement:
         self.past: ScaleHistory = round_.memory or ScaleHistory()
         self.refusal = next((each.message for each in round_.failures("update", kind="Scale")), "")
         if self.refusal:
-            # What was remembered as a change has not come about.
+            # The last scale update failed, so remove it from the history.
             self.past = ScaleHistory(self.past.recommended, self.past.changed[:-1])
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
-        """Set a condition."""
+        """Set a condition in the HPA's status."""
         condition = {
             "type": type_,
             "status": status,
@@ -113,7 +113,7 @@ class _Judgement:
         self.status["conditions"] = set_condition(self.status.get("conditions"), condition)
 
     def target(self) -> Kind:
-        """Find the kind of the workload; raises Stopped."""
+        """Resolve the kind of the scale target; raises Stopped if it is unknown."""
         try:
             return kind_of(self.spec["scaleTargetRef"], self.round)
         except NoReading as error:
@@ -134,7 +134,7 @@ class _Judgement:
         return found
 
     def tolerance(self) -> Tolerance:
-        """Read how far use may be off its target."""
+        """Return the HPA's scale-up and scale-down tolerances."""
         shares = {}
         for side, rules in (("down", "scaleDown"), ("up", "scaleUp")):
             text = ((self.spec.get("behavior") or {}).get(rules) or {}).get("tolerance")
@@ -143,7 +143,10 @@ class _Judgement:
         return Tolerance(**shares)
 
     def by_metrics(self, scale: Scale) -> tuple[int, str, list[Effect]]:
-        """Return what the metrics call for, the one that decides, and events; raises Stopped."""
+        """Return the proposed replica count, the deciding metric's name and events.
+
+        Raises Stopped if no count can be computed.
+        """
         if not scale.selector:
             text = "the HPA target's scale is missing a selector"
             raise Stopped("ScalingActive", "InvalidSelector", text, event="selector is required")
@@ -163,7 +166,7 @@ class _Judgement:
         events: list[Effect] = [
             Emit(self.owner, failure.reason, str(failure), "Warning") for failure in failures
         ]
-        # Clients find a metric's status by its place.
+        # Clients match each status entry to its metric by list index.
         self.status["currentMetrics"] = [
             one.status if isinstance(one, Proposal) else {"type": ""} for one in judged
         ]
@@ -229,7 +232,7 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     failed = Announce(judged.owner, failed_reason="FailedUpdateStatus", failed_message="{error}")
     written = [evolve(each, announce=failed) for each in write_status(autoscaler, judged.status)]
     if judged.refusal:
-        # The status must tell of it even if resizing fails for ever.
+        # Write the status independently, so that it reports a resize that keeps failing.
         effects, written = [*independent(written, effects)], []
     return (*effects, *written, Remember(judged.past), RequeueAfter(PERIOD_S))
 
@@ -276,21 +279,22 @@ def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str)
     told = Announce(
         judged.owner, "SuccessfulRescale", said, "FailedRescale", said + "; error: {error}"
     )
-    # Every write of the workload's status would be a conflict, which Kubernetes overrides too.
+    # Omit the resourceVersion: every status write of the workload would cause a conflict.
+    # Kubernetes overrides such conflicts too.
     meta = {key: value for key, value in scale["metadata"].items() if key != "resourceVersion"}
     new = {**scale, "metadata": meta, "spec": {**(scale.get("spec") or {}), "replicas": wanted}}
     return [Put(path, new, told)]
 
 
 def autoscaler_record(obj: Object) -> Autoscaler:
-    """Cache an autoscaler whole."""
+    """Build the cache record of an HPA: the full object and its spec."""
     kept = whole(obj)
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return Autoscaler(*where, kept.blob, kept_json(obj.get("spec") or {}))
 
 
 def _target(autoscaler: Autoscaler) -> tuple[str, ...]:
-    """Index autoscalers by what they are about."""
+    """Index an HPA by the namespace, kind and name of its scale target."""
     target = orjson.loads(autoscaler.spec).get("scaleTargetRef")
     if not target:
         return ()

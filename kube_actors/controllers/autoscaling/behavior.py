@@ -1,9 +1,9 @@
 """HPA scaling behavior: stabilization windows and scaling rate limits.
 
-Without ``behavior`` it at most doubles (or grows to four) at a time, and shrinks to the highest of
-the last five minutes' recommendations. With it, each direction has its window and its policies
-(pkg/controller/podautoscaler/horizontal.go). What was recommended and done lately is remembered by
-the controller alone: one that has just taken over starts from the present size.
+Without ``behavior`` a workload at most doubles (or grows to four) at a time, and shrinks to the
+highest of the last five minutes' recommendations. With it, each direction has its own window and
+policies (pkg/controller/podautoscaler/horizontal.go). The history is kept only in memory, so a new
+leader starts from the current size.
 """
 
 from collections.abc import Mapping, Sequence
@@ -29,13 +29,13 @@ class Moment:
 
 @frozen
 class ScaleHistory:
-    """Recommendations and changes of the last minutes, the oldest first."""
+    """An HPA's recent recommendations and replica changes, oldest first."""
 
     recommended: tuple[Moment, ...] = ()
     changed: tuple[Moment, ...] = ()
 
     def since(self, since_s: float) -> "ScaleHistory":
-        """Forget what was before."""
+        """Return the history without the entries older than ``since_s``."""
         kept = (
             tuple(one for one in moments if one.at_s >= since_s)
             for moments in (self.recommended, self.changed)
@@ -96,7 +96,7 @@ def limit(
     past: ScaleHistory,
     now_s: float,
 ) -> Verdict:
-    """Keep within ``bounds`` (least, most) and within the rate of change."""
+    """Clamp the replica count to ``bounds`` (min, max) and to the scaling rate limits."""
     least, most = bounds
     if not behavior:
         fastest, slowest = max(2 * current, 4), least
@@ -123,7 +123,7 @@ def limit(
 def _reach(
     rules: Mapping[str, Any], current: int, past: ScaleHistory, now_s: float, *, up: bool
 ) -> int:
-    """Return how far the policies of one direction let it go now."""
+    """Return the furthest replica count that one direction's policies allow now."""
     chosen = rules.get("selectPolicy", "Max")
     if chosen == "Disabled":
         return current

@@ -49,7 +49,7 @@ _CUSTOM = "custom.metrics.k8s.io"
 class NoProposal(ValueError):
     """A metric yields no replica count; ``reason`` is used for the event and the condition.
 
-    ``within`` goes before the message where the metric must be named.
+    ``within`` is a message prefix that names the metric.
     """
 
     def __init__(self, reason: str, message: str, within: str = "") -> None:
@@ -59,7 +59,7 @@ class NoProposal(ValueError):
 
 @frozen
 class Scale:
-    """A workload's size: how many pods it wants and has, and which they are."""
+    """A workload's Scale: desired and current replica counts, and the pod selector."""
 
     namespace: str
     wanted: int
@@ -77,9 +77,9 @@ class Proposal:
 
 
 def questions(metric: Mapping[str, Any], scale: Scale, round_: Round) -> tuple[Fetch, Fetch]:
-    """Return what must be read to judge a metric: the pods first, then the measurements.
+    """Return the two requests needed to evaluate a metric: the pod list and the metric values.
 
-    Raises NoReading, and Unanswered until it is known where that is.
+    Raises NoReading, or Unanswered while API discovery is pending.
     """
     within, pods = f"namespaces/{scale.namespace}", ("labelSelector", scale.selector)
     listed = Fetch(f"/api/v1/{within}/pods", (pods,))
@@ -100,7 +100,7 @@ def questions(metric: Mapping[str, Any], scale: Scale, round_: Round) -> tuple[F
         return listed, Fetch(f"{about}/pods/*/{name}", (pods, *chosen))
     described = source["describedObject"]
     kind = kind_of(described, round_)
-    # Whatever its name: nobody is told of another namespace.
+    # A Namespace reference always means the HPA's own, so other namespaces cannot be read.
     own = kind.group_resource == "namespaces"
     place = "metrics" if own else f"{kind.group_resource}/{described['name']}"
     return listed, Fetch(f"{about}/{place}/{name}", chosen)
@@ -116,7 +116,7 @@ def kind_of(named: Mapping[str, Any], round_: Round) -> Kind:
 
 
 def _custom_version(round_: Round) -> str:
-    """Adapters serve one of two, whose values are read alike."""
+    """Return the served version of the custom metrics API: v1beta2, else v1beta1."""
     (group,) = round_.need(Fetch(f"/apis/{_CUSTOM}"))
     served = [] if isinstance(group, StatusError) else [v["version"] for v in group["versions"]]
     for version in ("v1beta2", "v1beta1"):
@@ -146,7 +146,7 @@ def propose(
     except NoReading as error:
         text = str(error)
     except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as error:
-        # The answer is anybody's: what it makes fail is no other autoscaler's end.
+        # The metrics response is untrusted: a malformed one must not crash the controller.
         text = f"{unread}: {error if isinstance(error, ValueError) else repr(error)}"
     if api == "resource":
         share = "utilization" if _percent(source) else "usage"
@@ -178,7 +178,7 @@ def _within(metric: Mapping[str, Any]) -> str:
 
 
 def _in_go(source: Mapping[str, Any]) -> str:
-    """Print a metric's selector as Kubernetes' messages have it."""
+    """Format a metric's selector as Go prints it in Kubernetes' messages."""
     selector = source["metric"].get("selector")
     if selector is None:
         return "nil"
@@ -195,7 +195,7 @@ def _in_go(source: Mapping[str, Any]) -> str:
 
 
 def _shared(metric: Mapping[str, Any]) -> bool:
-    """Tell whether a total is divided among the pods; an Object's target may have both values."""
+    """Check whether the target is a per-pod average; an Object target may set both values."""
     target = metric[SOURCES[metric["type"]]]["target"]
     whole = metric["type"] == "Object" and target["type"] == "Value" and "value" in target
     return _AVERAGE in target and not whole
@@ -252,7 +252,7 @@ _AVERAGE = "averageValue"
 
 
 def _used(items: Sequence[Object], resource: str, container: str) -> dict[str, Reading]:
-    """Read PodMetrics; a pod of which one container is not measured is left out."""
+    """Parse PodMetrics into readings by pod name, skipping pods with an unmeasured container."""
     readings = {}
     for item in items:
         chosen = [one for one in item.get("containers") or () if container in ("", one.get("name"))]
@@ -276,7 +276,7 @@ def _window_s(item: Object) -> float:
 
 
 def _told(items: Sequence[Object]) -> dict[str, Reading]:
-    """Read a list of MetricValues about pods."""
+    """Parse custom MetricValues into readings by pod name."""
     return {
         item["describedObject"]["name"]: Reading(
             parse_quantity(item["value"]).milli(),

@@ -1,9 +1,8 @@
 """HPA replica calculator: computes the desired replica count from measured usage.
 
-The rules are those of kube-controller-manager's replica calculator (pkg/controller/podautoscaler):
-within a tolerance nothing changes; pods that start do not count yet, and those without a
-measurement count against whatever change the others ask for, so that neither makes a workload
-overshoot. Amounts are thousandths of the metric's unit.
+The rules are those of kube-controller-manager's replica calculator (pkg/controller/podautoscaler).
+Usage within the tolerance changes nothing. To avoid overshooting, starting pods are not counted
+yet, and pods without metrics dampen the change. Amounts are in thousandths of the metric's unit.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -27,7 +26,7 @@ class NoReading(ValueError):
 
 @frozen
 class Reading:
-    """What one pod used on average in the ``window_s`` before ``at_s``."""
+    """One pod's average usage over the ``window_s`` seconds before ``at_s``."""
 
     amount: int
     at_s: float
@@ -36,19 +35,19 @@ class Reading:
 
 @frozen
 class Tolerance:
-    """By how much use may differ from its target, as a share, before anything is done."""
+    """The fraction by which usage may differ from its target before the HPA scales."""
 
     down: float = 0.1
     up: float = 0.1
 
     def covers(self, ratio: float) -> bool:
-        """Check whether ``ratio`` of the target is near enough."""
+        """Check whether the usage-to-target ``ratio`` is within the tolerance."""
         return 1.0 - self.down <= ratio <= 1.0 + self.up
 
 
 @frozen
 class Target:
-    """Wanted for each pod: an ``amount``, or a ``percent`` of what it requests."""
+    """Target usage per pod: an absolute ``amount``, or a ``percent`` of the pod's request."""
 
     amount: int = 0
     percent: int = 0
@@ -93,7 +92,7 @@ def sort_pods(
 
 
 def _starts(status: Mapping[str, Any], reading: Reading, now_s: float) -> bool:
-    """Check whether a pod's processor time is that of its start, not that of its work."""
+    """Check whether a pod's CPU reading still reflects its startup and should be ignored."""
     condition = find_condition(status.get("conditions"), "Ready")
     started_s = seconds(status.get("startTime"))
     if condition is None or started_s is None:
@@ -106,8 +105,9 @@ def _starts(status: Mapping[str, Any], reading: Reading, now_s: float) -> bool:
 
 
 def requests_of(pods: Iterable[Object], resource: str, container: str) -> dict[str, int]:
-    """Return what each pod requests, or one container of it; raises NoReading where one
-    does not.
+    """Return each pod's request for ``resource``, counting only ``container`` if given.
+
+    Raises NoReading if a request is missing.
     """
     result = {}
     for pod in pods:
@@ -133,7 +133,7 @@ def requests_of(pods: Iterable[Object], resource: str, container: str) -> dict[s
 
 
 def use_of(amounts: Mapping[str, int], requests: Mapping[str, int], target: Target) -> Use:
-    """Compare what pods use with the target; raises NoReading without any to compare."""
+    """Compare the pods' average usage with the target; raises NoReading if no pod matches."""
     if not target.percent:
         average = sum(amounts.values()) // len(amounts)
         return Use(average / target.amount, average)
@@ -154,7 +154,7 @@ def wanted_replicas(
     target: Target,
     tolerance: Tolerance,
 ) -> tuple[int, Use]:
-    """Return how many pods there should be, and what the measured ones use; raises NoReading."""
+    """Return the desired replica count and the ready pods' usage; may raise NoReading."""
     amounts = {name: readings[name].amount for name in sorted(pods.ready)}
     if not amounts:
         raise NoReading("did not receive metrics for targeted pods (pods might be unready)")
@@ -164,7 +164,8 @@ def wanted_replicas(
     if not starting and not pods.unmeasured:
         same = tolerance.covers(use.ratio)
         return current if same else ceil(use.ratio * len(pods.ready)), use
-    # Who is not measured uses nothing if there are to be more, and its share or all if fewer.
+    # Assume that a pod without metrics uses nothing when scaling up, and its target or full request
+    # when scaling down.
     if use.ratio != 1.0:
         full = max(100, target.percent)
         for name in sorted(pods.unmeasured):
@@ -186,7 +187,7 @@ def for_total(current: int, ready: int, ratio: float, tolerance: Tolerance) -> i
 
 
 def for_shares(present: int, total: int, share: int, tolerance: Tolerance) -> int:
-    """Return how many pods it takes until each has no more than ``share`` of ``total``."""
+    """Return the replica count at which ``total`` averages at most ``share`` per pod."""
     if present and tolerance.covers(total / (share * present)):
         return present
     return ceil(total / share)

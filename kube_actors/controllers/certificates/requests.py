@@ -40,7 +40,7 @@ from kube_actors.controllers.loop import (
 
 KIND, RESOURCE = "CertificateSigningRequest", "certificatesigningrequests"
 VALID_S = 365 * 86_400.0
-"""How long a certificate is valid unless less is asked for: ``--cluster-signing-duration``."""
+"""Default and maximum lifetime of a signed certificate: ``--cluster-signing-duration``."""
 _SHORTEST_S = 600.0
 _SETTLED_S, _PENDING_S = 3600.0, 86_400.0
 _RETRY_S = 60.0
@@ -56,7 +56,7 @@ class Requested:
 
     @property
     def conditions(self) -> dict[str, Object]:
-        """The conditions by type."""
+        """The CSR's status conditions, keyed by type."""
         found = (self.request.get("status") or {}).get("conditions") or ()
         return {each["type"]: each for each in found}
 
@@ -66,7 +66,7 @@ class Requested:
         return base64.b64decode((self.request.get("status") or {}).get("certificate") or "")
 
     def parsed(self) -> x509.CertificateSigningRequest:
-        """Read what is asked for; raises ValueError."""
+        """Parse the PEM request in the CSR's spec; raises ValueError if it is malformed."""
         return x509.load_pem_x509_csr(base64.b64decode(self.request["spec"]["request"]))
 
 
@@ -84,7 +84,7 @@ def reconcile(state: Requested, round_: Round) -> tuple[Effect, ...]:
 
 
 def _ends_s(state: Requested) -> float:
-    """Return when a request is to be forgotten; one that waits for its signer is not."""
+    """Return when to delete a CSR; never while it is approved and waiting for its signer."""
     told, certificate = state.conditions, state.certificate
     if not told:
         return (seconds(state.request["metadata"]["creationTimestamp"]) or math.inf) + _PENDING_S
@@ -123,7 +123,7 @@ def _approved(state: Requested, round_: Round) -> tuple[Effect, ...]:
         if round_.answers[review]:
             text = _AFTER_REVIEW.format(whose)
             return (_told(state, round_, "approval", "Approved", "AutoApproved", text),)
-    # Whoever binds the role later need not touch the request.
+    # Retry, so that a role bound later takes effect without a change to the CSR.
     return (RequeueAfter(_RETRY_S),)
 
 

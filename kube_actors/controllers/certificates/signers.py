@@ -23,10 +23,10 @@ Rule = Callable[[x509.CertificateSigningRequest, Sequence[str]], str]
 
 
 def refusal(signer: str, request: x509.CertificateSigningRequest, usages: Sequence[str]) -> str:
-    """Return why ``signer``, one of ``SIGNERS``, does not sign a request for these usages."""
+    """Return why the built-in ``signer`` rejects a request, or "" if it accepts it."""
     names = _values(request, NameOID.COMMON_NAME)
     if set(names) & set(_hosts(request).get("DNS", ())):
-        # Such a certificate would open the door that the cluster's own processes have.
+        # Such a certificate would grant the access that the cluster's own processes have.
         return "DNS subjectAltNames must not hold the subject common name"
     return SIGNERS[signer](request, usages)
 
@@ -74,7 +74,7 @@ def _of_node(request: x509.CertificateSigningRequest) -> str:
 
 
 def _used(purpose: str, usages: Sequence[str]) -> str:
-    # Only RSA keys encipher keys.
+    # "key encipherment" is optional because it applies only to RSA keys.
     wanted = [purpose, "digital signature", "key encipherment"]
     if set(usages) in (set(wanted), set(wanted[:2])):
         return ""
@@ -86,7 +86,7 @@ def _values(request: x509.CertificateSigningRequest, attribute: x509.ObjectIdent
 
 
 def _hosts(request: x509.CertificateSigningRequest) -> dict[str, list[str]]:
-    """Return the alternative names by kind, only of kinds that there are."""
+    """Return the request's subject alternative names by type, omitting empty types."""
     try:
         found = request.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:

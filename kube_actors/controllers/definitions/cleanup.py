@@ -97,7 +97,7 @@ def _let_go(
 ) -> tuple[Effect, ...]:
     rest = [each for each in definition["metadata"]["finalizers"] if each != CLEANUP]
     if rest and _reason(definition) != told[0]:
-        # Somebody else holds it longer: they are told that its objects are gone.
+        # Other finalizers keep the CRD, so first report that its custom resources are gone.
         return (_told(state, definition, False, *told, round_),)
     body = {"metadata": {**state.guard, "finalizers": rest or None}}
     return (Patch(KIND, "", state.name, body, gone_ok=True),)

@@ -33,7 +33,7 @@ from kube_actors.controllers.objects import is_true, set_condition, write_status
 MIGRATIONS = "storageversionmigrations"
 PAGE = 200
 PATIENCE_S = 60.0
-"""How long a migration waits for its resource: both may be in one manifest."""
+"""Seconds a migration waits for its resource to be served; both may come from one manifest."""
 _RETRY_S = 5.0
 _REFUSALS = ("Invalid", "Forbidden", "BadRequest")
 _REASONS = {"Running": "InProgress", "Succeeded": "Succeeded", "Failed": "Failed"}
@@ -43,7 +43,7 @@ _REASONS = {"Running": "InProgress", "Succeeded": "Succeeded", "Failed": "Failed
 class _Place:
     """Pagination cursor of a pass, valid while ``about`` identifies the same migration and CRD.
 
-    It is remembered before the page ``tried`` is written, which may fail.
+    It is saved before the page ``tried`` is written, because that write may fail.
     """
 
     about: tuple[object, ...]
@@ -52,7 +52,7 @@ class _Place:
 
 
 def gather(view: View, key: Key) -> Object | None:
-    """Give a migration that has not ended."""
+    """Return the migration unless it has already succeeded or failed."""
     record: Whole | None = view.get(MIGRATIONS, "", key)
     if record is None:
         return None
@@ -62,7 +62,7 @@ def gather(view: View, key: Key) -> Object | None:
 
 
 def reconcile(migration: Object, round_: Round) -> tuple[Effect, ...]:
-    """Find the resource, and go on with it."""
+    """Look up the migration's resource in discovery and migrate its next page."""
     if not round_.asked(Discover()):
         return (Discover(),)
     named = migration.get("spec", {}).get("resource", {})

@@ -13,7 +13,7 @@ from kube_actors.controllers.loop import Controller, Effect, Key, Patch, Round, 
 
 @frozen
 class GroupState:
-    """All definitions of one group."""
+    """All CRDs of one API group."""
 
     definitions: tuple[Whole, ...]
 
@@ -23,19 +23,19 @@ def _groups(record: Whole) -> tuple[str, ...]:
 
 
 def group_keys(_view: View, old: Whole | None, new: Whole | None) -> tuple[Key, ...]:
-    """Enqueue the group of a definition that came, changed or went."""
+    """Enqueue the API group of a CRD that was added, changed or deleted."""
     record = new if new is not None else old
     return () if record is None or old == new else _groups(record)
 
 
 def gather(view: View, key: Key) -> GroupState | None:
-    """Put the definitions of a group together."""
+    """Collect the CRDs of an API group, sorted by name."""
     found = view.indexed(KIND, "group", key)
     return GroupState(tuple(sorted(found, key=lambda each: each.name))) if found else None
 
 
 def reconcile(state: GroupState, round_: Round) -> tuple[Effect, ...]:
-    """Write the status of every definition that should have another."""
+    """Accept the names of a group's CRDs and patch each status that changed."""
     objects = [each.object() for each in state.definitions]
     effects = []
     for record, obj, status in zip(
@@ -49,7 +49,7 @@ def reconcile(state: GroupState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _changes(old: Object, new: Object) -> Object:
-    """Return the merge patch between two statuses: a name that is given up is nulled."""
+    """Return the merge patch between two statuses, setting released names to null."""
     names = dict.fromkeys(old.get("acceptedNames") or {}) | (new.get("acceptedNames") or {})
     return {**new, "acceptedNames": names}
 

@@ -1,4 +1,4 @@
-"""A CustomResourceDefinition as its controllers keep it: everything but its schemas."""
+"""Cache record of a CustomResourceDefinition, reduced to the fields its controllers read."""
 
 from kube_actors.api import Object
 from kube_actors.controllers.loop import Whole, whole
@@ -16,7 +16,7 @@ _METADATA = (
 
 
 def definition_record(obj: Object) -> Whole:
-    """Cache names, scope, versions' names and status."""
+    """Build a CRD's cache record: metadata, group, names, version names and status."""
     spec, metadata = obj.get("spec") or {}, obj["metadata"]
     versions = [
         {"name": each["name"], "served": each.get("served", False)}

@@ -45,7 +45,7 @@ class Consumer(Record):
 
 @frozen
 class Reserved:
-    """A claim, and the pods that name it by their uids."""
+    """A ResourceClaim and the pods that reference it, keyed by pod UID."""
 
     claim: Whole
     pods: Mapping[str, Consumer]
@@ -70,7 +70,7 @@ def _gather(view: View, key: str) -> Reserved | None:
 
 
 def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
-    """Take one step: reservations and devices, then the finalizer, then a claim nobody will use."""
+    """Make one write: update reservations, deallocate, drop the finalizer or delete the claim."""
     claim, pods = state.claim.object(), dict(state.pods)
     meta, status = claim["metadata"], claim.get("status", {})
     before = status.get("reservedFor", [])
@@ -92,7 +92,7 @@ def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
         DEVICE_FINALIZER in meta.get("finalizers", ()),
     )
     if "allocation" in status and not deleting:
-        # Who named its node itself has met no scheduler.
+        # A pod created with ``nodeName`` bypassed the scheduler, so reserve the claim for it here.
         kept += [
             {"resource": "pods", "name": p.name, "uid": p.uid}
             for p in living.values()
@@ -102,7 +102,7 @@ def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
         return (Update({**claim, "status": {}}, "status"),)
     if kept != before:
         return (Update({**claim, "status": {**status, "reservedFor": kept}}, "status"),)
-    # For a pod that waits the scheduler writes the finalizer first, and the devices next.
+    # Keep the finalizer while a pod is pending: the scheduler adds it before it allocates.
     if protected and "allocation" not in status and (deleting or not living):
         meta["finalizers"].remove(DEVICE_FINALIZER)
         return (Update(claim),)
@@ -114,7 +114,7 @@ def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
         and POD_CLAIM_NAME in meta.get("annotations", ())
     ):
         return (Delete("ResourceClaim", meta["namespace"], meta["name"], meta["uid"]),)
-    # Of a pod that only the API server knew, the view may never tell.
+    # The cache may never get an event for a pod that was only seen live, so poll.
     return (RequeueAfter(_UNSEEN_S),) if looks else ()
 
 

@@ -43,7 +43,7 @@ class WantingPod(Record):
 
 @frozen
 class PodClaimTemplates:
-    """A pod, and the template of each claim that it wants; None where there is none."""
+    """A pod and the template of each claim it still needs; None for a missing template."""
 
     pod: WantingPod
     templates: tuple[Whole | None, ...]
@@ -69,7 +69,7 @@ def _gather(view: View, key: str) -> PodClaimTemplates | None:
 
 
 def reconcile(state: PodClaimTemplates, _round: Round) -> tuple[Effect, ...]:
-    """Make each claim whose template is there."""
+    """Create a ResourceClaim from each existing template and record it in the pod's status."""
     pod, told = state.pod, []
     about, failed = (
         Reference("v1", "Pod", pod.namespace, pod.name, pod.uid),

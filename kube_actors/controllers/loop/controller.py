@@ -27,27 +27,25 @@ class View(Protocol):
     kinds: Kinds
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
-        """Return the projection, or None."""
+        """Return an object's cache record, or None."""
 
     def shows(self, kind: str) -> bool:
-        """Check whether a group resource is watched now; custom ones come and go."""
+        """Check whether a group resource is currently watched; this changes with CRDs."""
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
         """Return the records indexed under ``value``, in a deterministic order."""
 
     def count(self, kind: str, index: str, value: str) -> int:
-        """Count the projections under ``value``, in constant time."""
+        """Count the records indexed under ``value``, in constant time."""
 
     def values(self, kind: str) -> Sequence[Any]:
-        """Return every projection, in an order that depends on the events only."""
+        """Return all records of a kind, in a deterministic order."""
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
-        """Return when this controller saw the last heartbeat or the deletion (``timed``
-        watches).
-        """
+        """Return when an object's last heartbeat or deletion was seen (``timed`` watches only)."""
 
     def was_deleted(self, uid: str) -> bool:
-        """Check whether this controller saw the object with this uid go, since the last restore."""
+        """Check whether this UID's deletion was seen since the store was last restored."""
 
 
 @frozen
@@ -109,16 +107,18 @@ class Round:
 
 @frozen
 class Watch:
-    """One watched kind: ``project`` keeps what the controller needs of an object.
+    """A watch on one kind; ``project`` reduces each object to a cache record.
 
-    A projection has ``namespace``, ``name``, ``uid`` and ``resource_version`` (see ``records``).
-    ``keys(view, old, new)`` maps an event to the keys it concerns (``old`` None: added, ``new``
-    None: deleted). ``indexes`` name functions from a projection to the values it stands under.
-    ``timed`` remembers when each object's ``heartbeat`` was last seen to change, or it went.
-    ``updated``: the controller's role may update the kind and not patch it, so a ``Patch`` goes out
-    as an update of what the view shows. A ``lazy`` watch begins when the controller first looks
-    into it: only for a kind whose events mean nothing before that. Nothing is decided until it is
-    complete, unless it is ``piecemeal``: what is decided on a part of it is right too.
+    A record has ``namespace``, ``name``, ``uid`` and ``resource_version`` (see ``records``).
+
+    - ``keys(view, old, new)`` maps an event to the queue keys it affects. ``old`` is None for an
+      add, ``new`` for a delete.
+    - ``indexes`` maps index names to functions that return a record's index values.
+    - ``timed`` tracks when each object's ``heartbeat`` last changed or the object was deleted.
+    - ``updated`` sends a ``Patch`` as an update of the cached object, for roles that may update the
+      kind but not patch it.
+    - ``lazy`` starts the informer on the first read; use it only if earlier events are irrelevant.
+      Reconciles then wait for it to sync, unless ``piecemeal`` says that a partial cache is safe.
     """
 
     kind: str
@@ -160,17 +160,17 @@ class Controller(Generic[S]):
 
 
 def own_key(_view: View, old: Any, new: Any) -> tuple[Key, ...]:
-    """Map an object to the key ``namespace/name`` of itself."""
+    """Map an event to the changed object's own ``namespace/name`` key."""
     record = new if new is not None else old
     return (key_of(record.namespace, record.name),)
 
 
 def key_of(namespace: str, name: str) -> Key:
-    """Give ``namespace/name``, or the bare name of what has no namespace."""
+    """Return the key ``namespace/name``, or just the name for a cluster-scoped object."""
     return f"{namespace}/{name}" if namespace else name
 
 
 def split_key(key: Key) -> tuple[str, str]:
-    """Give (namespace, name); a bare name has namespace ""."""
+    """Split a key into (namespace, name); the namespace is "" for a cluster-scoped object."""
     namespace, _, name = key.rpartition("/")
     return namespace, name

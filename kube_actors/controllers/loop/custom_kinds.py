@@ -12,7 +12,7 @@ from kube_actors.client import Client, Informer
 from kube_actors.controllers.loop.informer_view import InformerView
 
 Make = Callable[[Kind], Informer[Any]]
-"""Makes the view of a kind and has the controller hear of its events."""
+"""A function that creates a kind's informer and subscribes the controller to its events."""
 
 
 @frozen
@@ -26,7 +26,7 @@ def _definition(obj: Object) -> _Definition:
 
 
 class CustomKinds:
-    """Keeps ``view`` knowing the kinds that are served, with one informer for each resource."""
+    """Keeps ``view.kinds`` up to date and runs one informer per served custom resource."""
 
     def __init__(self, client: Client, view: InformerView, make: Make) -> None:
         self._client = client
@@ -37,7 +37,7 @@ class CustomKinds:
         self._changed = anyio.Event()
 
     async def run(self) -> None:
-        """Follow the definitions for ever."""
+        """Watch CRDs forever, starting and stopping informers as they change."""
         informer = Informer(self._client, "customresourcedefinitions", project=_definition)
         informer.subscribe(self._handle)
         async with anyio.create_task_group() as group:

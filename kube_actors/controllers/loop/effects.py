@@ -29,8 +29,9 @@ class Reference:
 class Announce:
     """The events to emit about ``regarding`` when an effect succeeds or fails.
 
-    ``{name}`` in ``done_message`` is the name of the object written, ``{error}`` in
-    ``failed_message`` the server's message; other braces are text. An empty reason says nothing.
+    In ``done_message``, ``{name}`` is replaced by the written object's name. In ``failed_message``,
+    ``{error}`` is replaced by the server's message. Other braces are literal. An empty reason emits
+    no event.
     """
 
     regarding: Reference
@@ -44,7 +45,7 @@ class Announce:
 class Create:
     """Create ``object``; one that already exists with the same controlling owner counts as done.
 
-    ``exists_ok``: whatever stands there already counts as done too.
+    With ``exists_ok``, any existing object of that name counts as success.
     """
 
     object: Object
@@ -54,7 +55,7 @@ class Create:
 
 @frozen
 class Update:
-    """Replace the whole object; its ``resourceVersion``, if any, guards it (409: asked again)."""
+    """Replace the whole object; a ``resourceVersion`` conflict (409) retries the key."""
 
     object: Object
     subresource: str = ""
@@ -62,7 +63,7 @@ class Update:
 
 @frozen
 class Put:
-    """Replace what is at a path of the API: a subresource with a kind of its own, such as Scale."""
+    """PUT an object to an API path; used for subresources with their own kind, such as Scale."""
 
     path: str
     object: Object
@@ -71,9 +72,9 @@ class Put:
 
 @frozen
 class Patch:
-    """Patch ``kind`` ``namespace/name``; put ``uid`` or ``resourceVersion`` into the body as guard.
+    """Patch an object; a ``uid`` or ``resourceVersion`` in the body acts as a precondition.
 
-    ``gone_ok``: an object that is no longer there counts as done.
+    With ``gone_ok``, a missing object counts as success.
     """
 
     kind: str
@@ -88,10 +89,10 @@ class Patch:
 
 @frozen
 class Delete:
-    """Delete if ``uid`` still is the object's; one already gone counts as done.
+    """Delete an object, with ``uid`` as a precondition; a missing object counts as success.
 
-    ``propagation`` is Background, Foreground, Orphan or "" (the kind's default);
-    ``grace_period_s`` None leaves it to the object.
+    ``propagation`` is Background, Foreground, Orphan or "" (the kind's default). If
+    ``grace_period_s`` is None, the object's own grace period applies.
     """
 
     kind: str
@@ -114,9 +115,9 @@ class DeleteAll:
 
 @frozen
 class Together:
-    """Execute all concurrently; ``slow_start`` sends 1, 2, 4 … and stops after a batch that failed.
+    """Execute effects concurrently, with up to ``at_most`` in flight.
 
-    ``at_most`` bounds how many are under way at once.
+    ``slow_start`` sends batches of 1, 2, 4 … and stops after a batch with a failure.
     """
 
     effects: "tuple[Create | Patch | Delete, ...]"
@@ -177,9 +178,9 @@ class Look:
 
 @frozen
 class Survey:
-    """List every object of a kind in a namespace, live; the answer is a tuple of objects.
+    """List a kind in a namespace, bypassing the cache; the result is a tuple of objects.
 
-    ``errors_ok``: a list that the server rejects is no failure, and its ``StatusError`` the answer.
+    With ``errors_ok``, a rejected list returns its ``StatusError`` as the result and does not fail.
     """
 
     kind: str
@@ -189,7 +190,7 @@ class Survey:
 
 @frozen
 class Count:
-    """Ask live how many objects of a kind are in a namespace; the answer is a number.
+    """Count the objects of a kind in a namespace, bypassing the cache.
 
     ``errors_ok`` is as in ``Survey``.
     """
@@ -210,7 +211,7 @@ class Fetch:
 
 @frozen
 class Discover:
-    """Ask which kinds are served now, custom ones included; the answer is a ``Kinds``."""
+    """Run API discovery; the result is the served ``Kinds``, including custom ones."""
 
     kind: Literal["APIGroupDiscoveryList"] = "APIGroupDiscoveryList"
 
@@ -235,7 +236,7 @@ def independent(*branches: Iterable[Effect]) -> tuple[Effect, ...]:
 
 
 def reference_to(obj: Object) -> Reference:
-    """Name an object that is kept whole."""
+    """Build a ``Reference`` to a full API object."""
     meta = obj["metadata"]
     where = (meta.get("namespace", ""), meta["name"], meta["uid"])
     return Reference(obj["apiVersion"], obj["kind"], *where)

@@ -48,16 +48,16 @@ from kube_actors.controllers.loop.records import controller_uid
 
 _APPLY = {"merge": merge_patch, "json": json_patch}
 _RACES = ("Conflict", "AlreadyExists")
-"""Status reasons which mean that the view was old; they are worth no Warning event."""
+"""Status reasons that only mean a stale cache, so no Warning event is emitted for them."""
 _FAILURES = (StatusError, ActorError, UnknownKind)
-"""A kind may be gone since it was discovered: the next decision does not know it."""
+"""Errors that fail an effect. ``UnknownKind`` occurs if a kind was removed after discovery."""
 
 
 class Api(Protocol):
     """The client methods that the executor uses."""
 
     async def raw(self, request: ApiRequest) -> ApiResponse:
-        """Send any request; the response may be a failure."""
+        """Send a raw request and return its response, even if that is an error."""
 
     async def discover(self) -> Kinds:
         """Return every kind that is served now."""
@@ -70,15 +70,13 @@ class Api(Protocol):
         field_selector: str = "",
         limit: int = 0,
     ) -> Object:
-        """Return the List of a kind, its first ``limit`` objects; no namespace means all
-        of them.
-        """
+        """List up to ``limit`` objects of a kind, in all namespaces if none is given."""
 
     async def create(self, obj: Object) -> Object:
-        """Make an object; raises StatusError (AlreadyExists) for a name that is taken."""
+        """Create an object; raises StatusError (AlreadyExists) if the name is taken."""
 
     async def update(self, obj: Object, *, subresource: str = "") -> Object:
-        """Replace an object or its subresource; a resourceVersion in it guards it (409)."""
+        """Replace an object or its subresource; a stale resourceVersion fails with 409."""
 
     async def patch(
         self,
@@ -90,7 +88,7 @@ class Api(Protocol):
         type: Literal["merge", "json", "strategic"] = "merge",
         subresource: str = "",
     ) -> Object:
-        """Patch an object; in a merge patch a uid guards it (422), and a resourceVersion (409)."""
+        """Patch an object; a wrong uid fails with 422, a stale resourceVersion with 409."""
 
     async def delete(
         self,
@@ -103,31 +101,29 @@ class Api(Protocol):
         uid: str | None = None,
         resource_version: str | None = None,
     ) -> Object:
-        """Ask an object to go; gives the object while it stays, else a Status."""
+        """Delete an object; return the object if it is still terminating, else a Status."""
 
     async def delete_collection(self, kind: str, namespace: str | None = None) -> Any:
-        """Ask every object of a kind in a namespace to go."""
+        """Delete every object of a kind in a namespace."""
 
 
 class Shown(Protocol):
     """The cache methods that the executor uses to turn patches into updates."""
 
     def updated(self, kind: str) -> bool:
-        """Check whether patches of a kind go out as updates."""
+        """Check whether patches of a kind are sent as updates."""
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Give an object of such a kind, None if the view does not show it."""
+        """Return the full cached object of an ``updated`` kind, or None."""
 
 
 Record = Callable[[Reference, str, str, str], None]
-"""(about, type, reason, message) → an event; never waits."""
+"""A non-blocking function that records an event: (object, type, reason, message)."""
 
 
 @define
 class Outcome:
-    """The result of executing effects; ``stale`` means a failure invalidates the whole
-    reconcile.
-    """
+    """The result of executing effects; ``stale`` means a failure invalidated the reconcile."""
 
     failures: list[Failure] = Factory(list)
     stale: bool = False
@@ -141,13 +137,13 @@ class Outcome:
         return evolve(self.failures[0], others=tuple(self.failures[1:])) if self.failures else None
 
     def wake_after(self, delay_s: float) -> None:
-        """Ask for the key again after ``delay_s``; of several the shortest holds."""
+        """Requeue the key after ``delay_s``; the shortest requested delay wins."""
         if self.requeue_after_s is None or delay_s < self.requeue_after_s:
             self.requeue_after_s = delay_s
 
 
 class Executor:
-    """Executes effects one list at a time; several may run at once."""
+    """Executes lists of effects against the API server; safe for concurrent use."""
 
     def __init__(self, api: Api, record: Record, view: Shown) -> None:
         self._api = api
@@ -155,7 +151,7 @@ class Executor:
         self._record = record
 
     async def execute(self, effects: Sequence[Effect]) -> Outcome:
-        """Execute in order; a failure skips what depends on it."""
+        """Execute effects in order, skipping those that depend on a failed one."""
         outcome = Outcome()
         await self._sequence(effects, outcome)
         return outcome
@@ -224,7 +220,7 @@ class Executor:
         if isinstance(question, Fetch):
             response = await self._api.raw(ApiRequest("GET", question.path, question.query))
             if response.status < 400:
-                # Another server may stand behind the path, and answer anything.
+                # An aggregated API server may serve this path and return invalid JSON.
                 with suppress(orjson.JSONDecodeError):
                     return load_json(response.body)
             return status_of(response)
@@ -243,7 +239,7 @@ class Executor:
         return await self._look(question.kind, question.namespace, question.name)
 
     async def _look(self, kind: str, namespace: str, name: str) -> Object | None:
-        # Listed by its name: several roles may list what they may not get.
+        # List by name, because several controller roles may list a kind but not get it.
         chosen = f"metadata.name={name}"
         found = await self._api.list(kind, namespace or None, field_selector=chosen)
         return next(iter(found.get("items") or ()), None)
@@ -265,7 +261,7 @@ class Executor:
         if written is not None:
             outcome.written.append(written)
         elif isinstance(effect, Create):
-            # It was there already.
+            # The object already existed.
             return
         self._announce_done(announce, written.name if written is not None else name)
 
@@ -306,7 +302,7 @@ class Executor:
         shown = self._view.shown(effect.kind, effect.namespace, effect.name)
         if shown is None:
             raise errors.not_found(BUILTIN.find(effect.kind), effect.name)
-        # What the view shows has a resourceVersion: whoever was faster makes this a conflict.
+        # The cached object has a resourceVersion, so a concurrent write causes a conflict.
         new = _APPLY[effect.type](shown, effect.body)
         return await self._api.update(new, subresource=effect.subresource)
 
@@ -349,7 +345,7 @@ class Executor:
 
 
 def resource_of(kind: str) -> str:
-    """Give a kind's group resource; a custom one is always named by it."""
+    """Return a kind's group resource; custom kinds are already named by it."""
     try:
         return BUILTIN.find(kind).group_resource
     except UnknownKind:
@@ -369,7 +365,7 @@ def _written(kind: str, obj: Object, created: bool = False) -> Written:
 
 
 def _described(effect: Write) -> tuple[str, str, str]:
-    """Give verb, kind and name for a failure's account."""
+    """Return a write's verb, kind and name, for reporting a failure."""
     if isinstance(effect, Create):
         return "create", effect.object["kind"], effect.object["metadata"].get("name", "")
     if isinstance(effect, Update | Put):
@@ -381,7 +377,7 @@ def _described(effect: Write) -> tuple[str, str, str]:
 
 
 def _is_settled(effect: Write, error: Exception) -> bool:
-    """Check whether the error says that nothing is left to do."""
+    """Check whether a write's error means that nothing is left to do, as with 404 on delete."""
     if not isinstance(error, StatusError):
         return False
     if isinstance(effect, Create):

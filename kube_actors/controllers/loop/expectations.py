@@ -60,7 +60,7 @@ class Expectations:
         return expires_s - now_s
 
     def forget(self, key: Key) -> None:
-        """Drop what ``key`` waits for: its object is gone."""
+        """Drop the expectations of ``key``."""
         self._expected.pop(key, None)
         self._expires_s.pop(key, None)
         self._waiting.pop(key, None)

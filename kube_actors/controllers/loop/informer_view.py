@@ -31,11 +31,11 @@ class InformerView:
         self._begun: list[Informer[Any]] = []
 
     def defer(self, kind: str, begin: Callable[[], object], *, piecemeal: bool) -> None:
-        """Have ``begin`` start the kind's informer when it is first looked into."""
+        """Register ``begin`` to start a lazy informer when its kind is first read."""
         self._unasked[kind] = begin, piecemeal
 
     def incomplete(self) -> Informer[Any] | None:
-        """Give an informer that was looked into, and must hear of everything first."""
+        """Return a started lazy informer that must sync before the next reconcile, or None."""
         return next((each for each in self._begun if not each.synced), None)
 
     def _asked(self, kind: str) -> Informer[Any]:
@@ -48,56 +48,56 @@ class InformerView:
         return informer
 
     def add(self, resource: str, informer: Informer[Any]) -> None:
-        """Let the controller see a custom kind."""
+        """Add the informer of a custom resource."""
         self._informers[resource] = self._by_resource[resource] = informer
 
     def drop(self, resource: str, informer: Informer[Any]) -> None:
-        """Let it see the kind no more, unless through another informer."""
+        """Remove a custom resource's informer, unless another has already replaced it."""
         if self._informers.get(resource) is informer:
             del self._informers[resource], self._by_resource[resource]
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
-        """Read the kind's informer; KeyError for a kind that the controller does not watch."""
+        """Return an object's cache record or None; raises KeyError for an unwatched kind."""
         return self._asked(kind).get(namespace, name)
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
-        """Read an index of the kind's informer; KeyError if the watch declares no such index."""
+        """Return the records indexed under ``value``; raises KeyError for an unknown index."""
         return self._asked(kind).indexed(index, value)
 
     def count(self, kind: str, index: str, value: str) -> int:
-        """Ask an index of the kind's informer how many it has."""
+        """Count the records indexed under ``value``."""
         return self._asked(kind).count(index, value)
 
     def values(self, kind: str) -> Sequence[Any]:
-        """Return all projections, in the order in which their objects came."""
+        """Return all records of a kind, in the order they were added."""
         return self._asked(kind).values()
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
-        """Return the unix seconds that ``note_changed`` was told, or None."""
+        """Return the Unix time last recorded by ``note_changed``, or None."""
         return self._changed_s.get((kind, namespace, name))
 
     def was_deleted(self, uid: str) -> bool:
-        """Check whether ``note_deleted`` was told of this uid, of the last ``DELETED_MAX``."""
+        """Check whether this UID is among the last ``DELETED_MAX`` deletions seen."""
         return uid in self._deleted
 
     def by_resource(self, resource: str, namespace: str, name: str) -> Any:
-        """Return the projection of an object named by its group resource: fences ask so."""
+        """Return an object's cache record by group resource; used by ``Expectations``."""
         return self._by_resource[resource].get(namespace, name)
 
     def updated(self, kind: str) -> bool:
-        """Check whether patches of a kind go out as updates (``Watch.updated``)."""
+        """Check whether patches of a kind are sent as updates (``Watch.updated``)."""
         return bool(self._updated) and BUILTIN.find(kind).group_resource in self._updated
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Give an object of an ``updated`` kind whole; None if it is gone."""
+        """Return the full cached object of an ``updated`` kind, or None."""
         return self._by_resource[BUILTIN.find(kind).group_resource].stored(namespace, name)
 
     def shows(self, kind: str) -> bool:
-        """Check whether there is an informer of this name."""
+        """Check whether the view has an informer for ``kind``."""
         return kind in self._informers
 
     def watches(self, resource: str) -> bool:
-        """Check whether a group resource is watched: only then can its writes be waited for."""
+        """Check whether a group resource is watched, which expectations on it require."""
         return resource in self._by_resource
 
     def note_revision(self, revision: int) -> None:
@@ -107,11 +107,11 @@ class InformerView:
             self._deleted.clear()
 
     def note_deleted(self, uid: str) -> None:
-        """Remember that an object went; of more than ``DELETED_MAX`` the oldest is forgotten."""
+        """Record a deleted UID, keeping only the last ``DELETED_MAX``."""
         self._deleted[uid] = None
         if len(self._deleted) > DELETED_MAX:
             self._deleted.popitem(last=False)
 
     def note_changed(self, kind: str, namespace: str, name: str, now_s: float) -> None:
-        """Remember when an object of a ``timed`` watch gave its last sign, or went."""
+        """Record when an object of a ``timed`` watch last sent a heartbeat or was deleted."""
         self._changed_s[kind, namespace, name] = now_s

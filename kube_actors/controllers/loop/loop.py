@@ -64,7 +64,7 @@ class Loop:
         self.needed = anyio.Event()
 
     def on_event(self, kind: str, watch: Watch, old: Any, new: Any) -> None:
-        """Take in one event of a view (``kind`` is its group resource)."""
+        """Handle one informer event and enqueue its keys; ``kind`` is the group resource."""
         record = new if new is not None else old
         now_s = self._clock.now()
         self._view.note_revision(record.resource_version)
@@ -74,7 +74,7 @@ class Loop:
             self._view.note_changed(watch.kind, record.namespace, record.name, now_s)
         for key in self._fences.saw(kind, record.resource_version, now_s):
             self.enqueue(key)
-        # One that was let go keeps its name, as one that is deleted does for a while.
+        # Count a released object as gone: its name stays taken, like a terminating object's.
         owner = getattr(old, "owner_uid", "")
         gone = new is None or (owner and owner != new.owner_uid)
         for key in watch.keys(self._view, old, new):
@@ -93,7 +93,7 @@ class Loop:
             self._queue.add_after(key, wait_s)
 
     async def work(self) -> None:
-        """Serve keys for ever."""
+        """Run one worker: take keys from the work queue and reconcile them, forever."""
         while True:
             key = await self._queue.get()
             try:
@@ -173,7 +173,7 @@ class Loop:
             return
         self._queue.forget(key)
         if before is not None:
-            # What the failure made the controller write into a status has to go again.
+            # Reconcile once more to clear any failure that was reported in the status.
             del self._failures[key]
             self.enqueue(key)
         if outcome.requeue_after_s is not None:
@@ -227,7 +227,7 @@ async def run_controller(
         if controller.custom is not None:
             make = partial(_custom_informer, watcher, loop, controller.custom)
             group.start_soon(CustomKinds(watcher, view, make).run)
-        # Most controllers of a test's cluster never have anything to do, and need no tasks for it.
+        # Start workers only for the first key: most controllers in a test cluster stay idle.
         await loop.needed.wait()
         for run in (recorder.run, queue.run, *[loop.work] * controller.workers):
             group.start_soon(run)
@@ -256,7 +256,7 @@ def _custom_informer(
 
 
 async def _first_object(informer: Informer[Any]) -> None:
-    """Wait until the view is complete and not empty."""
+    """Wait until the informer has synced and has seen at least one object."""
     appeared = anyio.Event()
 
     def handle(_old: Any, new: Any) -> None:

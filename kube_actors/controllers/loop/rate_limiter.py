@@ -29,7 +29,7 @@ class KeyRateLimiter:
         return len(self._full_s)
 
     def wait_s(self, key: Key, now_s: float) -> float:
-        """Return how long the key must wait for its next decision; 0 if it need not."""
+        """Return how long the key must wait for its next reconcile; 0 if it can run now."""
         full_s = self._full_s.get(key)
         return 0.0 if full_s is None else max(0.0, full_s - self._slack_s - now_s)
 

@@ -1,9 +1,8 @@
 """Informer cache records: small immutable projections stored instead of decoded objects.
 
-A decoded pod costs 15 kB and every controller has its own view, so each keeps only the fields its
-decisions read, with names, labels and other repeated strings shared between all views of a
-process. Every record knows its identity and resource version; the loop needs them to tell what a
-view has already seen.
+A decoded pod costs 15 kB and every controller has its own cache, so each keeps only the fields it
+reads. Names, labels and other repeated strings are shared by all caches in a process. Every record
+has its identity and resource version, which the loop needs to check expectations.
 """
 
 import sys
@@ -23,7 +22,7 @@ from kube_actors.api.manifest import kept_json
 class Record:
     """Identity of an object at one resource version.
 
-    Records are equal when nothing that a controller keeps differs: the version does not count.
+    Equality ignores the resource version, so records differ only if a cached field does.
     """
 
     namespace: str
@@ -44,7 +43,7 @@ class Whole(Record):
     blob: bytes
 
     def object(self) -> Object:
-        """Decode the object; a new tree each time."""
+        """Decode and return a fresh copy of the object."""
         return orjson.loads(self.blob)  # type: ignore[no-any-return]
 
 
@@ -60,7 +59,7 @@ class OwnerReference:
     block_owner_deletion: bool
 
 
-# Each of a dozen views of pods would keep a number of its own.
+# Share the parsed integers; otherwise each of a dozen pod caches would hold its own copy.
 _revision = lru_cache(maxsize=256)(int)
 
 
@@ -76,12 +75,12 @@ def identity(obj: Object) -> tuple[str, str, str, int]:
 
 
 def whole(obj: Object) -> Whole:
-    """Cache an object as bytes."""
+    """Build a cache record that holds the full object as JSON bytes."""
     return Whole(*identity(obj), kept_json(obj))
 
 
 def labels_of(obj: Object) -> Mapping[str, str]:
-    """Give an object's labels as a mapping shared by all objects with equal labels."""
+    """Return an object's labels as a mapping shared by all objects with equal labels."""
     return shared_labels(obj["metadata"].get("labels"))
 
 
@@ -113,7 +112,7 @@ def controller_uid(obj: Object) -> str:
 
 @lru_cache(maxsize=64)
 def seconds(timestamp: str | None) -> float | None:
-    """Read an RFC 3339 time as unix seconds; None for none, and for what is no time."""
+    """Parse an RFC 3339 timestamp as Unix seconds; None if it is missing or invalid."""
     if not timestamp:
         return None
     try:

@@ -11,13 +11,13 @@ from kube_actors.controllers.loop import Record, View, identity
 
 @frozen
 class NamespaceRecord(Record):
-    """``active`` until it is being deleted."""
+    """A cached Namespace; ``active`` is False once it is terminating."""
 
     active: bool
 
 
 def namespace_record(obj: Object) -> NamespaceRecord:
-    """Cache whether a namespace stays."""
+    """Build the cache record of a Namespace."""
     phase = (obj.get("status") or {}).get("phase")
     leaving = phase == "Terminating" or obj["metadata"].get("deletionTimestamp")
     return NamespaceRecord(*identity(obj), active=not leaving)
@@ -26,11 +26,11 @@ def namespace_record(obj: Object) -> NamespaceRecord:
 def namespace_keys(
     _view: View, old: NamespaceRecord | None, new: NamespaceRecord | None
 ) -> tuple[str, ...]:
-    """Enqueue a namespace that stays."""
+    """Enqueue an active namespace that was added or changed."""
     return (new.name,) if new is not None and new.active and old != new else ()
 
 
 def namespace_of_object(_view: View, old: Record | None, new: Record | None) -> tuple[str, ...]:
-    """Enqueue the namespace of an object that came, changed or went."""
+    """Enqueue the namespace of an object that was added, changed or deleted."""
     record = new if new is not None else old
     return () if old == new or record is None else (record.namespace,)

@@ -1,10 +1,10 @@
 """Namespace controller: deletes a terminating namespace's content, then finalizes it.
 
-Pods go first, so that nothing they need disappears under them; then everything else. What is left
-and what holds it is written into the namespace's conditions in Kubernetes' words
-(pkg/controller/namespace/deletion). Only when every kind has been listed empty is the
-``kubernetes`` finalizer taken off. A kind that cannot be discovered, listed or deleted holds the
-namespace and is reported, but does not keep the other kinds from being deleted.
+Pods are deleted first, so that nothing they use disappears before them. The namespace's conditions
+report remaining content and finalizers in Kubernetes' wording (pkg/controller/namespace/deletion).
+The ``kubernetes`` finalizer is removed only when every kind lists as empty. A kind that cannot be
+discovered, listed or deleted is reported and blocks finalization, but the other kinds are still
+deleted.
 """
 
 from collections import Counter
@@ -37,7 +37,7 @@ _NEEDED_VERBS = ("list", "delete")
 
 
 def content_kinds(kinds: Kinds) -> tuple[str, ...]:
-    """Name every namespaced kind that can be listed and deleted, each resource once."""
+    """Return the group resources of all namespaced kinds that can be listed and deleted."""
     fresh = (kind for kind in kinds.all() if kind.api_version not in kinds.stale)
     return tuple(
         dict.fromkeys(kind.group_resource for kind in fresh if kind.namespaced and _deletable(kind))
@@ -45,7 +45,7 @@ def content_kinds(kinds: Kinds) -> tuple[str, ...]:
 
 
 def _deletable(kind: Kind) -> bool:
-    # Both event resources are one store: deleting through one is enough.
+    # Both Event resources share their storage, so deleting through one is enough.
     return kind.group != "events.k8s.io" and all(verb in kind.verbs for verb in _NEEDED_VERBS)
 
 
@@ -61,7 +61,7 @@ def reconcile(namespace: Object, round_: Round) -> tuple[Effect, ...]:
     errors = {kind: each.message for kind, each in found.items() if isinstance(each, StatusError)}
     left = {kind: items for kind, items in found.items() if kind not in errors and items}
     errors |= {each.kind: each.message for each in round_.failures("delete") if each.kind in left}
-    # As in Kubernetes, a kind that fails is reported as that alone, and is not waited for.
+    # As in Kubernetes, a failing kind is reported only as a failure, not as remaining content.
     remaining = {kind: items for kind, items in left.items() if kind not in errors}
     conditions = [*_failure_conditions(kinds.stale, errors), *_content_conditions(remaining)]
     status = _write_status(namespace, conditions, round_)
@@ -83,7 +83,7 @@ def _deletes(kind: Kind, namespace: str, items: Sequence[Object]) -> list[Effect
 
 
 def _finalized(namespace: Object) -> Object:
-    """Return the namespace without our finalizer; the version is left to the server."""
+    """Return the namespace without the ``kubernetes`` finalizer and its resourceVersion."""
     spec = namespace.get("spec") or {}
     rest = [name for name in spec.get("finalizers") or () if name != FINALIZER]
     meta = {key: value for key, value in namespace["metadata"].items() if key != "resourceVersion"}
@@ -172,7 +172,7 @@ def _content_conditions(left: Mapping[str, Sequence[Object]]) -> Iterator[_Repor
 
 
 def _with_dot(group_resource: str) -> str:
-    """Name a resource as Kubernetes does here: ``pods.`` for the core group."""
+    """Format a resource as Kubernetes' condition messages do: ``pods.`` for the core group."""
     return group_resource if "." in group_resource else f"{group_resource}."
 
 
@@ -181,7 +181,7 @@ def _keys(_view: View, _old: Whole | None, new: Whole | None) -> tuple[str, ...]
 
 
 def gather(view: View, key: str) -> Object | None:
-    """Give a namespace that waits to be emptied."""
+    """Return the namespace if it is terminating and still has the ``kubernetes`` finalizer."""
     record: Whole | None = view.get("namespaces", "", key)
     if record is None:
         return None

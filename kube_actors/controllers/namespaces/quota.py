@@ -1,9 +1,9 @@
 """ResourceQuota controller: recalculates ``status.used``.
 
-Whoever creates something is charged by the API server at once, in the same transaction. What is
-left to do is to count a new or changed quota, and again whenever something ended, went or shrank.
-The count is read live after the quota, and written only if the quota has not changed since: nothing
-can have been charged meanwhile, so it is never too low (pkg/controller/resourcequota).
+The API server charges each create in the same transaction. This controller only counts a new or
+changed quota, and recounts when an object finishes, shrinks or is deleted. Usage is read live after
+the quota and written only if the quota is unchanged, so no concurrent charge is lost
+(pkg/controller/resourcequota).
 """
 
 import sys
@@ -34,14 +34,14 @@ from kube_actors.controllers.loop import (
 from kube_actors.controllers.objects import write_status
 
 RESYNC_S = 300.0
-"""``--resource-quota-sync-period``: pods that are stuck while they end are found by time alone."""
+"""``--resource-quota-sync-period``; only this resync notices pods stuck in termination."""
 UNKNOWN_KIND_RECHECK_S = 5.0
 _QUOTAS = "resourcequotas"
 
 
 @frozen
 class QuotaRecord(Whole):
-    """A quota; ``limited`` are the group resources that it is about, ``terms`` its spec."""
+    """A cached ResourceQuota; ``limited`` are the group resources it limits, ``terms`` its spec."""
 
     limited: frozenset[str]
     terms: str
@@ -65,7 +65,7 @@ class QuotaState:
 
 
 def quota_record(obj: Object) -> QuotaRecord:
-    """Cache a quota, and whether its status says all that it should."""
+    """Build a ResourceQuota's cache record, noting whether its status matches its spec."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     hard = spec.get("hard") or {}
     limited = frozenset(resource_limited(name) for name in hard) - {""}
@@ -109,7 +109,7 @@ def gather(view: View, key: Key) -> QuotaState | None:
 
 
 def _quota_keys(view: View, old: QuotaRecord | None, new: QuotaRecord | None) -> list[Key]:
-    """Enqueue a quota that is new or says something new; what it is charged is no news."""
+    """Enqueue a quota that is new, uncounted or has a changed spec; ignore usage updates."""
     if new is None:
         return _affected(view, _QUOTAS, old)
     if old is not None and old.terms == new.terms and new.is_counted:

@@ -36,7 +36,7 @@ DESCRIPTION_TEXT = (
 
 @frozen
 class BundleRecord(Record):
-    """A ConfigMap; its certificate is kept only if it is ours by name."""
+    """A cached root CA ConfigMap; ``certificate`` is None unless ``ca.crt`` is its only key."""
 
     certificate: str | None
 
@@ -51,14 +51,14 @@ class NamespaceBundle:
 
 
 def bundle_record(obj: Object) -> BundleRecord:
-    """Cache the certificate in a ConfigMap."""
+    """Build the cache record of a root CA ConfigMap."""
     data = obj.get("data") or {}
     alone = len(data) == 1 and not obj.get("binaryData")
     return BundleRecord(*identity(obj), certificate=data.get("ca.crt") if alone else None)
 
 
 def reconcile(state: NamespaceBundle, _round: Round) -> tuple[Effect, ...]:
-    """Make the ConfigMap, or put its content right."""
+    """Create the root CA ConfigMap, or restore its content."""
     if not state.namespace.active or not state.certificate:
         return ()
     bundle = state.bundle
@@ -76,7 +76,7 @@ def reconcile(state: NamespaceBundle, _round: Round) -> tuple[Effect, ...]:
         return (Create(config_map),)
     if bundle.certificate == state.certificate:
         return ()
-    # A JSON patch replaces the whole of data: anything else in it goes.
+    # A JSON patch replaces all of ``data``, which removes any other keys.
     body = [{"op": "add", "path": "/data", "value": {"ca.crt": state.certificate}}]
     return (Patch("ConfigMap", bundle.namespace, NAME, body, type="json", gone_ok=True),)
 

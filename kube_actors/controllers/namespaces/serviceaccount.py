@@ -1,7 +1,7 @@
 """ServiceAccount controller: keeps a ``default`` account in every active namespace.
 
-Pods that name no account run under it, and admission refuses pods until it is there. One that was
-deleted is made again.
+Pods that specify no account use it, and admission rejects them until it exists. It is recreated if
+deleted.
 """
 
 from attrs import frozen
@@ -28,14 +28,14 @@ DEFAULT = "default"
 
 @frozen
 class NamespaceAccount:
-    """A namespace and whether it has its account."""
+    """A namespace and whether its ``default`` ServiceAccount exists."""
 
     namespace: NamespaceRecord
     present: bool
 
 
 def gather(view: View, key: str) -> NamespaceAccount | None:
-    """Look for the account of one namespace."""
+    """Look up a namespace and its ``default`` ServiceAccount in the cache."""
     namespace = view.get("namespaces", "", key)
     if namespace is None:
         return None
@@ -44,7 +44,7 @@ def gather(view: View, key: str) -> NamespaceAccount | None:
 
 
 def reconcile(state: NamespaceAccount, _round: Round) -> tuple[Effect, ...]:
-    """Make the account if it is missing."""
+    """Create the ``default`` ServiceAccount if it is missing."""
     if state.present or not state.namespace.active:
         return ()
     account = {

@@ -39,7 +39,10 @@ _NONE = "none"
 
 @frozen
 class NodeBlocks(Record):
-    """``held`` are its blocks that touch the range as their leading bits, or ``_NONE`` alone."""
+    """A cached Node; ``held`` has the bit prefixes of its pod CIDRs that overlap ``RANGE``.
+
+    It is ``(_NONE,)`` if the node has no pod CIDR.
+    """
 
     held: tuple[str, ...]
 
@@ -59,7 +62,7 @@ def _bits(block: IPv4Network) -> str:
 
 
 def node_blocks(obj: Object) -> NodeBlocks:
-    """Cache what a Node takes of the range."""
+    """Build a Node's cache record from its pod CIDRs."""
     given, held = (obj.get("spec") or {}).get("podCIDRs") or (), []
     for text in given:
         with suppress(ValueError):
@@ -100,14 +103,14 @@ def _is_free(state: Allocation, block: IPv4Network) -> bool:
 
 
 def first_block(name: str) -> int:
-    """Return the number of the block that a node of this name gets, if it is free."""
+    """Return the index of the first CIDR block to try for a node, by hashing its name."""
     return crc32(name.encode()) % _BLOCKS
 
 
 def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
     first = first_block(node.name)
     for probe in range(_PROBES_MAX):
-        # An odd stride meets no block twice, and a wide one leaves a large foreign block at once.
+        # An odd stride never repeats a block, and a wide one quickly skips a large occupied range.
         number = (first + probe * 20251) % _BLOCKS
         block = IPv4Network((int(RANGE.network_address) + (number << 32 - PREFIX), PREFIX))
         if _is_free(state, block):
@@ -125,7 +128,7 @@ def gather(dual_stack: bool, ipv6_alone: bool, view: View, _key: Key) -> Allocat
 
 
 def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[Key, ...]:
-    """One key decides for all, and only when its view shows what it gave last."""
+    """Enqueue the single key for all nodes, so allocation waits until earlier ones are cached."""
     return ("blocks",) if old != new and view.count("nodes", "held", _NONE) else ()
 
 

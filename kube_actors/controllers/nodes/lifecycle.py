@@ -40,7 +40,7 @@ _LOST = ("False", "Unknown")
 
 @frozen
 class NodeState:
-    """A node, when it was last heard of, and its ready pods."""
+    """A node, the time of its last heartbeat, and its ready pods."""
 
     node: NodeRecord
     heard_s: float
@@ -49,7 +49,7 @@ class NodeState:
 
 
 def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
-    """Declare a silent node dead; else keep its taints, and its pods' readiness, to its state."""
+    """Mark a node without heartbeats dead; otherwise sync its taints and its pods' readiness."""
     node = state.node
     if node.deleting:
         return ()
@@ -85,10 +85,10 @@ def _declare_dead(node: NodeRecord, round_: Round) -> tuple[Effect, ...]:
 
 
 def _mark_pods(state: NodeState, round_: Round) -> list[Effect]:
-    """Take readiness from pods that were ready before their node was lost."""
+    """Set Ready to False on pods that became ready before their node failed."""
     lost_s = state.node.ready_changed_s
     if state.node.ready == "False" or round_.now_s < lost_s + 1:
-        # A kubelet that lives contradicts at once: within that second the two would never end.
+        # A live kubelet resets Ready at once; skip the same second, or the two would fight forever.
         lost_s -= 1
     lost = [
         pod
@@ -110,7 +110,7 @@ def _node_keys(_view: View, old: NodeRecord | None, new: NodeRecord | None) -> t
 def _lease_keys(
     view: View, _old: NodeLeaseRecord | None, new: NodeLeaseRecord | None
 ) -> tuple[str, ...]:
-    """Enqueue only a node that is not well: others are looked at when their grace has passed."""
+    """Enqueue a Lease's node only if it is not ready; ready nodes are rechecked by timer."""
     if new is None:
         return ()
     node = view.get("nodes", "", new.name)
@@ -122,7 +122,7 @@ def _ready_on(pod: PodRecord) -> tuple[str, ...]:
 
 
 def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple[str, ...]:
-    """Enqueue the node of a ready pod if that node is lost."""
+    """Enqueue the node of a ready pod if that node is not ready."""
     if new is None or old == new or not new.ready or not new.node:
         return ()
     node = view.get("nodes", "", new.node)
@@ -157,7 +157,8 @@ def node_lifecycle(grace: Grace) -> Controller[NodeState]:
                 namespace=LEASE_NAMESPACE,
                 timed=True,
             ),
-            # It begins when a node is lost, and then API servers may be too: no verdict waits.
+            # This watch starts when a node fails. API servers may be down too, so do not wait for
+            # it to sync.
             Watch(
                 "pods", pod_record, _pod_keys, {"ready_on": _ready_on}, lazy=True, piecemeal=True
             ),

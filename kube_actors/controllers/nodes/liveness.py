@@ -36,7 +36,7 @@ class Grace:
 
 @frozen
 class NodeRecord(Record):
-    """``heartbeat`` changes whenever the kubelet posts its status."""
+    """A cached Node; ``heartbeat`` changes whenever the kubelet posts its status."""
 
     conditions: tuple[Condition, ...]
     taints: tuple[Mapping[str, Any], ...]
@@ -54,9 +54,7 @@ class NodeRecord(Record):
 
     @property
     def ready_changed_s(self) -> float:
-        """Return when the Ready condition last changed its status, in unix seconds; 0 if
-        unknown.
-        """
+        """The Ready condition's last transition time in Unix seconds; 0 if unknown."""
         found = find_condition(self.conditions, "Ready") or {}
         return seconds(found.get("lastTransitionTime")) or 0.0
 
@@ -69,7 +67,7 @@ class NodeLeaseRecord(Record):
 
 
 def node_record(obj: Object) -> NodeRecord:
-    """Cache what judging a node needs."""
+    """Build a Node's cache record for health monitoring."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     reported = (obj.get("status") or {}).get("conditions") or ()
     conditions = tuple(shared_condition(condition) for condition in reported)
@@ -87,15 +85,15 @@ def node_record(obj: Object) -> NodeRecord:
 
 
 def node_lease_record(obj: Object) -> NodeLeaseRecord:
-    """Cache a node's last sign of life."""
+    """Build the cache record of a node's Lease."""
     return NodeLeaseRecord(*identity(obj), heartbeat=(obj.get("spec") or {}).get("renewTime") or "")
 
 
 def dead_at_s(node: NodeRecord, heard_s: float, grace: Grace) -> float | None:
-    """Return when a node counts as dead unless it is heard of before; None once it does.
+    """Return the deadline for a node's next heartbeat; None if it is already marked dead.
 
-    ``heard_s`` is when this controller last saw a sign of life, by its own clock. A node whose
-    kubelet never posted a Ready condition has ``startup_s`` from its creation.
+    ``heard_s`` is when this controller last saw a heartbeat, by its own clock. A node whose kubelet
+    never posted a Ready condition has ``startup_s`` from its creation.
     """
     if node.ready == "Unknown":
         return None

@@ -1,9 +1,8 @@
 """Pod garbage collector (PodGC): deletes orphaned, unscheduled terminating and finished pods.
 
-A node that disappears is given ``NODE_QUARANTINE_S`` to come back and is then looked for live
-before its pods are failed and force-deleted. A pod that is being deleted but was never bound has no
-kubelet to finish it. Pods on a node tainted out-of-service are known to be dead. Of finished pods
-the oldest beyond a threshold go.
+A deleted node has ``NODE_QUARANTINE_S`` to return; after a live lookup its pods are then failed and
+force-deleted. So are terminating pods that no kubelet will finish: unscheduled ones, and those on a
+node tainted out-of-service. The oldest finished pods are deleted above a threshold.
 """
 
 import sys
@@ -49,7 +48,7 @@ class GarbagePod(Record):
 
 @frozen
 class GarbageState:
-    """The pods under one queue key: those of one node, the unbound, or the finished."""
+    """The pods under one queue key: one node's, all unscheduled terminating, or all finished."""
 
     heading: str
     pods: Sequence[GarbagePod]
@@ -60,7 +59,7 @@ class GarbageState:
 
 
 def garbage_pod(obj: Object) -> GarbagePod:
-    """Cache what tells garbage."""
+    """Build a pod's cache record for the pod garbage collector."""
     meta = obj["metadata"]
     return GarbagePod(
         *identity(obj),
@@ -93,7 +92,8 @@ def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
         keys = [taint["key"] for taint in state.node.taints]
         dead = OUT_OF_SERVICE in keys and state.node.ready != "True"
         return _fail_and_remove([pod for pod in state.pods if pod.deleting], {}) if dead else ()
-    # A pod may have been bound before its node could be seen: it has its own quarantine.
+    # A pod may be bound before its node is cached, so its quarantine starts at its creation at the
+    # earliest.
     since_s = state.gone_s or 0.0
     due_s = {pod.uid: max(since_s, pod.created_s) + state.quarantine_s for pod in state.pods}
     over = [pod for pod in state.pods if due_s[pod.uid] <= round_.now_s]
@@ -110,7 +110,7 @@ def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _fail_and_remove(pods: Sequence[GarbagePod], status: dict[str, Any]) -> tuple[Effect, ...]:
-    """Say first that they have failed: no kubelet will, and a finalizer may hold them for that."""
+    """Mark pods Failed, then force-delete them; a finalizer may be waiting for that phase."""
     failed = {"phase": "Failed", **status}
     running = [pod for pod in pods if not pod.finished]
     failing = Together(tuple(patch_pod_status(pod, failed) for pod in running))

@@ -1,8 +1,8 @@
 """Taint eviction controller: deletes pods from NoExecute-tainted nodes as tolerations expire.
 
-A pod that does not tolerate a taint goes at once; one that tolerates it for a time goes when that
-time has passed since the taint was added, or first seen if it does not say (``kubectl taint``). A
-taint that goes away in time saves the pod: the next look at it finds nothing to do.
+A pod that does not tolerate a taint is deleted at once. ``tolerationSeconds`` counts from the
+taint's ``timeAdded``, or from when it was first seen if that is unset (``kubectl taint``). Removing
+the taint in time cancels the eviction.
 """
 
 import sys
@@ -34,7 +34,7 @@ from kube_actors.controllers.objects import patch_pod_status
 
 @frozen
 class NoExecuteTaint:
-    """``since_s`` is None when nobody wrote when the taint was added."""
+    """A NoExecute taint; ``since_s`` is its ``timeAdded``, or None if that is unset."""
 
     taint: Taint
     since_s: float | None
@@ -58,7 +58,7 @@ class TolerantPod(Record):
 
     @property
     def reference(self) -> Reference:
-        """The pod as what an event is about."""
+        """A reference to the pod, for events."""
         return Reference("v1", "Pod", self.namespace, self.name, self.uid)
 
 
@@ -71,7 +71,7 @@ class EvictionState:
 
 
 def tolerant_pod(obj: Object) -> TolerantPod:
-    """Cache where a pod is and what it tolerates there."""
+    """Build a pod's cache record with its node and tolerations."""
     spec = obj.get("spec") or {}
     return TolerantPod(
         *identity(obj),
@@ -83,7 +83,7 @@ def tolerant_pod(obj: Object) -> TolerantPod:
 
 
 def tainted_node(obj: Object) -> TaintedNode:
-    """Cache a node's NoExecute taints."""
+    """Build a Node's cache record with its NoExecute taints."""
     written = (obj.get("spec") or {}).get("taints") or ()
     taints = tuple(
         NoExecuteTaint(taint, seconds(each.get("timeAdded")))
@@ -96,7 +96,7 @@ def tainted_node(obj: Object) -> TaintedNode:
 def eviction_due_s(
     state: EvictionState, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
 ) -> float | None:
-    """Return when the pod has to go: None never, a time in the past at once."""
+    """Return when the pod must be evicted, which may be in the past; None means never."""
     due: list[float] = []
     for taint in state.taints:
         fitting = [one for one in state.pod.tolerations if one.tolerates(taint.taint)]
@@ -110,7 +110,7 @@ def eviction_due_s(
 
 
 def reconcile(state: EvictionState, round_: Round) -> tuple[Effect, ...]:
-    """Delete the pod if its time has come, else wait for that time."""
+    """Delete the pod if its tolerations have expired; otherwise requeue for their expiry."""
     pod = state.pod
     before = dict(round_.memory or ())
     undated = (each.taint for each in state.taints if each.since_s is None)
@@ -141,7 +141,7 @@ def reconcile(state: EvictionState, round_: Round) -> tuple[Effect, ...]:
 
 
 def gather(view: View, key: str) -> EvictionState | None:
-    """Find a pod's taints; None when it is on no tainted node."""
+    """Return a pod and its node's NoExecute taints; None if there are no such taints."""
     pod: TolerantPod | None = view.get("pods", *split_key(key))
     if pod is None or not pod.node:
         return None

@@ -1,8 +1,8 @@
 """Taint nodes by condition: computes condition taints and merges them with other taints.
 
-A node that is not ready is tainted: ``NoSchedule`` at once, ``NoExecute`` when it is its turn
-(``zones``). Pressure and cordoning keep new pods away. Keys are Kubernetes' (k8s.io/api/core/v1,
-pkg/controller/nodelifecycle).
+A node that is not ready gets ``NoSchedule`` at once, and ``NoExecute`` when the rate limit in
+``zones`` allows. Pressure conditions and cordoning add ``NoSchedule``. The keys are Kubernetes'
+(k8s.io/api/core/v1, pkg/controller/nodelifecycle).
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -28,17 +28,17 @@ def evicts(ready: str) -> bool:
 
 
 def evicting(taints: Iterable[Mapping[str, Any]]) -> bool:
-    """Check whether pods have to leave now because their node is lost."""
+    """Check whether the taints include a not-ready or unreachable NoExecute taint."""
     return any(map(is_eviction, taints))
 
 
 def is_eviction(taint: Mapping[str, Any]) -> bool:
-    """Check whether a taint is the one that has pods leave a lost node."""
+    """Check whether a taint is the not-ready or unreachable NoExecute taint."""
     return taint["key"] in (NOT_READY, UNREACHABLE) and taint["effect"] == "NoExecute"
 
 
 def lost_key(ready: str) -> str:
-    """Name the taint of a node that is not ready."""
+    """Return the taint key for a Ready status: unreachable for Unknown, else not-ready."""
     return UNREACHABLE if ready == "Unknown" else NOT_READY
 
 
@@ -62,7 +62,7 @@ def wanted_taints(node: NodeRecord, *, evict: bool) -> list[tuple[str, str]]:
 def retainted(
     taints: Sequence[Mapping[str, Any]], wanted: Sequence[tuple[str, str]], timestamp: str
 ) -> list[dict[str, Any]] | None:
-    """Return the taints with ours as wanted and others untouched; None when nothing changes."""
+    """Replace the condition taints with ``wanted``, keeping others; None if nothing changes."""
     kept = [
         dict(taint)
         for taint in taints

@@ -33,26 +33,26 @@ _SIZES = {
 }
 _AT_ONCE = 512
 _UNDER_WAY = 16
-"""It is in no hurry, and a write holds 30 kB while it is under way."""
+"""Maximum concurrent patches; kept low because each holds 30 kB and none is urgent."""
 
 
 @frozen
 class NodeTtl(Record):
-    """``ttl`` is "" for none, and for one that this controller would never give."""
+    """A cached Node; ``ttl`` is its TTL annotation, or "" if that is missing or non-standard."""
 
     ttl: str
 
 
 @frozen
 class Outdated:
-    """The ``ttl`` that the cluster's size asks for, and the nodes that have another."""
+    """The ``ttl`` for the current cluster size, and the nodes annotated with a different one."""
 
     ttl: str
     nodes: Sequence[NodeTtl]
 
 
 def node_ttl(obj: Object) -> NodeTtl:
-    """Cache a Node's annotation."""
+    """Build a Node's cache record with its TTL annotation."""
     given = (obj["metadata"].get("annotations") or {}).get(ANNOTATION, "")
     return NodeTtl(*identity(obj), given if given in _SIZES else "")
 

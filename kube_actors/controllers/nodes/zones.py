@@ -30,13 +30,13 @@ from kube_actors.controllers.nodes.taints import evicting, evicts, is_eviction, 
 from kube_actors.controllers.objects import find_condition
 
 EVICTION_S = 10.0
-"""Between two nodes of a zone: ``--node-eviction-rate`` is 0.1 a second."""
+"""Seconds between node evictions in a zone (``--node-eviction-rate`` of 0.1 per second)."""
 SLOW_EVICTION_S = 100.0
-"""The same in a large zone that is mostly lost: ``--secondary-node-eviction-rate``."""
+"""Seconds between evictions in a large unhealthy zone: ``--secondary-node-eviction-rate``."""
 LARGE_ZONE_NODES = 50
-"""``--large-cluster-size-threshold``."""
+"""A zone with more nodes than this counts as large: ``--large-cluster-size-threshold``."""
 LOST_SHARE = 0.55
-"""``--unhealthy-zone-threshold``."""
+"""Fraction of failed nodes that makes a zone unhealthy: ``--unhealthy-zone-threshold``."""
 LOST_MIN = 3
 _PLACE = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
@@ -70,7 +70,7 @@ class Zone:
 
 
 def zone_node(obj: Object) -> ZoneNode:
-    """Cache where a node is and whether it is lost."""
+    """Build a Node's cache record with its zone, Ready status and taints."""
     meta = obj["metadata"]
     labels = meta.get("labels") or {}
     ready = find_condition((obj.get("status") or {}).get("conditions"), "Ready") or {}
@@ -86,7 +86,7 @@ def zone_node(obj: Object) -> ZoneNode:
 
 
 def pace_s(well: int, lost: int) -> float | None:
-    """Return how long to wait between two nodes; None: no node is to be emptied now."""
+    """Return the seconds between node evictions in a zone; None if eviction is suspended."""
     if well == 0 or lost < LOST_MIN or lost / (well + lost) < LOST_SHARE:
         return EVICTION_S
     return SLOW_EVICTION_S if well + lost > LARGE_ZONE_NODES else None
@@ -135,7 +135,7 @@ def _emptied(node: ZoneNode) -> tuple[str, ...]:
 
 
 def gather(view: View, key: str) -> Zone | None:
-    """Count a zone; None while all of it is well."""
+    """Collect a zone's failed nodes and count its healthy ones; None if no node has failed."""
     waiting, emptied = (view.indexed("nodes", index, key) for index in ("waiting", "emptied"))
     if not waiting and not emptied:
         return None
@@ -144,7 +144,7 @@ def gather(view: View, key: str) -> Zone | None:
 
 
 def _zone_keys(view: View, old: ZoneNode | None, new: ZoneNode | None) -> list[str]:
-    """Enqueue the zone of a node; the first that is well, or the last, concerns every zone."""
+    """Enqueue a node's zone, or all zones if the healthy node count leaves or reaches zero."""
     before, after = (node is not None and bool(_well(node)) for node in (old, new))
     if old == new:
         return []

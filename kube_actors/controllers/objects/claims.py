@@ -1,9 +1,8 @@
 """Adoption and release of controlled objects (Kubernetes' ControllerRefManager).
 
-Both are strategic patches of ``metadata.ownerReferences`` guarded by the object's uid, so an object
-that was replaced meanwhile is not touched. Before adopting, a controller must look at the owner
-live: a deleted owner that a stale view still shows would adopt what the garbage collector then
-takes away.
+Both are strategic patches of ``metadata.ownerReferences`` with a UID precondition, so a replaced
+object is not touched. Before adopting, a controller must read the owner live. Otherwise a deleted
+owner in a stale cache would adopt objects, and the garbage collector would delete them.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -34,10 +33,10 @@ def claim(
     *,
     finalizer: str = "",
 ) -> tuple[Effect, ...]:
-    """Adopt the orphans that match and release what is owned and does not; () if all is in order.
+    """Return effects that adopt matching orphans and release objects that no longer match.
 
     ``owned`` and ``orphans`` are ``Claimable`` records of ``kind``; without a selector nothing is
-    claimed. What is owned changes by it: count again when the view shows that.
+    claimed. If any effects are returned, recount the owned objects once the cache shows them.
     """
     if selector is None:
         return ()
@@ -58,7 +57,7 @@ def claim(
 
 
 def _remembering(selector: LabelSelector) -> Callable[[Mapping[str, str]], bool]:
-    """Remember the last answer: pods of one workload share one mapping of labels."""
+    """Return a matcher that caches its last result; a workload's pods share one label mapping."""
     last: Mapping[str, str] | None = None
     answer = False
 
@@ -72,7 +71,7 @@ def _remembering(selector: LabelSelector) -> Callable[[Mapping[str, str]], bool]
 
 
 def controlled_by(owner: Reference) -> dict[str, Any]:
-    """Make the owner reference by which ``owner`` controls an object."""
+    """Build a controller owner reference that points to ``owner``."""
     return {
         "apiVersion": owner.api_version,
         "kind": owner.kind,
@@ -84,13 +83,13 @@ def controlled_by(owner: Reference) -> dict[str, Any]:
 
 
 def adoption(kind: str, record: Record, owner: Reference, *, finalizer: str = "") -> Patch:
-    """Make ``owner`` the controller of an object if it still is the same, with ``finalizer``."""
+    """Return a patch that makes ``owner`` an object's controller and adds ``finalizer``."""
     more = {"finalizers": [finalizer]} if finalizer else {}
     return _owners_patch(kind, record, controlled_by(owner), more)
 
 
 def release(kind: str, record: Record, owner_uid: str, *, finalizer: str = "") -> Patch:
-    """Take the owner reference of ``owner_uid`` off an object, and the owner's ``finalizer``."""
+    """Return a patch that removes the owner reference to ``owner_uid``, and ``finalizer``."""
     more = {"$deleteFromPrimitiveList/finalizers": [finalizer]} if finalizer else {}
     return _owners_patch(kind, record, {"$patch": "delete", "uid": owner_uid}, more)
 
@@ -103,7 +102,7 @@ def _owners_patch(
 
 
 def may_adopt(answer: Object | None, owner_uid: str) -> bool:
-    """Tell from a live look at the owner whether it is still itself and stays."""
+    """Check that an owner read live still has the same UID and is not being deleted."""
     if answer is None:
         return False
     meta = answer["metadata"]

@@ -1,4 +1,4 @@
-"""Conditions in a status: find one, set one, drop one, without ever changing a list in place.
+"""Functions to find, set and remove status conditions, without modifying lists in place.
 
 ``set_condition`` keeps ``lastTransitionTime`` while the status stays the same, and leaves a
 condition of equal status, reason and message untouched, so that a level-triggered controller
@@ -26,7 +26,7 @@ def is_true(conditions: Sequence[Condition] | None, type_: str) -> bool:
 
 
 def set_condition(conditions: Sequence[Condition] | None, new: Condition) -> list[Condition]:
-    """Return the conditions with ``new`` in the place of the one of its type, or at the end."""
+    """Return the conditions with ``new`` replacing the one of its type, or appended."""
     result = list(conditions or ())
     for place, old in enumerate(result):
         if old.get("type") == new["type"]:

@@ -10,7 +10,7 @@ _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 
 
 def safe_suffix(seed: str, length: int) -> str:
-    """Give ``length`` characters that depend on ``seed`` only."""
+    """Return a name suffix of ``length`` characters, derived by hashing ``seed``."""
     number = int.from_bytes(hashlib.blake2b(seed.encode(), digest_size=16).digest(), "big")
     letters = []
     for _ in range(length):

@@ -37,7 +37,7 @@ class Claimant(Whole):
 
 
 def claimant(obj: Object) -> Claimant:
-    """Cache a workload whole, and its selector."""
+    """Build a workload's cache record: the full object and its parsed selector."""
     kept, selector = whole(obj), workload_selector((obj.get("spec") or {}).get("selector"))
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return Claimant(*where, kept.blob, selector)
@@ -49,7 +49,7 @@ def orphan_in(record: Any) -> tuple[str, ...]:
 
 
 def workload(view: View, kind: str, key: Key) -> Object | None:
-    """Decode a workload; None when it is gone or has no pod template to make pods of."""
+    """Return a cached workload, decoded; None if it is missing or has no pod template."""
     record: Whole | None = view.get(kind, *split_key(key))
     if record is None:
         return None
@@ -58,7 +58,7 @@ def workload(view: View, kind: str, key: Key) -> Object | None:
 
 
 def owner_keys(kind: str) -> WakeUp:
-    """Enqueue the object of ``kind`` (indexed by ``uid``) that controls the changed one, or did."""
+    """Return a handler that enqueues a changed object's current and previous ``kind`` owner."""
 
     def keys(view: View, old: Any, new: Any) -> list[Key]:
         if old == new:
@@ -75,9 +75,9 @@ def owner_keys(kind: str) -> WakeUp:
 
 
 def claimant_keys(kind: str) -> WakeUp:
-    """Enqueue the owner, or for an orphan those of ``kind`` whose selector matches its labels.
+    """Return a handler that enqueues an object's owner, or the workloads that could adopt it.
 
-    ``kind`` is kept as records with a ``selector``, indexed by ``uid`` and ``namespace``.
+    Records of ``kind`` must have a ``selector`` and be indexed by ``uid`` and ``namespace``.
     """
     of_owner = owner_keys(kind)
 
@@ -95,7 +95,7 @@ def claimant_keys(kind: str) -> WakeUp:
 
 
 def workload_selector(selector: Any) -> LabelSelector | None:
-    """Read a workload's selector; None for one that is empty or cannot be read: it owns nothing."""
+    """Parse a workload's selector; None (matches nothing) if it is empty or invalid."""
     if not selector:
         return None
     try:

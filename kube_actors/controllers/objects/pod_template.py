@@ -1,8 +1,8 @@
 """Pod template hashing, and creation of pods from templates.
 
-Two templates are the same when their digests are. A digest is taken of the normalized template, so
-one that an earlier release stored equals what this release makes of it. Nulls and empty members do
-not count; nor does the ``pod-template-hash`` label, which says the digest.
+Two templates are equal if their digests are. The digest covers the normalized template, so it stays
+the same for a template stored by an earlier release. It ignores nulls, empty fields and the
+``pod-template-hash`` label.
 """
 
 from collections.abc import Mapping
@@ -29,7 +29,7 @@ def _bare(value: Any) -> Any:
 
 
 def template_digest(template: Mapping[str, Any]) -> str:
-    """Digest a pod template."""
+    """Return the hash of a normalized pod template."""
     return _digest(orjson.dumps(template))
 
 
@@ -44,7 +44,7 @@ def _digest(template: bytes) -> str:
 
 
 def template_hash(digest: str, collisions: int = 0) -> str:
-    """Return the ten characters that name a template; collisions make others."""
+    """Return the 10-character ``pod-template-hash`` for a digest and a collision count."""
     return safe_suffix(f"{digest}/{collisions}" if collisions else digest, 10)
 
 
@@ -58,7 +58,7 @@ def pod_from(
     annotations: Mapping[str, str] | None = None,
     spec: Mapping[str, Any] | None = None,
 ) -> Object:
-    """Make a pod; ``labels``, ``annotations`` and members of ``spec`` come on top."""
+    """Build a pod from a template; ``labels``, ``annotations`` and ``spec`` override it."""
     theirs = template.get("metadata") or {}
     meta: dict[str, Any] = {
         "name": name,

@@ -27,7 +27,7 @@ FINISHED_PHASES = ("Succeeded", "Failed")
 
 @readonly
 class PodRecord(Record):
-    """``ready_since_s`` is None unless ready; ``owner_uid`` is the controlling owner's or ""."""
+    """A cached pod. ``ready_since_s`` is None unless ready; ``owner_uid`` is "" for an orphan."""
 
     labels: Mapping[str, str]
     owner_uid: str
@@ -41,7 +41,7 @@ class PodRecord(Record):
 
     @property
     def reference(self) -> Reference:
-        """The pod as what an event is about."""
+        """A reference to the pod, for events."""
         return Reference("v1", "Pod", self.namespace, self.name, self.uid)
 
     @property
@@ -56,22 +56,20 @@ class PodRecord(Record):
 
     @property
     def terminating(self) -> bool:
-        """Being deleted and not finished yet."""
+        """Check whether the pod is being deleted and has not finished yet."""
         return self.deleting and not self.finished
 
     @property
     def ready(self) -> bool:
-        """Return whether the Ready condition is True; a pod that is being deleted may still be
-        ready.
-        """
+        """Check whether the Ready condition is True; a terminating pod may still be ready."""
         return self.ready_since_s is not None
 
     def available_at_s(self, min_ready_s: float) -> float | None:
-        """Return from when it is available if nothing happens; None while it is not ready."""
+        """Return when the pod becomes available if it stays ready; None if it is not ready."""
         return None if self.ready_since_s is None else self.ready_since_s + min_ready_s
 
     def available(self, min_ready_s: float, now_s: float) -> bool:
-        """Check whether it has been ready for ``min_ready_s``; 0 asks for readiness alone."""
+        """Check whether the pod has been ready for at least ``min_ready_s``."""
         since = self.available_at_s(min_ready_s)
         return since is not None and (min_ready_s == 0 or since <= now_s)
 
@@ -87,7 +85,7 @@ def ready_since_s(obj: Object) -> float | None:
 def availability_wait(
     pods: Iterable[PodRecord], min_ready_s: float, now_s: float
 ) -> tuple[RequeueAfter, ...]:
-    """Ask again when the next of these pods has been ready long enough; no effect without one."""
+    """Return a requeue for when the next pod becomes available, or () if none is waiting."""
     waits = [
         since_s - now_s
         for pod in pods
@@ -97,7 +95,7 @@ def availability_wait(
 
 
 def patch_pod_status(pod: Record, status: Mapping[str, Any]) -> Patch:
-    """Merge into a pod's status by its uid alone: the kubelet writes it meanwhile."""
+    """Return a pod status patch with only a UID precondition, as the kubelet also writes it."""
     body = {"metadata": {"uid": pod.uid}, "status": status}
     return Patch(
         "Pod",
@@ -118,7 +116,7 @@ def _deletion_cost(meta: Mapping[str, Any]) -> int:
 
 
 def pod_record(obj: Object) -> PodRecord:
-    """Cache what replica counting needs of a pod."""
+    """Build a pod's cache record for replica counting."""
     meta, status = obj["metadata"], obj.get("status") or {}
     containers = status.get("containerStatuses") or ()
     return PodRecord(

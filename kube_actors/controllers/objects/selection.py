@@ -28,13 +28,13 @@ def _place(namespace: str, key: str, value: str) -> str:
 
 
 def labelled(record: Any) -> tuple[str, ...]:
-    """Index a record that has ``namespace`` and ``labels``."""
+    """Return a record's index keys: its namespace, and one key per indexed label."""
     space, labels = record.namespace, record.labels.items()
     return (space, *(_place(space, *label) for label in labels if label[0] not in _NO_PLACES))
 
 
 def asked_exactly(selector: LabelSelector) -> dict[str, str]:
-    """Return the labels that a selector asks for with one value; it may ask for more."""
+    """Return the labels for which a selector requires exactly one value."""
     return {
         one.key: one.values[0]
         for one in selector.requirements

@@ -1,7 +1,7 @@
 """Status updates: patches with preconditions, sent only when the status changed.
 
-A patch names the uid and the resource version the decision was made from, so a stale or deposed
-writer gets 409 instead of overwriting; a controller then needs no full object to write a status.
+A patch carries the UID and resource version that the reconcile saw, so a stale controller or former
+leader gets 409 instead of overwriting. No full object is needed to write a status.
 """
 
 from collections.abc import Mapping
@@ -14,9 +14,9 @@ from kube_actors.controllers.loop import Patch, Reference, reference_to
 def write_status(
     obj: Object, new: Mapping[str, Any], annotations: Mapping[str, str] | None = None
 ) -> tuple[Patch, ...]:
-    """Bring a whole object's status to ``new``; no effect if they say the same.
+    """Return a patch that sets an object's status to ``new``, or () if nothing changes.
 
-    ``annotations`` are set along: written elsewhere they would make a new generation.
+    ``annotations`` are set in the same patch; a separate write would increment the generation.
     """
     meta, about = obj["metadata"], reference_to(obj)
     version = meta["resourceVersion"]
@@ -32,9 +32,9 @@ def write_status(
 def status_patch(
     about: Reference, resource_version: int | str, old: Mapping[str, Any], new: Mapping[str, Any]
 ) -> tuple[Patch, ...]:
-    """Bring a status from ``old`` to ``new``; no effect if they say the same.
+    """Return a patch that changes a status from ``old`` to ``new``, or () if they are equal.
 
-    A member that is 0, False or empty and was absent is no reason to write, but is written along.
+    A new field that is 0, False or empty does not trigger a write, but is included in one.
     """
     changes: dict[str, Any] = {}
     for member in sorted({*old, *new}):
@@ -56,7 +56,7 @@ def _status_write(about: Reference, body: dict[str, Any]) -> Patch:
 
 
 def _replacing(before: Any, after: Any) -> Any:
-    """Return what makes ``after`` of ``before``: a merge patch keeps keys that it does not name."""
+    """Return the merge patch value that replaces ``before`` with ``after``, nulling old keys."""
     if isinstance(before, Mapping) and isinstance(after, Mapping):
         return {**dict.fromkeys(before), **after}
     return after

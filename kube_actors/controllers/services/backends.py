@@ -1,9 +1,9 @@
 """Service backends (pods and ports), shared by the EndpointSlice and Endpoints controllers.
 
-A pod belongs once it has an address and until it has finished. It is *ready* when its Ready
-condition is true and it is not terminating, or when the Service publishes not-ready addresses;
-*serving* is readiness alone. A named target port is looked up in each pod, so pods with different
-numbers form different groups; a port a pod does not have is left out.
+A pod is a backend from when it has an IP until it finishes. It is *ready* when its Ready condition
+is true and it is not terminating, or when the Service publishes not-ready addresses; *serving* is
+the Ready condition alone. A named target port is resolved per pod, so pods with different port
+numbers form different groups; a port that a pod lacks is left out.
 """
 
 import sys
@@ -35,7 +35,7 @@ from kube_actors.controllers.services.hints import AUTO, NodeZone
 HEADLESS = "service.kubernetes.io/headless"
 _TOPOLOGY = "service.kubernetes.io/topology-"
 ContainerPort = tuple[str, str, int]
-"""(name, protocol, number)"""
+"""A named container port: (name, protocol, number)."""
 
 
 @readonly
@@ -67,7 +67,7 @@ class ServiceRecord(Record):
     distribution: str = ""
 
     def selects(self, pod: BackendPod) -> bool:
-        """Check whether the pod has every label of the selector; an empty selector takes none."""
+        """Check whether the Service selects the pod; an empty selector matches nothing."""
         return bool(self.selector) and self.selector.items() <= pod.labels.items()
 
 
@@ -91,7 +91,7 @@ def _sidecars_and_containers(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]
 
 
 def backend_pod(obj: Object) -> BackendPod:
-    """Cache what a Service needs of a pod."""
+    """Build a pod's cache record for the endpoint controllers."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     ips = tuple(entry["ip"] for entry in status.get("podIPs") or () if entry.get("ip"))
     if not ips and status.get("podIP"):
@@ -121,7 +121,7 @@ def backend_pod(obj: Object) -> BackendPod:
 
 
 def service_record(obj: Object) -> ServiceRecord:
-    """Cache what its endpoints need of a Service."""
+    """Build a Service's cache record for the endpoint controllers."""
     spec = obj.get("spec") or {}
     external = spec.get("type") == "ExternalName"
     noted = obj["metadata"].get("annotations") or {}
@@ -168,7 +168,7 @@ WATCHES = (
     Watch("services", service_record, own_key, {"selecting": _selecting}),
     Watch("pods", backend_pod, service_keys_of_pod, {"labelled": labelled}, lazy=True),
 )
-"""What both controllers watch besides the kind they write."""
+"""The Service and pod watches shared by the Endpoints and EndpointSlice controllers."""
 
 
 def address_of(pod: BackendPod, family: str) -> str:
@@ -207,7 +207,7 @@ def ports_for(service: ServiceRecord, pod: BackendPod) -> tuple[dict[str, Any], 
 
 
 def target_reference(pod: BackendPod) -> dict[str, str]:
-    """Point an endpoint at its pod."""
+    """Return an endpoint's ``targetRef`` for a pod."""
     return {"kind": "Pod", "namespace": pod.namespace, "name": pod.name, "uid": pod.uid}
 
 

@@ -40,7 +40,7 @@ MANAGER = "endpoint-controller"
 
 @frozen
 class EndpointsRecord(Record):
-    """``subsets`` is the list as JSON."""
+    """A cached Endpoints object; ``subsets`` is stored as JSON."""
 
     labels: Mapping[str, str]
     over_capacity: str
@@ -48,7 +48,7 @@ class EndpointsRecord(Record):
 
 
 def endpoints_record(obj: Object) -> EndpointsRecord:
-    """Cache an Endpoints object."""
+    """Build the cache record of an Endpoints object."""
     meta = obj["metadata"]
     return EndpointsRecord(
         *identity(obj),
@@ -65,7 +65,7 @@ def gather(view: View, key: str) -> ServiceState | None:
     existing = view.get("endpoints", namespace, name)
     found = () if existing is None else (existing,)
     if service is None or service.deleting:
-        # An Endpoints object someone made by hand stays, as does a leader election's.
+        # Keep Endpoints that a user or a leader election created.
         ours = existing is not None and existing.labels.get(MANAGED_BY) == MANAGER
         return ServiceState(None, (), found) if ours and service is None else None
     if not service.selector:
@@ -75,7 +75,7 @@ def gather(view: View, key: str) -> ServiceState | None:
 
 
 def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
-    """Bring the Endpoints object to what the pods are."""
+    """Create, update or delete a Service's Endpoints to match its pods."""
     existing: EndpointsRecord | None = state.existing[0] if state.existing else None
     service = state.service
     if service is None:
@@ -123,7 +123,7 @@ def _new(service: ServiceRecord, wanted: list[Any], labels: dict[str, str], over
 
 
 def subsets(service: ServiceRecord, pods: Sequence[BackendPod]) -> tuple[list[Any], str]:
-    """Return the subsets, and "truncated" if not every address found a place."""
+    """Return the Endpoints subsets, and "truncated" if there were too many addresses."""
     family = service.families[0]
     placed = []
     for pod in pods:

@@ -59,7 +59,7 @@ def _keys_of_node(view: View, old: NodeZone | None, new: NodeZone | None) -> lis
 
 
 def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
-    """Bring the slices to what the pods are."""
+    """Create, update or delete a Service's EndpointSlices to match its pods."""
     service = state.service
     if service is None:
         return ()
@@ -81,7 +81,7 @@ def _failure_event(service: Reference, write: Create | Patch | Delete) -> Announ
 
 
 def wanted_groups(service: ServiceRecord, pods: Any, nodes: Sequence[NodeZone] = ()) -> list[Group]:
-    """Sort the Service's pods into groups; a family without endpoints gets an empty one."""
+    """Group a Service's endpoints by IP family and ports; an empty family gets an empty group."""
     groups: dict[str, Group] = {}
     zones = {node.name: {"zone": node.zone} for node in nodes if node.zone}
     for family in service.families:
@@ -102,7 +102,7 @@ def wanted_groups(service: ServiceRecord, pods: Any, nodes: Sequence[NodeZone] =
 
 
 def endpoint(service: ServiceRecord, pod: BackendPod, address: str) -> dict[str, Any]:
-    """Say of one pod where it is and whether it should be sent traffic."""
+    """Build the EndpointSlice endpoint for one pod."""
     result: dict[str, Any] = {
         "addresses": [address],
         "conditions": {

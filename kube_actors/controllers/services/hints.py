@@ -12,19 +12,19 @@ from kube_actors.controllers.objects import is_true
 
 AUTO = "Auto"
 _OVERLOAD = 1.2
-"""How much more than its share an endpoint may get before there are no hints at all."""
+"""Maximum ratio of an endpoint's load to an even share; above it no hints are set."""
 
 
 @frozen
 class NodeZone(Record):
-    """``cpu`` is in millicores, 0 for a node whose traffic is not reckoned with."""
+    """A node's zone and allocatable millicores; ``cpu`` is 0 if unready or control-plane."""
 
     zone: str
     cpu: int
 
 
 def node_zone(obj: Object) -> NodeZone:
-    """Cache where a node is, and how much it weighs."""
+    """Build a Node's cache record with its zone and allocatable CPU."""
     labels, status = obj["metadata"].get("labels") or {}, obj.get("status") or {}
     counts = (
         is_true(status.get("conditions"), "Ready")
@@ -48,7 +48,10 @@ def give_hints(distribution: str, endpoints: Sequence[Object], nodes: Iterable[N
 
 
 def _shared(homes: list[str], nodes: Iterable[NodeZone]) -> list[str]:
-    """Give each zone endpoints as it has processors, its own first; none if that overloads one."""
+    """Assign endpoints to zones in proportion to CPU, preferring each endpoint's own zone.
+
+    Returns [] if an endpoint would be overloaded.
+    """
     cpu: Counter[str] = Counter()
     for node in nodes:
         cpu[node.zone] += node.cpu

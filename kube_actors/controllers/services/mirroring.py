@@ -70,7 +70,7 @@ class Mirror:
 
 
 def hand_written(obj: Object) -> MirroredEndpoints:
-    """Cache what is mirrored of an Endpoints object."""
+    """Build the cache record of an Endpoints object for mirroring."""
     meta = obj["metadata"]
     labels, notes = meta.get("labels") or {}, meta.get("annotations") or {}
     left_alone = labels.get(SKIP) == "true" or LEADER in notes
@@ -80,12 +80,12 @@ def hand_written(obj: Object) -> MirroredEndpoints:
 
 
 def unselecting(obj: Object) -> MirroredService:
-    """Cache whether a Service selects pods."""
+    """Build a Service's cache record, noting whether it lacks a selector."""
     return MirroredService(*identity(obj), not (obj.get("spec") or {}).get("selector"))
 
 
 def gather(view: View, key: str) -> Mirror | None:
-    """Collect what is to be mirrored under a name, and its slices."""
+    """Collect the Endpoints to mirror and their existing slices."""
     namespace, name = split_key(key)
     service: MirroredService | None = view.get("services", namespace, name)
     slices = view.indexed("endpointslices", "service", key)
@@ -96,7 +96,7 @@ def gather(view: View, key: str) -> Mirror | None:
 
 
 def reconcile(mirror: Mirror, _round: Round) -> tuple[Effect, ...]:
-    """Bring the slices to what the Endpoints object says."""
+    """Create, update or delete the mirrored EndpointSlices to match the Endpoints."""
     endpoints = mirror.endpoints
     if endpoints is None:
         first = mirror.slices[0]

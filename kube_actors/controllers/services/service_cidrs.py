@@ -45,7 +45,7 @@ class Block(Record):
 
 @frozen
 class Blocks:
-    """A ServiceCIDR; if it is deleted, the others and every address that is given."""
+    """A ServiceCIDR and, if it is terminating, the other ServiceCIDRs and all IPAddresses."""
 
     block: Block
     others: Sequence[Block] = ()
@@ -53,7 +53,7 @@ class Blocks:
 
 
 def block(obj: Object) -> Block:
-    """Cache a ServiceCIDR."""
+    """Build the cache record of a ServiceCIDR."""
     meta = obj["metadata"]
     cidrs = (obj.get("spec") or {}).get("cidrs") or ()
     networks = tuple(ip_network(each, strict=False) for each in cidrs)
@@ -63,7 +63,7 @@ def block(obj: Object) -> Block:
 
 
 def address(obj: Object) -> Record:
-    """Cache an address: its name is all that it says."""
+    """Build the cache record of an IPAddress, whose name is the address."""
     return Record(*identity(obj))
 
 
@@ -107,7 +107,7 @@ def _said(kept: Block, round_: Round, status: str, reason: str, text: str) -> tu
 
 
 def gather(view: View, key: str) -> Blocks | None:
-    """Collect a block, and what decides whether it may go."""
+    """Collect a ServiceCIDR and, if it is terminating, the other CIDRs and all IPAddresses."""
     found: Block | None = view.get("servicecidrs", "", key)
     if found is None or not found.deleting:
         return None if found is None else Blocks(found)
@@ -116,14 +116,14 @@ def gather(view: View, key: str) -> Blocks | None:
 
 
 def _keys_of_address(view: View, _old: Record | None, new: Record | None) -> list[str]:
-    """Enqueue the blocks that wait for their last address to go."""
+    """Enqueue the terminating ServiceCIDRs when an IPAddress is deleted."""
     if new is not None:
         return []
     return [one.name for one in view.values("servicecidrs") if one.deleting]
 
 
 def _keys(view: View, old: Block | None, new: Block | None) -> list[str]:
-    """Enqueue a block, and those that wait for another to take their addresses."""
+    """Enqueue a changed ServiceCIDR, and terminating ones whose addresses it may now cover."""
     if old == new:
         return []
     waiting = (one.name for one in view.values("servicecidrs") if one.deleting)

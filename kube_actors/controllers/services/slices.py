@@ -1,8 +1,8 @@
 """EndpointSlice reconciler: distributes endpoints over slices, for both slice controllers.
 
-An endpoint stays in the slice it is in, so that a change touches few slices; new ones fill slices
-that have room, then new slices of at most 100. Slice names follow from the owner's uid, so that
-nothing is made twice. What has no endpoint at all keeps one empty slice, as in Kubernetes.
+An endpoint stays in its slice, so that a change touches few slices. New endpoints fill existing
+slices first, then new slices of at most 100. Slice names are derived from the owner's UID, so
+creates are idempotent. A Service without endpoints keeps one empty slice, as in Kubernetes.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -51,7 +51,7 @@ class Group:
 
     @property
     def key(self) -> str:
-        """The text that the slices of this group have as ``SliceRecord.group``."""
+        """The group's key, equal to ``SliceRecord.group`` of its slices."""
         return group_key(self.family, self.ports)
 
 
@@ -65,7 +65,7 @@ class Publisher:
 
 
 def group_key(family: str, ports: Any) -> str:
-    """Give one text for a family and a list of ports."""
+    """Return a string key for an IP family and a list of ports."""
     bare = [
         {name: value for name, value in port.items() if value not in ("", None)}
         for port in ports or ()
@@ -74,7 +74,7 @@ def group_key(family: str, ports: Any) -> str:
 
 
 def slice_watch(manager: str) -> Watch:
-    """Watch the slices of one manager under ``service``; others' are kept under no Service."""
+    """Return an EndpointSlice watch that indexes ``manager``'s slices by Service."""
 
     def record(obj: Object) -> SliceRecord:
         labels = obj["metadata"].get("labels") or {}
@@ -105,7 +105,7 @@ def _service(record: SliceRecord) -> tuple[str, ...]:
 def publish(
     publisher: Publisher, groups: Iterable[Group], existing: Sequence[SliceRecord]
 ) -> tuple[Create | Patch | Delete, ...]:
-    """Bring the slices to what the groups say; no group, no slice."""
+    """Return the writes that make the slices match ``groups``, deleting all other slices."""
     by_group: dict[str, list[SliceRecord]] = {}
     for slice_ in sorted(existing, key=lambda slice_: slice_.name):
         by_group.setdefault(slice_.group, []).append(slice_)
@@ -132,7 +132,7 @@ def _group_effects(
         contents.append(
             (slice_, before, [left.pop(one) for one in map(_who, before) if one in left])
         )
-    # The fullest slices that have room take the new endpoints.
+    # Add new endpoints to the fullest slices that still have capacity.
     for _, _, kept in sorted(contents, key=lambda content: -len(content[2])):
         while left and len(kept) < ENDPOINTS_MAX:
             kept.append(left.pop(next(iter(left))))
@@ -150,7 +150,7 @@ def _group_effects(
 
 
 def _relabelled(slice_: SliceRecord, publisher: Publisher) -> Object:
-    """Return the patch of a slice's metadata that makes them what the publisher wants."""
+    """Return the metadata patch that gives a slice the publisher's labels and annotations."""
     both = {
         "labels": (slice_.labels, publisher.labels),
         "annotations": (slice_.annotations, publisher.annotations),
@@ -167,7 +167,7 @@ def _remove(slice_: SliceRecord) -> Delete:
 
 
 def _new(publisher: Publisher, group: Group, endpoints: list[Any], taken: set[str]) -> Object:
-    """Make a slice under the first free of the names that belong to this owner and group."""
+    """Build a new EndpointSlice with the first unused name derived from its owner and group."""
     owner, place = publisher.owner, 0
     while True:
         name = suffixed(owner.name, safe_suffix(f"{owner.uid}/{group.key}/{place}", 5))

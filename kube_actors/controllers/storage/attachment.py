@@ -56,7 +56,7 @@ class Attachment(Record):
 
 @frozen
 class Attachable:
-    """A volume, the pods that need it attached, and where it is or will be."""
+    """A volume, the pods that need it attached, and its existing VolumeAttachments."""
 
     volume: Volume
     pods: Sequence[Mounting]
@@ -92,7 +92,7 @@ def _gather(view: View, name: str) -> Attachable | None:
 
 
 def reconcile(state: Attachable, _round: Round) -> tuple[Effect, ...]:
-    """Detach where no pod is, attach where one is and the volume's modes allow it."""
+    """Detach a volume from nodes that no longer need it; attach it where access modes allow."""
     volume, wanted = state.volume, {pod.node: pod for pod in state.pods}
     effects: list[Effect] = [
         Delete("VolumeAttachment", "", each.name, each.uid)

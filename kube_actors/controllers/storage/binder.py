@@ -1,9 +1,9 @@
 """PersistentVolume controller: binds claims, provisions local volumes and reclaims volumes.
 
-A claim gets the volume that it names, or that is kept for it, or the smallest that suits; of a
-class that waits for its first consumer the scheduler chooses. Of a class whose provisioner is ours,
-a directory is made on the node that was chosen. Both sides are written, the volume first, so that
-no volume can be two claims'. Source: ``pkg/controller/volume/persistentvolume``.
+A claim gets the volume it names, the one pre-bound to it, or the smallest that matches. For a
+WaitForFirstConsumer class the scheduler chooses. The built-in provisioner creates a directory on
+the selected node. The volume is written before the claim, so that no volume is bound to two claims.
+Source: ``pkg/controller/volume/persistentvolume``.
 """
 
 from collections.abc import Iterable, Sequence
@@ -49,7 +49,7 @@ from kube_actors.controllers.storage.records import (
 )
 
 DIRECTORY = "/claims"
-"""Below the directory of the node that has the volume, which no controller knows."""
+"""Parent path of provisioned volumes, resolved inside the node's own directory."""
 CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "storageclasses"
 
 
@@ -86,7 +86,7 @@ def _gather(view: View, key: str) -> ClaimState | VolumeState | None:
 
 
 def reconcile(state: ClaimState | VolumeState, round_: Round) -> tuple[Effect, ...]:
-    """Decide about one claim or one volume."""
+    """Bind or provision one claim, or sync one volume's phase."""
     if isinstance(state, VolumeState):
         return sync_volume(state, round_)
     record = state.claim
@@ -120,7 +120,7 @@ def reconcile(state: ClaimState | VolumeState, round_: Round) -> tuple[Effect, .
 
 
 def _named(record: ClaimRecord, named: VolumeRecord) -> tuple[Effect, ...]:
-    """Give a claim the volume that it names, if that is its own, or free and what it asks for."""
+    """Bind a claim to the volume it names, if that is pre-bound to it, or free and matching."""
     volume = named.volume
     if volume.is_kept_for(record.claim):
         return _bound(record, named)
@@ -137,7 +137,7 @@ def _named(record: ClaimRecord, named: VolumeRecord) -> tuple[Effect, ...]:
 def _kept_bound(
     record: ClaimRecord, named: VolumeRecord | None, round_: Round
 ) -> tuple[Effect, ...]:
-    """A claim is lost while its volume is gone or another's, and bound again when it is back."""
+    """Mark a claim Lost if its volume is gone or bound elsewhere; rebind it if that returns."""
     claim = record.claim
     if named is not None and named.volume.claimed in (
         None,
@@ -147,7 +147,7 @@ def _kept_bound(
         return _expanded(record, named) if whole else _bound(record, named)
     if record.phase == "Lost":
         return ()
-    # The view of volumes may be behind: a claim is not lost for that.
+    # The volume cache may be stale, so confirm with a live read before marking the claim Lost.
     look = Look("PersistentVolume", "", claim.volume)
     if not round_.asked(look):
         return (look,)
@@ -197,7 +197,7 @@ def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
 
 
 def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
-    """Give a claim the more that it asks for: a directory is as large as it is said to be."""
+    """Expand a claim to its requested size; a local volume only needs its capacity updated."""
     size = record.claim.size
     if size <= record.capacity or record.claim.deleting:
         return ()
@@ -212,13 +212,13 @@ def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
 
 
 def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
-    """Write both sides; each is guarded, so that a volume given away since is not given twice."""
+    """Take the next binding step: volume, claim, claim status. Preconditions prevent races."""
     if volume.volume.claimed != (record.namespace, record.name, record.uid):
         metadata: Object = {"resourceVersion": volume.guard["resourceVersion"]}
         if volume.volume.claimed is None:
             metadata["annotations"] = {BOUND_BY_CONTROLLER: "yes"}
         body = {"metadata": metadata, "spec": {"claimRef": _claim_reference(record)}}
-        # The claim is asked about again once the volume is seen to be its own.
+        # The claim is reconciled again once the cache shows the volume bound to it.
         return (Patch("PersistentVolume", "", volume.name, body),)
     if not (record.claim.volume and record.completed):
         done = (BIND_COMPLETED,) if record.claim.volume else (BIND_COMPLETED, BOUND_BY_CONTROLLER)
@@ -285,7 +285,7 @@ def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
 def _keys_of_volume(
     view: View, old: VolumeRecord | None, new: VolumeRecord | None
 ) -> Iterable[str]:
-    """A volume concerns itself, who names it or is named, and when it is free every open claim."""
+    """Enqueue a volume and its claims; for a free volume, also every unbound claim."""
     record = new or old
     assert record is not None
     yield record.name
@@ -298,7 +298,7 @@ def _keys_of_volume(
 
 
 def _keys_of_claim(view: View, old: ClaimRecord | None, new: ClaimRecord | None) -> Iterable[str]:
-    """A claim concerns itself and the volumes that are kept for it."""
+    """Enqueue a claim and the volumes whose ``claimRef`` names it."""
     (key,) = own_key(view, old, new)
     return (key, *(one.name for one in view.indexed(VOLUMES, "kept", key)))
 

@@ -34,7 +34,7 @@ from kube_actors.controllers.objects import controlled_by
 
 @readonly
 class EphemeralPod(Record):
-    """A pod; ``templates`` are its claims to be made, as JSON, by name."""
+    """A cached pod; ``templates`` holds (PVC name, template as JSON) per ephemeral volume."""
 
     templates: tuple[tuple[str, bytes], ...]
     deleting: bool
@@ -42,7 +42,7 @@ class EphemeralPod(Record):
 
 @frozen
 class OwnedClaim(Record):
-    """A claim and the uid of who controls it."""
+    """A cached PVC and the UID of its controlling owner."""
 
     owner: str
 
@@ -56,7 +56,7 @@ class PodClaims:
 
 
 def ephemeral_pod(pod: Object) -> EphemeralPod:
-    """Cache the templates of a pod's ephemeral volumes."""
+    """Build a pod's cache record with its ephemeral volume templates."""
     name = pod["metadata"]["name"]
     templates = tuple(
         (f"{name}-{volume['name']}", kept_json(volume["ephemeral"]["volumeClaimTemplate"]))
@@ -67,7 +67,7 @@ def ephemeral_pod(pod: Object) -> EphemeralPod:
 
 
 def owned_claim(claim: Object) -> OwnedClaim:
-    """Cache whose a claim is."""
+    """Build a PVC's cache record with its controlling owner."""
     return OwnedClaim(*identity(claim), controller_uid(claim))
 
 
@@ -80,7 +80,7 @@ def _gather(view: View, key: str) -> PodClaims | None:
 
 
 def reconcile(state: PodClaims, round_: Round) -> tuple[Effect, ...]:
-    """Make what is missing."""
+    """Create a pod's missing ephemeral PVCs, and report those with another owner."""
     pod = state.pod
     about = Reference("v1", "Pod", pod.namespace, pod.name, pod.uid)
     effects: list[Effect] = []
@@ -111,7 +111,7 @@ def _claim(pod: EphemeralPod, name: str, template: Object) -> Object:
 
 
 def _keys_of_claim(_view: View, old: Any, new: Any) -> Iterable[str]:
-    """A claim that goes is made again for its pod."""
+    """Enqueue the pod of a deleted PVC, so that the PVC is recreated."""
     if new is not None:
         return ()
     return [

@@ -1,7 +1,7 @@
 """In-use protection: finalizers for PVCs, PVs and VolumeAttributesClasses.
 
-A pod uses a claim from the moment it is bound to a node until it is gone; what no kubelet has seen
-does not count. Before a claim is let go the pods are listed live, for a view may be behind. Source:
+A pod uses a claim from when it is scheduled until it is deleted; unscheduled pods do not count.
+Before a claim's finalizer is removed, pods are listed live because the cache may be stale. Source:
 ``pkg/controller/volume/pvcprotection`` and ``pvprotection``.
 """
 
@@ -34,7 +34,7 @@ CLAIM_FINALIZER, VOLUME_FINALIZER = "kubernetes.io/pvc-protection", "kubernetes.
 
 @frozen
 class Protected(Record):
-    """A claim or a volume; ``bound`` says that a claim holds the volume."""
+    """A cached PVC, PV or VolumeAttributesClass; ``bound`` means its phase is Bound."""
 
     deleting: bool
     finalizers: tuple[str, ...]
@@ -43,7 +43,7 @@ class Protected(Record):
 
 @frozen
 class ClaimingPod(Record):
-    """A pod that may use claims; their names."""
+    """A cached pod and the names of the PVCs it uses."""
 
     claims: tuple[str, ...]
 
@@ -59,7 +59,7 @@ class ProtectionState:
 
 
 def protected(obj: Object) -> Protected:
-    """Cache what tells whether an object may go."""
+    """Build the cache record of an object with a protection finalizer."""
     meta = obj["metadata"]
     return Protected(
         *identity(obj),
@@ -85,7 +85,7 @@ def claims_of(pod: Object) -> tuple[str, ...]:
 
 
 def claiming_pod(pod: Object) -> ClaimingPod:
-    """Cache which claims a pod uses."""
+    """Build a pod's cache record with the PVCs it uses."""
     return ClaimingPod(*identity(pod), claims=claims_of(pod))
 
 
@@ -94,7 +94,7 @@ def _claim_keys(pod: ClaimingPod) -> Iterable[str]:
 
 
 def _keys_of_pod(_view: View, old: ClaimingPod | None, new: ClaimingPod | None) -> Iterable[str]:
-    """Enqueue the claims that a pod has stopped to use."""
+    """Enqueue the claims that a pod no longer uses."""
     kept = new.claims if new is not None else ()
     return [key for key in (_claim_keys(old) if old else ()) if split_key(key)[1] not in kept]
 
@@ -118,7 +118,7 @@ def reconcile(state: ProtectionState, round_: Round) -> tuple[Effect, ...]:
 
 
 def finalized(state: ProtectionState, finalizers: tuple[str, ...]) -> Patch:
-    """Leave an object these finalizers."""
+    """Return a patch that replaces the object's finalizers."""
     record = state.record
     body = {"metadata": {"finalizers": list(finalizers) or None}}
     return Patch(state.kind, record.namespace, record.name, body, gone_ok=True)

@@ -33,7 +33,7 @@ def sync_volume(state: VolumeState, round_: Round) -> tuple[Effect, ...]:
     if not wanted or not wanted[2]:
         return _in_phase(record, "Available")
     if state.claim is None:
-        # Data may go with the volume, and the view of claims may be behind: they are asked for.
+        # Reclaiming may destroy data and the cache may be stale, so read the claim live first.
         look = Look("PersistentVolumeClaim", wanted[0], wanted[1])
         if not round_.asked(look):
             return (look,)
@@ -42,7 +42,7 @@ def sync_volume(state: VolumeState, round_: Round) -> tuple[Effect, ...]:
         return _in_phase(record, "Bound") if there else _reclaimed(record)
     if state.claim.volume in ("", record.name):
         return _in_phase(record, "Bound")
-    # Its claim has got another one, and a claim's volume never changes.
+    # The claim is bound to another volume, and that binding never changes.
     if record.provisioner and record.policy == "Delete":
         return _reclaimed(record)
     body: Object = {"metadata": record.guard, "spec": {"claimRef": {"uid": None}}}

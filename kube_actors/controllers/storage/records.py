@@ -27,10 +27,10 @@ BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 
 @frozen
 class ClaimRecord(Record):
-    """A claim; ``phase`` and ``capacity`` (bytes) as its status says.
+    """A cached PVC, with the ``phase`` and ``capacity`` (bytes) from its status.
 
-    ``provisioner`` is who was asked for its volume; ``source`` says that it is to be a copy,
-    ``completed`` that its binding was.
+    ``provisioner`` is the external provisioner asked for its volume. ``source`` means it has a
+    ``dataSourceRef``, and ``completed`` that it has the bind-completed annotation.
     """
 
     claim: Claim
@@ -43,10 +43,10 @@ class ClaimRecord(Record):
 
 @frozen
 class VolumeRecord(Record):
-    """A volume; ``policy`` says what becomes of it once its claim is gone.
+    """A cached PersistentVolume; ``policy`` is its reclaim policy.
 
-    ``provisioner`` made it and takes it away; ``chosen`` says that it was not kept for its claim by
-    its maker, but given to it here.
+    ``provisioner`` created the volume and deletes it. ``chosen`` means that this controller bound
+    it, as opposed to its creator pre-binding it.
     """
 
     volume: Volume
@@ -59,13 +59,16 @@ class VolumeRecord(Record):
 
     @property
     def made_here(self) -> bool:
-        """Return whether its provisioner is our own."""
+        """Check whether the built-in local provisioner created the volume."""
         return self.provisioner == LOCAL_PROVISIONER
 
 
 @frozen
 class ClassRecord(Record):
-    """A storage class; ``policy`` is that of its volumes, ``options`` whether it gives any."""
+    """A cached StorageClass with its reclaim ``policy``.
+
+    ``options`` means that it has parameters or mount options.
+    """
 
     storage_class: StorageClass
     policy: str
@@ -73,7 +76,7 @@ class ClassRecord(Record):
 
 
 def claim_record(claim: Object) -> ClaimRecord:
-    """Cache what binding needs of a claim."""
+    """Build a PVC's cache record for volume binding."""
     status, annotations = claim.get("status") or {}, claim["metadata"].get("annotations") or {}
     return ClaimRecord(
         *identity(claim),
@@ -87,7 +90,7 @@ def claim_record(claim: Object) -> ClaimRecord:
 
 
 def volume_record(volume: Object) -> VolumeRecord:
-    """Cache what binding needs of a volume."""
+    """Build a PersistentVolume's cache record for volume binding."""
     spec, annotations = volume.get("spec") or {}, volume["metadata"].get("annotations") or {}
     return VolumeRecord(
         *identity(volume),
@@ -102,7 +105,7 @@ def volume_record(volume: Object) -> VolumeRecord:
 
 
 def class_record(storage_class: Object) -> ClassRecord:
-    """Cache what making volumes needs of a class."""
+    """Build a StorageClass's cache record for provisioning."""
     policy = storage_class.get("reclaimPolicy") or "Delete"
     options = bool(storage_class.get("parameters") or storage_class.get("mountOptions"))
     return ClassRecord(*identity(storage_class), project_class(storage_class), policy, options)

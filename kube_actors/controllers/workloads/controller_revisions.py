@@ -1,9 +1,8 @@
 """ControllerRevision history for StatefulSets and DaemonSets.
 
-A ControllerRevision holds one pod template as a patch of its owner, so ``kubectl rollout history``
-and ``undo`` can show and restore it, and a controller can make pods of an older template while an
-update is held back. The template's hash names it; an old template asked for again gets the next
-number.
+A ControllerRevision holds one pod template as a patch of its owner. ``kubectl rollout history`` and
+``undo`` read it, and a controller uses it to create pods from an older template during a partial
+update. It is named after the template's hash; a reused template gets the next revision number.
 """
 
 from collections.abc import Sequence
@@ -30,7 +29,7 @@ HASH_LABEL = "controller-revision-hash"
 
 @frozen
 class TemplateRevision(Record):
-    """``template`` is the pod template as JSON, ``digest`` its digest."""
+    """A cached ControllerRevision: its pod ``template`` as JSON and that template's hash."""
 
     owner_uid: str
     revision: int
@@ -38,12 +37,12 @@ class TemplateRevision(Record):
     template: bytes
 
     def object(self) -> Object:
-        """Decode the pod template; a new tree each time."""
+        """Decode and return a fresh copy of the pod template."""
         return orjson.loads(self.template)  # type: ignore[no-any-return]
 
 
 def template_revision(obj: Object) -> TemplateRevision:
-    """Cache the template in a ControllerRevision."""
+    """Build the cache record of a ControllerRevision."""
     data = obj.get("data")
     spec = (data.get("spec") if isinstance(data, dict) else None) or {}
     template = {key: value for key, value in (spec.get("template") or {}).items() if key[0] != "$"}
@@ -62,10 +61,10 @@ def _recorded(digest: str, known: Sequence[TemplateRevision]) -> TemplateRevisio
 
 
 def revision_name(workload: Object, known: Sequence[TemplateRevision]) -> str:
-    """Name the revision of a workload's present template: ``<workload>-<hash>``.
+    """Return the ControllerRevision name for the current template: ``<workload>-<hash>``.
 
-    A template that is recorded keeps its name, which its pods carry, even if this release would
-    compute another hash for it.
+    An existing revision keeps its name, which its pods carry, even if this release would compute a
+    different hash.
     """
     digest = template_digest(workload["spec"]["template"])
     mine = _recorded(digest, known)
@@ -75,10 +74,10 @@ def revision_name(workload: Object, known: Sequence[TemplateRevision]) -> str:
 def record_template(
     workload: Object, known: Sequence[TemplateRevision], *, hash_label: str = HASH_LABEL
 ) -> tuple[Effect, ...]:
-    """Make sure the present template is recorded under the highest number.
+    """Ensure that the current template has a ControllerRevision with the highest number.
 
-    ``hash_label`` is the label under which the record itself has its hash. It gets the workload's
-    annotations, of which ``kubectl rollout history`` shows the change's cause.
+    ``hash_label`` is the revision's label for its hash. The workload's annotations are copied, so
+    that ``kubectl rollout history`` shows the change cause.
     """
     owner, template = reference_to(workload), workload["spec"]["template"]
     digest = template_digest(template)
@@ -109,7 +108,7 @@ def record_template(
 def forget_old(
     known: Sequence[TemplateRevision], in_use: frozenset[str], limit: int
 ) -> tuple[Effect, ...]:
-    """Delete the oldest revisions beyond ``limit`` that no pod or status names; -1: none."""
+    """Delete the oldest unused revisions beyond ``limit``; a negative limit keeps all."""
     if limit < 0:
         return ()
     idle = [one for one in known if one.name not in in_use]

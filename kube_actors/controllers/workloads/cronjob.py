@@ -1,10 +1,9 @@
 """CronJob controller: creates Jobs on schedule.
 
-A Job is named after the minute it was due, so a due time is served once whatever happens. Of times
-missed while nobody looked only the latest is served, and only within ``startingDeadlineSeconds``.
-``Forbid`` skips a time while a Job is running, ``Replace`` ends the running ones; a Job that was
-made by hand (``kubectl create job --from``) is not among these. Finished Jobs beyond the history
-limits are deleted, oldest first.
+A Job is named after its scheduled minute, so each run is created only once. Of several missed runs
+only the latest is started, and only within ``startingDeadlineSeconds``. ``Forbid`` skips a run
+while a Job is active and ``Replace`` deletes the active Jobs; both ignore manually created Jobs
+(``kubectl create job --from``). Finished Jobs beyond the history limits are deleted, oldest first.
 """
 
 from collections.abc import Sequence
@@ -53,7 +52,7 @@ MISSED_MAX = 100
 
 @frozen
 class CronChild(Record):
-    """A Job of a CronJob; ``ended`` is "", Complete or Failed; ``scheduled``: for a due time."""
+    """A CronJob's Job. ``ended`` is "", Complete or Failed; ``scheduled`` is False if manual."""
 
     owner_uid: str
     ended: str
@@ -84,7 +83,7 @@ class CronState:
 
 @frozen
 class Timing:
-    """What is due now, None for nothing, and when to look again; ``missed`` counts earlier ones."""
+    """A CronJob's due run (or None), its next run time, and the number of missed runs."""
 
     due_s: float | None
     next_s: float | None
@@ -93,7 +92,7 @@ class Timing:
 
 
 def cron_child(obj: Object) -> CronChild:
-    """Cache whether a Job has ended."""
+    """Build a Job's cache record for the CronJob controller."""
     status = obj.get("status") or {}
     ended = next(
         (type_ for type_ in ("Complete", "Failed") if is_true(status.get("conditions"), type_)), ""
@@ -124,7 +123,7 @@ def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
     except BadSchedule as error:
         return (*news, Emit(owner, *_refusal(spec, error), "Warning"), *independent(*tidy))
     made, served = _serve(state, owner, timing, active)
-    # What is replaced has not gone missing.
+    # Drop replaced Jobs from the status now, so that they are not reported as missing.
     replaced = [one for one in made if isinstance(one, Delete)]
     gone = {one.uid for one in replaced}
     status = _status(state, [job for job in active if job.uid not in gone])
@@ -151,7 +150,7 @@ def _status(state: CronState, active: Sequence[CronChild]) -> dict[str, Any]:
 
 
 def _timing(cronjob: Object, now_s: float) -> Timing:
-    """Tell what is due; raises BadSchedule."""
+    """Compute the due, next and missed runs of a CronJob; raises BadSchedule."""
     spec = cronjob["spec"]
     schedule, zone = parse_schedule(spec["schedule"]), zone_of(spec.get("timeZone"))
     last_s = seconds((cronjob.get("status") or {}).get("lastScheduleTime"))
@@ -162,7 +161,7 @@ def _timing(cronjob: Object, now_s: float) -> Timing:
     due_s, missed = schedule.latest_between(since_s, now_s, zone), 0
     first_s = None if due_s is None else schedule.next_after(since_s, zone)
     if due_s is not None and first_s is not None and first_s < due_s:
-        # Times of a schedule may be unevenly apart: the first two tell, as in Kubernetes.
+        # Runs may be unevenly spaced; as in Kubernetes, estimate from the first interval.
         second_s = schedule.next_after(first_s, zone) or due_s
         missed = int((now_s - first_s) // (second_s - first_s)) + 1
     return Timing(due_s, schedule.next_after(now_s, zone), missed, zone)
@@ -179,7 +178,7 @@ def _known(cronjob: Object) -> dict[str, str]:
 
 
 def _news(state: CronState, owner: Reference) -> list[Effect]:
-    """Tell what became of the Jobs that the status says are active, and of others that are."""
+    """Return events for Jobs that completed, went missing or were not expected."""
     known = _known(state.cronjob)
     events: list[Effect] = [
         Emit(owner, "SawCompletedJob", f"Saw completed job: {job.name}, condition: {job.ended}")
@@ -203,7 +202,7 @@ def _news(state: CronState, owner: Reference) -> list[Effect]:
 def _serve(
     state: CronState, owner: Reference, timing: Timing, active: Sequence[CronChild]
 ) -> tuple[list[Effect], bool]:
-    """Return the effects for the time that is due, and whether it is served now."""
+    """Return the effects that start the due run, and whether that run counts as started."""
     if timing.due_s is None:
         return [], False
     effects: list[Effect] = []
@@ -234,7 +233,7 @@ def _stamp(time_s: float, zone: tzinfo = UTC) -> str:
 
 
 def job_for(cronjob: Object, owner: Reference, due_s: float, zone: tzinfo = UTC) -> Object:
-    """Make the Job of one due time."""
+    """Build the Job for the run scheduled at ``due_s``."""
     template = cronjob["spec"].get("jobTemplate") or {}
     theirs = template.get("metadata") or {}
     meta: dict[str, Any] = {
@@ -257,7 +256,7 @@ def _remove(job: CronChild, owner: Reference) -> Delete:
 
 
 def _tidy(state: CronState, owner: Reference) -> list[list[Effect]]:
-    """Delete the Jobs beyond the history limits, each in a branch of its own."""
+    """Delete the Jobs beyond the history limits, each in an independent branch."""
     spec = state.cronjob["spec"]
     limits = (
         ("Complete", "successfulJobsHistoryLimit", 3),

@@ -1,9 +1,9 @@
 """Disruption controller: maintains the status of PodDisruptionBudgets (PDBs).
 
-The eviction subresource spends ``status.disruptionsAllowed`` and notes the pod in
-``disruptedPods``; this controller counts healthy pods again and drops notes of pods that have gone
-or were not deleted after all. Percentages count from the scale of the pods' controllers, as in
-Kubernetes (pkg/controller/disruption).
+The eviction subresource decrements ``status.disruptionsAllowed`` and adds the pod to
+``disruptedPods``. This controller recounts healthy pods and removes entries for pods that were
+deleted or whose eviction timed out. As in Kubernetes, percentages are relative to the scale of the
+pods' controllers (pkg/controller/disruption).
 """
 
 import sys
@@ -63,7 +63,7 @@ class Uncountable(ValueError):
 
 @frozen
 class ScaleRecord(Record):
-    """A workload's wanted replicas and its own controller."""
+    """A workload's desired replicas and the UID of its controlling owner."""
 
     owner_uid: str
     replicas: int
@@ -78,16 +78,16 @@ class BudgetPod(PodRecord):
 
 @frozen
 class BudgetRecord(Whole):
-    """A budget kept whole; its selector is read once, None for one that cannot be read."""
+    """A cached PodDisruptionBudget with its parsed selector (None if invalid)."""
 
     selector: LabelSelector | None
 
 
 @frozen
 class BudgetState:
-    """A budget, the pods it selects, and what is known of their controllers, by uid.
+    """A PodDisruptionBudget, the pods it selects, and the scales of their controllers.
 
-    That is the topmost one's uid and its replicas; None for one that the view does not show.
+    ``scales`` maps a controller's UID to its top-level owner's (UID, replicas); None if uncached.
     """
 
     budget: Object
@@ -96,13 +96,13 @@ class BudgetState:
 
 
 def scale_record(obj: Object) -> ScaleRecord:
-    """Cache a workload's scale."""
+    """Build a workload's cache record with its desired replicas."""
     replicas = (obj.get("spec") or {}).get("replicas", 1)
     return ScaleRecord(*identity(obj), owner_uid=controller_uid(obj), replicas=replicas)
 
 
 def budget_pod(obj: Object) -> BudgetPod:
-    """Cache what is counted of a pod."""
+    """Build a pod's cache record for the disruption controller."""
     owners = (one for one in obj["metadata"].get("ownerReferences") or () if one.get("controller"))
     named = next(((one["apiVersion"], one["kind"], one["name"]) for one in owners), ())
     counted = asdict(pod_record(obj), recurse=False)
@@ -117,7 +117,7 @@ def _selector(budget: Object) -> LabelSelector | None:
 
 
 def budget_record(obj: Object) -> BudgetRecord:
-    """Cache a budget whole, and its selector."""
+    """Build a PodDisruptionBudget's cache record: the full object and its parsed selector."""
     kept = whole(obj)
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return BudgetRecord(*where, kept.blob, _selector(obj))
@@ -126,7 +126,7 @@ def budget_record(obj: Object) -> BudgetRecord:
 def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:
     """Return how many pods there should be and how many of them must be healthy.
 
-    Raises Uncountable for a pod whose controller has no scale, and Unanswered.
+    Raises Uncountable if a pod's controller has no scale, and Unanswered while reads are pending.
     """
     spec = state.budget.get("spec") or {}
     unavailable, least = spec.get("maxUnavailable"), spec.get("minAvailable")
@@ -143,7 +143,7 @@ def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:
 
 
 def _asked_replicas(pods: Sequence[BudgetPod], round_: Round) -> int:
-    """Ask controllers that are not watched, such as custom ones, how many pods they want."""
+    """Sum the desired replicas of uncached controllers by reading their scale subresource."""
     answers = round_.need(*(Fetch(_scale_path(pod, round_)) for pod in pods))
     for pod, found in zip(pods, answers, strict=True):
         if isinstance(found, StatusError) and found.code != 404:
@@ -164,7 +164,7 @@ def _scale_path(pod: BudgetPod, round_: Round) -> str:
 
 
 def reconcile(state: BudgetState, round_: Round) -> tuple[Effect, ...]:
-    """Count, and write what is allowed."""
+    """Count a PodDisruptionBudget's healthy pods and write the allowed disruptions."""
     budget, owner = state.budget, reference_to(state.budget)
     old = budget.get("status") or {}
     disrupted, next_s = _disrupted(old.get("disruptedPods") or {}, state.pods, round_.now_s)
@@ -209,7 +209,7 @@ def _condition(budget: Object, reason: str, message: str, round_: Round) -> Cond
 
 
 def _unmanaged(state: BudgetState, owner: Reference) -> tuple[Effect, ...]:
-    """Tell of no pods, and of those without a controller where controllers alone are counted."""
+    """Emit an event if no pod matches, or if pods without a controller distort the count."""
     spec = state.budget.get("spec") or {}
     if not state.pods:
         return (Emit(owner, "NoPods", "No matching pods found"),)
@@ -227,7 +227,7 @@ def _unmanaged(state: BudgetState, owner: Reference) -> tuple[Effect, ...]:
 def _disrupted(
     noted: Mapping[str, str], pods: Sequence[PodRecord], now_s: float
 ) -> tuple[dict[str, str], float | None]:
-    """Keep notes of pods that are still to go; tell when the next one is too old."""
+    """Return the ``disruptedPods`` entries still pending, and the delay until one expires."""
     present = {pod.name: pod for pod in pods}
     kept: dict[str, str] = {}
     waits: list[float] = []
@@ -260,7 +260,7 @@ def gather(view: View, key: str) -> BudgetState | None:
 
 
 def _scale(view: View, uid: str) -> tuple[str, int] | None:
-    """Ask the topmost controller that is known."""
+    """Return the UID and replicas of the topmost cached controller, starting at ``uid``."""
     for kind in SCALED:
         for workload in view.indexed(kind, "uid", uid):
             above = _scale(view, workload.owner_uid) if workload.owner_uid else None
@@ -287,7 +287,7 @@ def _selecting(budget: BudgetRecord) -> tuple[str, ...]:
 
 
 def _scale_keys(view: View, old: ScaleRecord | None, new: ScaleRecord | None) -> list[str]:
-    """Enqueue every budget of the namespace: workloads change scale seldom."""
+    """Enqueue all PodDisruptionBudgets in a workload's namespace; scale changes are rare."""
     record = new if new is not None else old
     if old == new or record is None:
         return []

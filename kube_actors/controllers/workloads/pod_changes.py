@@ -1,7 +1,7 @@
 """Pod control: creates and deletes a workload's pods, and emits an event for each.
 
 Reasons and messages are Kubernetes' (RealPodControl in pkg/controller/controller_utils.go). Creates
-start slowly, so that a quota or a bad template is met by one request, not by hundreds.
+use slow start, so an exceeded quota or a bad template fails one request, not hundreds.
 """
 
 from collections.abc import Iterable
@@ -20,11 +20,11 @@ from kube_actors.controllers.objects import safe_suffix
 
 
 def name_seed(owner_uid: str, owned: Iterable[Record], round_: Round) -> str:
-    """Seed the names of new pods: equal as long as nothing is seen to change.
+    """Return the seed for new pod names, which stays the same until the cache changes.
 
-    A create whose answer was lost then meets its own pod. It depends on the pods that are there and
-    on how many have gone, so no name is given again at once; one that something else has
-    (``AlreadyExists``) moves on with the attempts.
+    A create retried after a lost response therefore finds its own pod. The seed depends on the
+    existing pods and on how many were deleted, so names are not reused at once. After an
+    ``AlreadyExists`` error it also changes with each attempt.
     """
     taken = any(each.reason == "AlreadyExists" for each in round_.failures("create")[:1])
     attempt = round_.failure.attempts if round_.failure and taken else 0
@@ -33,7 +33,7 @@ def name_seed(owner_uid: str, owned: Iterable[Record], round_: Round) -> str:
 
 
 def create_pods(owner: Reference, pods: Iterable[Object]) -> tuple[Together, ...]:
-    """Create all of them; no effect for no pods."""
+    """Return an effect that creates the pods with slow start, or () if there are none."""
     announce = Announce(
         owner, "SuccessfulCreate", "Created pod: {name}", "FailedCreate", "Error creating: {error}"
     )
@@ -42,7 +42,7 @@ def create_pods(owner: Reference, pods: Iterable[Object]) -> tuple[Together, ...
 
 
 def delete_pods(owner: Reference, pods: Iterable[Record]) -> tuple[Together, ...]:
-    """Delete all of them by uid; no effect for no pods."""
+    """Return an effect that deletes the pods with UID preconditions, or () if there are none."""
     announce = Announce(
         owner, "SuccessfulDelete", "Deleted pod: {name}", "FailedDelete", "Error deleting: {error}"
     )

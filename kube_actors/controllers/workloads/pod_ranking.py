@@ -1,9 +1,9 @@
 """Pod deletion order for scale-down.
 
 The order is Kubernetes' (ActivePodsWithRanks in pkg/controller/controller_utils.go): unassigned,
-pending, unknown, not ready, cheap by annotation, crowded on one node, ready for a shorter time,
-often restarted, young. Ages are compared by powers of two, so that the youngest are not always the
-victims and a scale-down spreads over failure domains.
+pending, unknown, not ready, lower deletion cost, more replicas on the node, ready for less time,
+more restarts, newer. Ages are compared by powers of two, so that the newest pods are not always
+chosen and a scale-down spreads over failure domains.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,7 +15,7 @@ _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 
 
 def _age_class(since_s: float, now_s: float) -> int:
-    """Put an age into its power-of-two class; the shortest ages come first."""
+    """Return an age's power-of-two bucket; younger pods get lower buckets."""
     age_ns = (now_s - since_s) * 1e9
     return -1 if age_ns <= 0 else floor(log2(age_ns)) if age_ns >= 1 else 0
 
@@ -23,7 +23,7 @@ def _age_class(since_s: float, now_s: float) -> int:
 def deletion_rank(
     pod: PodRecord, related_on_node: int, now_s: float
 ) -> tuple[bool, int, bool, int, int, int, int, int, str]:
-    """Give a sort key: the smallest is deleted first."""
+    """Return a pod's sort key for scale-down; the smallest is deleted first."""
     ready_class = 0 if pod.ready_since_s is None else _age_class(pod.ready_since_s, now_s)
     return (
         bool(pod.node),
@@ -41,7 +41,7 @@ def deletion_rank(
 def choose_for_deletion(
     pods: Sequence[PodRecord], related_on_node: Mapping[str, int], count: int, now_s: float
 ) -> list[PodRecord]:
-    """Choose ``count`` of ``pods``; ``related_on_node`` counts active pods of siblings per node."""
+    """Choose ``count`` pods to delete; ``related_on_node`` counts related pods per node."""
     ranked = sorted(
         pods, key=lambda pod: deletion_rank(pod, related_on_node.get(pod.node, 0), now_s)
     )

@@ -1,9 +1,9 @@
 """ReplicaSet and ReplicationController controllers: maintain the desired number of pods.
 
-Only active pods count: a pod that is terminating or finished is replaced at once. Pods that match
-the selector and have no controller are adopted, owned pods that no longer match are released. New
-pods are named after the set's uid and the pods it was seen to have, so a lost answer or a stale
-view cannot make doubles. The status says what was seen before this round's changes.
+Only active pods count: a terminating or finished pod is replaced at once. Matching orphans are
+adopted, and owned pods that no longer match are released. Pod names are derived from the set's UID
+and its cached pods, so a lost response or a stale cache creates no duplicates. The status describes
+the pods before this reconcile's changes.
 """
 
 import sys
@@ -57,7 +57,7 @@ NAME_MAX = 58  # leaves room for the suffix in a 63 character label
 
 @frozen
 class ReplicaSetRecord(Record):
-    """A ReplicaSet, or a ReplicationController, which ``kind`` says.
+    """A cached ReplicaSet or ReplicationController, depending on ``kind``.
 
     ``template`` is the pod template as JSON; ``owner_uid`` the controlling Deployment's.
     """
@@ -76,7 +76,7 @@ class ReplicaSetRecord(Record):
 
     @property
     def reference(self) -> Reference:
-        """The set as the owner of its pods, and as what an event is about."""
+        """A reference to the set, for owner references and events."""
         return Reference(self.api_version, self.kind, self.namespace, self.name, self.uid)
 
 
@@ -91,7 +91,7 @@ class ReplicaSetState:
 
 
 def replicaset_record(obj: Object) -> ReplicaSetRecord:
-    """Cache what replica counting needs of a ReplicaSet."""
+    """Build the cache record of a ReplicaSet or ReplicationController."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     template, selector = spec.get("template") or {}, spec.get("selector")
     if obj["kind"] == "ReplicationController":
@@ -120,7 +120,7 @@ def _siblings(view: View, replicaset: ReplicaSetRecord) -> Sequence[ReplicaSetRe
 
 def _gather_of(kind: str) -> Callable[[View, Key], ReplicaSetState | None]:
     def gather(view: View, key: Key) -> ReplicaSetState | None:
-        """Collect a set, its pods, adoptable pods and how crowded its siblings' nodes are."""
+        """Collect a set, its pods, adoptable orphans and its siblings' pod counts per node."""
         namespace, name = split_key(key)
         replicaset = view.get(kind, namespace, name)
         if replicaset is None:
@@ -140,7 +140,7 @@ def _gather_of(kind: str) -> Callable[[View, Key], ReplicaSetState | None]:
 
 
 def reconcile(state: ReplicaSetState, round_: Round) -> tuple[Effect, ...]:
-    """Claim pods, write the status, then create or delete the difference."""
+    """Adopt or release pods, write the status, and create or delete pods to match the spec."""
     replicaset = state.replicaset
     if replicaset.selector is None:
         return ()
@@ -217,7 +217,7 @@ def _replica_effects(
 def pod_names(
     replicaset: ReplicaSetRecord, owned: Sequence[PodRecord], count: int, round_: Round
 ) -> list[str]:
-    """Name ``count`` new pods, none like one that is there."""
+    """Generate ``count`` pod names that no owned pod has."""
     seed = name_seed(replicaset.uid, owned, round_)
     taken = {pod.name for pod in owned}
     names: list[str] = []
@@ -232,7 +232,7 @@ def pod_names(
 
 
 def _pods(replicaset: ReplicaSetRecord, names: Sequence[str]) -> list[Object]:
-    """Make pods that share all but their names: hundreds wait for their turn to be created."""
+    """Build pods that share everything but the name, as hundreds may wait to be created."""
     template = orjson.loads(replicaset.template)
     base = f"{replicaset.name[: NAME_MAX - 1]}-"
     pod = pod_from(template, replicaset.reference, "", generate_name=base)

@@ -33,7 +33,7 @@ _PATCHES = {"ApplyConfiguration": "applyConfiguration", "JSONPatch": "jsonPatch"
 
 
 def validating_policy(obj: Tree) -> Causes:
-    """Apply ``ValidateValidatingAdmissionPolicy``."""
+    """Validate a ValidatingAdmissionPolicy (``ValidateValidatingAdmissionPolicy``)."""
     spec = obj.get("spec") or {}
     environment, causes = _shared(spec)
     yield from causes
@@ -57,7 +57,7 @@ def validating_policy(obj: Tree) -> Causes:
 
 
 def mutating_policy(obj: Tree) -> Causes:
-    """Apply ``ValidateMutatingAdmissionPolicy``."""
+    """Validate a MutatingAdmissionPolicy (``ValidateMutatingAdmissionPolicy``)."""
     spec = obj.get("spec") or {}
     environment, causes = _shared(spec)
     yield from causes
@@ -74,7 +74,7 @@ def mutating_policy(obj: Tree) -> Causes:
 
 
 def _shared(spec: Tree) -> tuple[Environment, list[Cause]]:
-    """Check what both kinds have, and return what further expressions may name."""
+    """Validate the fields common to both policy kinds; return the CEL environment and errors."""
     kind = spec.get("paramKind")
     causes = [] if kind is None else list(required(kind, ("apiVersion", "kind"), "spec.paramKind"))
     failure = spec.get("failurePolicy")
@@ -185,7 +185,7 @@ def _resources(resources: Tree, here: str) -> Causes:
     if policy not in ("Equivalent", "Exact"):
         yield Cause.not_supported(f"{here}.matchPolicy", policy, ("Equivalent", "Exact"))
     yield from label_selector(resources.get("namespaceSelector") or {}, f"{here}.namespaceSelector")
-    # Upstream calls it so.
+    # Kubernetes reports objectSelector errors under "labelSelector".
     yield from label_selector(resources.get("objectSelector") or {}, f"{here}.labelSelector")
     for field in ("resourceRules", "excludeResourceRules"):
         for index, rule in enumerate(resources.get(field) or ()):
@@ -204,7 +204,7 @@ def _rule(rule: Tree, here: str) -> Causes:
 
 
 def policy_binding(obj: Tree) -> Causes:
-    """Check that a binding names its policy; whether that exists is not asked."""
+    """Validate the fields common to policy bindings; the named policy need not exist."""
     spec = obj.get("spec") or {}
     yield from required(spec, ("policyName",), "spec")
     for fault in names.dns1123_subdomain(spec.get("policyName") or "x"):
@@ -235,7 +235,7 @@ def _param_ref(ref: Tree) -> Causes:
 
 
 def validating_policy_binding(obj: Tree) -> Causes:
-    """Apply ``ValidateValidatingAdmissionPolicyBinding``: it says what to do."""
+    """Validate a ValidatingAdmissionPolicyBinding, including its ``validationActions``."""
     yield from policy_binding(obj)
     path, actions = "spec.validationActions", (obj.get("spec") or {}).get("validationActions") or []
     for index, action in enumerate(actions):

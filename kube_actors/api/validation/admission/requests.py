@@ -14,7 +14,7 @@ _CONDITIONS_MAX = 64
 
 
 def conditions(found: Sequence[Tree], environment: Environment, path: str) -> Causes:
-    """Check ``matchConditions``, which may name what ``environment`` declares."""
+    """Validate ``matchConditions``, compiling each expression in the CEL ``environment``."""
     if len(found) > _CONDITIONS_MAX:
         yield Cause.too_many(path, len(found), _CONDITIONS_MAX)
     seen: set[str] = set()

@@ -1,4 +1,4 @@
-"""Validation of CronJobs: schedule, time zone, and a job that selects nothing."""
+"""Validation of CronJobs: schedule, time zone and job template."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
@@ -7,12 +7,12 @@ from kube_actors.api.validation.batch.jobs import job_spec
 from kube_actors.api.validation.numbers import none_negative, one_of
 
 _NUMBERS = ("startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit")
-# The suffix that a CronJob's jobs get takes the rest of the 63 characters of a label.
+# Job names add an 11-character suffix and must fit a 63-character label.
 _NAME_MAX = 52
 
 
 def cron_job(obj: Tree) -> Causes:
-    """Apply ``ValidateCronJobCreate``."""
+    """Validate a CronJob (``ValidateCronJobCreate``)."""
     name = (obj.get("metadata") or {}).get("name") or ""
     if len(name) > _NAME_MAX:
         yield Cause.invalid("metadata.name", name, names.too_long(_NAME_MAX))

@@ -27,7 +27,7 @@ _SUSPENDED_MUTABLE = ("nodeSelector", "tolerations", "schedulingGates")
 
 
 def job(obj: Tree) -> Causes:
-    """Apply ``ValidateJob``: the selector, which the server makes, must match the template."""
+    """Validate a Job (``ValidateJob``); its selector must match the template's labels."""
     spec = obj.get("spec") or {}
     yield from job_spec(spec, "spec")
     if spec.get("completionMode") == "Indexed" and spec.get("completions", 0) > 0:
@@ -44,7 +44,7 @@ def job(obj: Tree) -> Causes:
     if selector is None or not selects(selector, found):
         yield Cause.invalid("spec.template.metadata.labels", found or None, UNMATCHED)
     if selector is not None and not spec.get("manualSelector") and "uid" in obj["metadata"]:
-        # A copy of another Job would take that one's pods for its own.
+        # Otherwise a copy of another Job would adopt that Job's pods.
         own = own_labels(obj["metadata"])
         for key, value in own.items():
             if found.get(key, value) != value:
@@ -61,7 +61,7 @@ def own_labels(metadata: Tree) -> dict[str, str]:
 
 
 def job_spec(spec: Tree, path: str) -> Causes:
-    """Check a job's spec apart from its selector, which the server makes."""
+    """Validate a Job's spec, except for the selector, which the server generates."""
     yield from none_negative(spec, _JOB_NUMBERS, path)
     yield from one_of(spec, "completionMode", path, ("NonIndexed", "Indexed"))
     if spec.get("completionMode") == "Indexed" and spec.get("completions") is None:
@@ -88,7 +88,7 @@ def job_spec(spec: Tree, path: str) -> Causes:
 
 
 def _indexed(spec: Tree, path: str) -> Causes:
-    """Check the limits for each index, which only an Indexed job has."""
+    """Validate the limits of an Indexed Job, and reject per-index limits in other Jobs."""
     failed, per_index = spec.get("maxFailedIndexes"), spec.get("backoffLimitPerIndex")
     if failed is not None and per_index is None:
         detail = "when maxFailedIndexes is specified"
@@ -138,10 +138,10 @@ def _managed_by(name: str, path: str) -> Causes:
 
 
 def job_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateJobUpdate``: completions may change only in an elastic Indexed job.
+    """Validate a Job update; ``completions`` may change only in an elastic Indexed Job.
 
-    The template may change only while the job rests, and only in its labels, annotations,
-    scheduling directives and its containers' resources (KEP-5440, on since 1.36).
+    The template may change only while the Job is suspended, and only in its labels, annotations,
+    scheduling directives and container resources (KEP-5440, enabled since 1.36).
     """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     elastic, completions = spec.get("completionMode") == "Indexed", spec.get("completions")
@@ -161,9 +161,7 @@ def job_update(new: Tree, old: Tree) -> Causes:
 
 
 def _rests(obj: Tree) -> bool:
-    """Check whether a Job is suspended without pods: never started, or stopped by its
-    controller.
-    """
+    """Check whether a Job is fully suspended: no active pods, and never started or stopped."""
     status = obj.get("status") or {}
     held = {each.get("type"): each.get("status") for each in status.get("conditions") or ()}
     stopped = not status.get("startTime") or held.get("Suspended") == "True"

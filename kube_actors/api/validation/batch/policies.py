@@ -27,7 +27,7 @@ def _chosen(tree: Tree, key: str, path: str, allowed: tuple[str, ...]) -> Causes
 
 
 def failure_policy(spec: Tree, path: str) -> Causes:
-    """Check ``podFailurePolicy``: every rule looks at exit codes or at conditions."""
+    """Validate ``podFailurePolicy``; each rule matches either exit codes or pod conditions."""
     rules = spec["podFailurePolicy"].get("rules") or ()
     here = f"{path}.podFailurePolicy.rules"
     if len(rules) > _RULES_MAX:
@@ -63,7 +63,7 @@ def _failure_rule(spec: Tree, rule: Tree, path: str, containers: set[str | None]
 
 
 def _whole(path: str, detail: str) -> Cause:
-    """Refuse an object without showing it."""
+    """Return an "Invalid value" error that omits the value."""
     return Cause("FieldValueInvalid", path, f"Invalid value: {detail}")
 
 
@@ -89,7 +89,7 @@ def _exit_codes(codes: Tree, path: str, containers: set[str | None]) -> Causes:
 
 
 def success_policy(spec: Tree, path: str) -> Causes:
-    """Check ``successPolicy``: each rule names indexes that there are, or a number of them."""
+    """Validate ``successPolicy``; each rule needs valid succeeded indexes or a count."""
     if spec.get("completionMode") != "Indexed":
         detail = "requires indexed completion mode"
         yield Cause.invalid(f"{path}.successPolicy", spec["successPolicy"], detail)
@@ -130,7 +130,7 @@ def _success_rule(rule: Tree, completions: int, path: str) -> Causes:
 
 
 def count_indexes(text: str, completions: int) -> tuple[int, str]:
-    """Count ``1,3-5``; or say what is wrong (``validateIndexesFormat``)."""
+    """Return the number of indexes in a list such as ``1,3-5``, and an error message or ""."""
     total, before = 0, -1
     for part in text.split(",") if text else ():
         ends = part.split("-")

@@ -16,7 +16,7 @@ _HERALDS = {"Failed": "FailureTarget", "Complete": "SuccessCriteriaMet"}
 
 
 def job_status(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateJobStatusUpdate``: counters never decrease, and a Job finishes once.
+    """Validate a Job status update: counters never decrease, and a Job finishes only once.
 
     Existing errors are tolerated: an earlier version may have written them.
     """
@@ -93,7 +93,7 @@ def _ending(spec: Tree, status: Tree) -> Causes:
             yield Cause.invalid(
                 f"status.{key}", status[key], f"{key}>0 is invalid for finished job"
             )
-    # One that has nothing to do is complete though it is suspended, and has never started.
+    # A suspended Job with zero completions is complete without ever having started.
     if "startTime" not in status and not (spec.get("suspend") and spec.get("completions") == 0):
         yield Cause.required("status.startTime", "startTime is required for finished job")
     if uncounted := status.get("uncountedTerminatedPods"):

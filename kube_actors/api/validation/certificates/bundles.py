@@ -1,4 +1,4 @@
-"""Validation of ClusterTrustBundles and of volumes that show them (KEP-3257)."""
+"""Validation of ClusterTrustBundles and their projected volume sources (KEP-3257)."""
 
 import base64
 import re
@@ -24,7 +24,7 @@ def anchors_of(bundle: Tree) -> list[bytes]:
 
 
 def trust_bundle(obj: Tree) -> Causes:
-    """Apply ``ValidateClusterTrustBundle``."""
+    """Validate a ClusterTrustBundle (``ValidateClusterTrustBundle``)."""
     spec, name = obj.get("spec") or {}, obj["metadata"].get("name", "")
     signer, text = spec.get("signerName", ""), spec.get("trustBundle", "")
     for fault in _name_faults(name, signer) if name else ():
@@ -89,7 +89,7 @@ def _entry_fault(sort: str, body: str) -> str:
 
 
 def bundle_projection(source: Tree, path: str) -> Causes:
-    """Check how a projected volume names its bundles."""
+    """Validate the ``clusterTrustBundle`` source of a projected volume."""
     if "name" in source and "signerName" in source:
         yield Cause.invalid(path, source, "only one of name and signerName may be used")
     elif "name" in source:

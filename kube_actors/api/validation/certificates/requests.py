@@ -10,7 +10,7 @@ _PEM = b"-----BEGIN CERTIFICATE REQUEST-----"
 
 
 def signing_request(obj: Tree) -> Causes:
-    """Apply ``ValidateCertificateSigningRequestCreate``; the PEM is found, not parsed."""
+    """Validate a CertificateSigningRequest; its PEM block must be present but is not parsed."""
     spec = obj.get("spec") or {}
     if not spec.get("usages"):
         yield Cause.required("spec.usages")
@@ -33,7 +33,7 @@ def signing_request(obj: Tree) -> Causes:
 
 
 def signer_name(signer: str, path: str) -> Causes:
-    """Check that a signer is named by a domain and a path."""
+    """Check that a signer name has the form ``domain/path``."""
     if not signer:
         yield Cause.required(path)
     elif signer.count("/") != 1 or "." not in signer.split("/")[0] or ":" in signer:

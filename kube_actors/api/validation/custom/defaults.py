@@ -1,4 +1,4 @@
-"""Defaults in a custom kind's schema: each must be valid where it stands, with no unknown field."""
+"""Validation of CRD schema defaults: each must match its schema and have no unknown fields."""
 
 from collections.abc import Mapping
 from typing import Any

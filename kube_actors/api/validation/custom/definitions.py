@@ -18,7 +18,7 @@ _APPROVED = "metadata.annotations[api-approved.kubernetes.io]"
 
 
 def definition(obj: Tree) -> Causes:
-    """Apply ``ValidateCustomResourceDefinition``."""
+    """Validate a new CRD (``ValidateCustomResourceDefinition``)."""
     spec, metadata = obj.get("spec") or {}, obj.get("metadata") or {}
     expected = f"{(spec.get('names') or {}).get('plural') or ''}.{spec.get('group') or ''}"
     if metadata.get("name") != expected:
@@ -40,7 +40,7 @@ def _approval(state: str, reason: str, metadata: Tree) -> Causes:
 
 
 def definition_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateCustomResourceDefinitionUpdate``: stored objects are found by their names."""
+    """Validate a CRD update; group and plural are immutable, as are established scope and kind."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
     established = is_true(old.get("status"), "Established")
     yield from _spec(after, established=established)
@@ -60,7 +60,7 @@ def definition_update(new: Tree, old: Tree) -> Causes:
 
 
 def definition_status(new: Tree, _old: Tree) -> Causes:
-    """Apply ``ValidateUpdateCustomResourceDefinitionStatus``."""
+    """Validate the accepted names in a CRD status update."""
     accepted = (new.get("status") or {}).get("acceptedNames") or {}
     yield from _names(accepted, "status.acceptedNames")
 

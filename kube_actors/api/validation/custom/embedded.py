@@ -14,7 +14,7 @@ _ANY = Kind(group="rbac.authorization.k8s.io", version="v1", kind="Role", plural
 
 
 def embedded_objects(schema: Schema, value: Any, path: str = "") -> Causes:
-    """Check what is marked ``x-kubernetes-embedded-resource``, wherever it is in ``value``."""
+    """Validate every ``x-kubernetes-embedded-resource`` object nested in ``value``."""
     if isinstance(value, dict):
         if schema.get("x-kubernetes-embedded-resource"):
             yield from _embedded(value, path)

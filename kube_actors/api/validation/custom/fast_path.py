@@ -20,7 +20,7 @@ _OTHERS = ("anyOf", "oneOf", "allOf", "not", "x-kubernetes-embedded-resource", "
 
 
 def obviously_valid(definition: Definition, obj: Object) -> bool:
-    """Check whether the schema's checks would surely find nothing wrong with ``obj``."""
+    """Check whether ``obj`` certainly matches its schema; False means a full check is needed."""
     fits: Fits | None = definition.derived.get("valid")
     if fits is None:
         fits = definition.derived["valid"] = _fits(definition.tree)

@@ -1,6 +1,6 @@
-"""The formats of strings that custom kinds may ask for, as kube-openapi's ``strfmt`` knows them.
+"""String and number formats of CRD schemas, following kube-openapi's ``strfmt``.
 
-A format that is not here is not checked; the definition's author is warned.
+An unknown format is not checked; the CRD's author gets a warning.
 """
 
 import ipaddress
@@ -13,7 +13,7 @@ Check = Callable[[str], bool]
 _NUMBERS = {"integer": ("int32", "int64"), "number": ("float", "double")}
 _INT32, _FLOAT = 1 << 31, 3.4028234663852886e38
 INT64 = range(-(2**63), 2**63)
-"""Go reads any other whole number of a JSON text as a float."""
+"""The int64 range. Go decodes JSON integers outside it as floats."""
 
 
 def _matches(pattern: str, flags: int = 0) -> Check:
@@ -158,14 +158,14 @@ _CHECKS: dict[str, Check] = {
 
 
 def known_format(type_: str, format_: str) -> bool:
-    """Check whether a schema's format is checked for values of its type."""
+    """Check whether ``format_`` is a supported format for the schema type ``type_``."""
     if type_ in ("", "string"):
         return format_.replace("-", "") in _CHECKS
     return format_ in _NUMBERS.get(type_, ())
 
 
 def has_format(format_: str, text: str) -> bool:
-    """Check whether a text has a format that is known for strings."""
+    """Check whether a string matches a supported string format."""
     return _CHECKS[format_.replace("-", "")](text)
 
 

@@ -9,7 +9,7 @@ Schema = Mapping[str, Any]
 
 
 def unique_lists(schema: Schema, value: Any, path: str = "") -> Causes:
-    """Check a value and all that is in it."""
+    """Check all set and map lists nested in ``value`` for duplicates."""
     if isinstance(value, list):
         yield from _list(schema, value, path)
         items = schema.get("items")
@@ -43,7 +43,7 @@ def _list(schema: Schema, value: list[Any], path: str) -> Causes:
 
 
 def _repeated(values: list[Any]) -> Iterator[int]:
-    """Yield where each value that occurs more than once occurs for the second time."""
+    """Yield the index of the second occurrence of each duplicated value."""
     seen: dict[str, int] = {}
     for index, value in enumerate(values):
         shown = show(value)

@@ -1,4 +1,4 @@
-"""Validation of a whole custom object, in the order in which apiextensions-apiserver makes them."""
+"""Validation of a whole custom resource, with checks in apiextensions-apiserver's order."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -28,7 +28,7 @@ _NOT_CHECKED = (
 
 
 def custom_on_create(kind: Kind, obj: Object) -> list[Cause]:
-    """Return what is wrong with a new object, apart from its metadata."""
+    """Validate a new custom resource, except for its metadata."""
     assert kind.definition is not None
     schema = kind.definition.tree
     if obviously_valid(kind.definition, obj):
@@ -42,9 +42,9 @@ def custom_on_create(kind: Kind, obj: Object) -> list[Cause]:
 def custom_on_update(
     kind: Kind, new: Object, old: Object, subresource: str, warnings: list[str]
 ) -> list[Cause]:
-    """Return what is wrong with what an update changes, apart from its metadata.
+    """Validate the changed fields of a custom resource update, except for its metadata.
 
-    Rules that are broken by what it leaves as it was are added to ``warnings``.
+    CEL rule violations in unchanged fields are appended to ``warnings`` (ratcheting).
     """
     assert kind.definition is not None
     schema = kind.definition.tree

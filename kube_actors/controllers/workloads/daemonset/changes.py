@@ -1,8 +1,8 @@
 """Computes which DaemonSet pods to create and delete, including rolling updates.
 
 A rolling update either deletes old pods within ``maxUnavailable``, or with ``maxSurge`` starts new
-ones beside them and deletes each old one when its successor is available
-(pkg/controller/daemon/update.go). Old pods that serve nobody go first and cost nothing.
+ones beside them and deletes each old one when its replacement is available
+(pkg/controller/daemon/update.go). Unavailable old pods are replaced first, outside these limits.
 """
 
 from collections.abc import Mapping, Sequence
@@ -20,7 +20,7 @@ RETRY_S = 10.0
 
 @frozen
 class Changes:
-    """Pods to delete, nodes to start one on, and when to look again at pods that failed."""
+    """Pods to delete, nodes that need a pod, and the delay until failed pods are retried."""
 
     doomed: tuple[PodRecord, ...]
     missing: tuple[str, ...]
@@ -29,7 +29,7 @@ class Changes:
 
 @frozen
 class Daemons:
-    """A DaemonSet's pods by node, the oldest first, and the hash of the present template."""
+    """A DaemonSet's pods by node, oldest first, and the hash of its current template."""
 
     spec: Mapping[str, Any]
     places: EligibleNodes
@@ -38,15 +38,15 @@ class Daemons:
     now_s: float
 
     def on(self, node: str) -> list[PodRecord]:
-        """Return the pods of a node that run or will."""
+        """Return the DaemonSet's active pods on a node."""
         return [pod for pod in self.by_node.get(node, ()) if pod.active]
 
     def is_new(self, pod: PodRecord) -> bool:
-        """Check whether a pod is made of the present template."""
+        """Check whether a pod was created from the current template."""
         return pod.labels.get(HASH_LABEL) == self.hash
 
     def available(self, pod: PodRecord) -> bool:
-        """Check whether a pod has been ready for long enough."""
+        """Check whether a pod has been ready for ``minReadySeconds``."""
         return pod.available(self.spec.get("minReadySeconds", 0), self.now_s)
 
     def most(self, member: str) -> int:
@@ -57,20 +57,20 @@ class Daemons:
 
     @property
     def rolling(self) -> bool:
-        """Return whether old pods are replaced without being asked."""
+        """Check whether the update strategy is RollingUpdate."""
         strategy = self.spec.get("updateStrategy") or {}
         return bool(strategy.get("type", "RollingUpdate") == "RollingUpdate")
 
 
 def changes(daemons: Daemons, round_: Round) -> Changes:
-    """Decide for every node; an update waits until each has its pod and no more."""
+    """Compute the pods to create and delete; a rolling update waits for other deletions."""
     failed = [
         pod
         for pods in daemons.by_node.values()
         for pod in pods
         if pod.finished and not pod.deleting
     ]
-    # One that fails again and again, such as one refused by its node, is not replaced in a rush.
+    # Delay replacing a pod that failed quickly, such as one that its node rejects.
     waits = {pod.uid: pod.created_s + RETRY_S - round_.now_s for pod in failed}
     doomed = [pod for pod in failed if waits[pod.uid] <= 0]
     wait_s = min((wait for wait in waits.values() if wait > 0), default=None)
@@ -88,7 +88,7 @@ def changes(daemons: Daemons, round_: Round) -> Changes:
 
 
 def _surplus(daemons: Daemons, surging: bool) -> list[PodRecord]:
-    """Give pods where none may stay, and all but the oldest on one node (of each kind, surging)."""
+    """Return pods on ineligible nodes, and duplicates; a surge allows one old and one new."""
     doomed: list[PodRecord] = []
     for node in daemons.by_node:
         running = daemons.on(node)
@@ -103,7 +103,7 @@ def _surplus(daemons: Daemons, surging: bool) -> list[PodRecord]:
 
 
 def _replace(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
-    """Return the old pods that may go now."""
+    """Return the old pods that can be deleted now within ``maxUnavailable``."""
     ill: list[PodRecord] = []
     serving: list[PodRecord] = []
     unavailable = 0
@@ -117,7 +117,7 @@ def _replace(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
 
 
 def _surge(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
-    """Return the old pods whose successors are available, and nodes that get a successor now."""
+    """Return old pods whose replacements are available, and nodes that get a surge pod now."""
     done: list[PodRecord] = []
     ill: list[str] = []
     serving: list[str] = []

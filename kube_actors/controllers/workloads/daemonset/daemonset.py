@@ -1,8 +1,8 @@
 """The DaemonSet controller: records templates, writes the status, adds and removes pods.
 
-Pods are bound by the scheduler through an affinity to the one node's name. Templates are recorded
-as ControllerRevisions, so that an update can be undone; pods that still have the template that is
-asked for again stay as they are.
+The scheduler binds each pod through a node affinity on the node's name. Templates are stored as
+ControllerRevisions, so that an update can be undone; a rollback keeps pods that still have the
+restored template.
 """
 
 from collections.abc import Sequence
@@ -65,7 +65,7 @@ TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 
 @frozen
 class DaemonState:
-    """A DaemonSet, every node, and the pods it owns (``node`` is where each is or is meant)."""
+    """A DaemonSet, all nodes, and its pods; a pod's ``node`` is its bound or target node."""
 
     daemonset: Object
     nodes: Sequence[DaemonNode]
@@ -75,7 +75,7 @@ class DaemonState:
 
 
 def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
-    """Bring every node to one pod of the present template, within what may be unavailable."""
+    """Keep one pod of the current template on every eligible node, and write the status."""
     daemonset, spec = state.daemonset, state.daemonset["spec"]
     owner, template = reference_to(daemonset), spec["template"]
     hash_ = revision_name(daemonset, state.revisions).rpartition("-")[2]
@@ -107,20 +107,20 @@ def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _forget(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
-    """Forget old templates that no pod has."""
+    """Delete unused ControllerRevisions beyond ``revisionHistoryLimit``."""
     spec = state.daemonset["spec"]
     present = revision_name(state.daemonset, state.revisions)
     used = frozenset(
         {present, *(f"{owner.name}-{pod.labels.get(HASH_LABEL, '')}" for pod in state.pods)}
     )
-    # Those that pods still have count for the limit here, unlike a StatefulSet's.
+    # Unlike for a StatefulSet, old revisions that pods still use count towards the limit.
     held = sum(each.name in used and each.name != present for each in state.revisions)
     limit = max(0, spec.get("revisionHistoryLimit", 10) - held)
     return forget_old(state.revisions, used, limit)
 
 
 def _pod(daemonset: Object, owner: Reference, node: str, seed: str, hash_: str) -> Object:
-    """Make the pod for one node."""
+    """Build the DaemonSet's pod for one node."""
     name = suffixed(owner.name, safe_suffix(f"{seed}/{node}/{hash_}", 5))
     template = daemonset["spec"]["template"]
     spec = template.get("spec") or {}

@@ -1,8 +1,8 @@
 """DaemonSet node eligibility: where a daemon pod should run and where it may keep running.
 
-A node fits when its labels match the template's node selector and affinity and the template
-tolerates its taints, with the tolerations Kubernetes gives every daemon: it stays on nodes that are
-lost, under pressure or cordoned. A daemon that runs is driven away by NoExecute taints only.
+A node is eligible when it matches the template's node selector and affinity, and the template
+tolerates its taints. The default DaemonSet tolerations cover unreachable, not-ready, pressured and
+cordoned nodes. Of the taints, only NoExecute removes a running pod.
 """
 
 from collections.abc import Mapping, Sequence
@@ -28,7 +28,7 @@ _TOLERATED_BY_THE_HOST = ("node.kubernetes.io/network-unavailable", "NoSchedule"
 
 @frozen
 class DaemonNode(Record):
-    """What decides whether a daemon belongs on a node."""
+    """A cached Node's labels and taints, which decide its eligibility for a DaemonSet."""
 
     labels: Mapping[str, str]
     taints: tuple[Taint, ...]
@@ -36,19 +36,19 @@ class DaemonNode(Record):
 
 @frozen
 class EligibleNodes:
-    """Names of nodes: where a daemon is wanted, and where one that runs may stay."""
+    """Names of the nodes that should get a daemon pod, and of those that may keep one."""
 
     wanted: frozenset[str]
     kept: frozenset[str]
 
 
 def daemon_node(obj: Object) -> DaemonNode:
-    """Cache a node's labels and taints."""
+    """Build a Node's cache record with its labels and taints."""
     return DaemonNode(*identity(obj), labels=labels_of(obj), taints=taints_of(obj))
 
 
 def daemon_pod(obj: Object) -> PodRecord:
-    """Cache a pod under the node it is bound to or, before that, meant for."""
+    """Build a pod's cache record, taking an unscheduled pod's node from its node affinity."""
     record = pod_record(obj)
     if record.node or not record.owner_uid:
         return record

@@ -1,10 +1,10 @@
 """Deployment controller: rolls out pod templates through ReplicaSets.
 
-Each round looks at the ReplicaSets as they are and takes at most one step: adopt, make the new set,
-follow a change of scale, scale up, or scale down; what the step changed wakes the next round. So a
-rollout survives any crash of this controller, and its two bounds (surge, unavailable) hold at every
-step. Rolling back, restarting and resuming are just other templates and flags. This controller
-watches no pods: a ReplicaSet's status says how many it has and how many are still terminating.
+Each reconcile takes at most one step: adopt, create the new ReplicaSet, apply a replica change,
+scale up, or scale down. The resulting event triggers the next reconcile. A rollout therefore
+survives a controller crash, and ``maxSurge`` and ``maxUnavailable`` hold at every step. Rollback,
+restart and resume are only template or flag changes. No pods are watched: each ReplicaSet's status
+counts its active and terminating pods.
 """
 
 from collections.abc import Sequence
@@ -50,7 +50,7 @@ from kube_actors.controllers.workloads.deployment.scaling import (
 
 @frozen
 class DeploymentState:
-    """A Deployment, the ReplicaSets it controls, and those nobody controls in its namespace."""
+    """A Deployment, the ReplicaSets it controls, and the orphaned ones in its namespace."""
 
     deployment: Object
     owned: Sequence[RevisionRecord] = ()
@@ -58,7 +58,7 @@ class DeploymentState:
 
 
 def gather(view: View, key: str) -> DeploymentState | None:
-    """Collect a Deployment and the ReplicaSets that are or may become its own."""
+    """Collect a Deployment, its ReplicaSets and the orphans it could adopt."""
     deployment = workload(view, "deployments", key)
     if deployment is None:
         return None
@@ -70,7 +70,7 @@ def gather(view: View, key: str) -> DeploymentState | None:
 
 
 def reconcile(state: DeploymentState, round_: Round) -> tuple[Effect, ...]:
-    """Take the next step of a Deployment and write its status."""
+    """Take the next rollout step of a Deployment and write its status."""
     deployment = state.deployment
     selector = workload_selector(deployment["spec"].get("selector"))
     if selector is None:
@@ -109,7 +109,7 @@ def _write_rollout(situation: RolloutState, round_: Round) -> tuple[Effect, ...]
 
 
 def _follow_scale(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
-    """Bring the present sets to a changed scale without rolling anything."""
+    """Resize the existing ReplicaSets to a changed replica count, without rolling out."""
     effects = [
         *revision_effects(situation, round_),
         *scale_effects(situation),
@@ -165,15 +165,15 @@ def _recreate(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _has_pods(replicaset: RevisionRecord) -> bool:
-    """Check whether pods are left, terminating ones too; not yet observed means yes."""
+    """Check whether a ReplicaSet has pods, even terminating; assume so if its status is stale."""
     terminating = int(replicaset.status.get("terminatingReplicas", 0))
     return not replicaset.observed or replicaset.actual > 0 or terminating > 0
 
 
 def _clean_up(situation: RolloutState) -> tuple[list[Effect], ...]:
-    """Delete the oldest empty ReplicaSets beyond the history limit, each in a branch of its own.
+    """Delete the oldest empty ReplicaSets beyond the history limit, in independent branches.
 
-    Not while a rollout goes on: it may fail, and have to be undone.
+    Nothing is deleted during a rollout, which may still need to be undone.
     """
     deployment = situation.deployment
     counts = statuses.counts(deployment, situation.new, situation.everything)

@@ -1,7 +1,7 @@
-"""The ReplicaSet of a Deployment's present template: makes it, numbers it, keeps its annotations.
+"""Creates a Deployment's new ReplicaSet and maintains its revision and annotations.
 
-A name that another template has already is a collision of hashes: the Deployment counts it in its
-status, and the next round makes another name.
+If another template already has the name, that is a hash collision: ``status.collisionCount`` is
+incremented, and the next reconcile computes a different name.
 """
 
 from typing import Any
@@ -15,7 +15,7 @@ from kube_actors.controllers.workloads.deployment.scaling import scaled_event
 
 
 def revision_effects(situation: RolloutState, round_: Round) -> list[Effect]:
-    """Give the new ReplicaSet its number and annotations, and the Deployment that number."""
+    """Sync the new ReplicaSet's revision and annotations, then the Deployment's revision."""
     new, deployment = situation.new, situation.deployment
     if new is None:
         return []
@@ -38,7 +38,7 @@ def revision_effects(situation: RolloutState, round_: Round) -> list[Effect]:
 
 
 def make_new(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
-    """Create the ReplicaSet of the present template, as large as may be now."""
+    """Create the ReplicaSet for the current template, as large as the strategy allows."""
     deployment, plan = situation.deployment, situation.plan
     number = replicasets.next_revision(situation.old)
     replicas = rollout.new_size(plan, None, [one.size for one in situation.old])
@@ -62,7 +62,7 @@ def make_new(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
         status["conditions"] = statuses.put_condition(conditions, progress)
     create = Create(replicaset)
     if failed and failure is not None:
-        # The status must tell of the failure even if creating fails for ever.
+        # Write the status first, so that it reports a create that keeps failing.
         reported = statuses.creation_failure(deployment, name, failure, round_)
         event = Emit(reference_to(deployment), reported["reason"], reported["message"], "Warning")
         return (event, *write_status(deployment, status), create)

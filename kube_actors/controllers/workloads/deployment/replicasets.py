@@ -1,8 +1,8 @@
-"""The ReplicaSets of a Deployment: which template, revision and history each of them has.
+"""A Deployment's ReplicaSets: cache records, revision numbers and annotations.
 
-A template's hash names its ReplicaSet, so the same template always finds the same set and rolling
-back is nothing but asking for an old template again: that set then gets the next number and
-remembers its old ones.
+A ReplicaSet is named after its template's hash, so the same template always maps to the same set. A
+rollback just restores an old template: its set gets the next revision number and keeps the earlier
+ones in an annotation.
 """
 
 from collections.abc import Iterable, Mapping
@@ -61,29 +61,29 @@ class RevisionRecord(Record):
 
     @property
     def revision(self) -> int:
-        """The number in its annotation; 0 while it has none that can be read."""
+        """The revision number from its annotation; 0 if that is missing or invalid."""
         return _number(self.annotations.get(REVISION))
 
     @property
     def available(self) -> int:
-        """Return how many available pods its status tells of."""
+        """The ReplicaSet's ``status.availableReplicas``."""
         return int(self.status.get("availableReplicas", 0))
 
     @property
     def actual(self) -> int:
-        """Return how many pods its status tells of, whatever it is asked for."""
+        """The ReplicaSet's ``status.replicas``, which may differ from its spec."""
         return int(self.status.get("replicas", 0))
 
     @property
     def observed(self) -> bool:
-        """Return whether its status speaks of its present spec."""
+        """Check whether the status reflects the current generation."""
         return int(self.status.get("observedGeneration", 0)) >= self.generation
 
     @property
     def size(self) -> Size:
-        """The set as the arithmetic of a rollout takes it."""
-        # A status may still count pods that this set was already told to give up; counting them
-        # as spare would let the rollout give up others in their place.
+        """The ReplicaSet's counts as a ``Size``, for the rollout calculations."""
+        # The status may still count pods that are being scaled down. Treating them as available
+        # would let the rollout remove too many others.
         return Size(
             self.name,
             self.replicas,
@@ -101,7 +101,7 @@ def _number(text: str | None) -> int:
 
 
 def revision_record(obj: Object) -> RevisionRecord:
-    """Cache what a Deployment needs of a ReplicaSet."""
+    """Build a ReplicaSet's cache record for the Deployment controller."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     return RevisionRecord(
         *identity(obj),
@@ -119,14 +119,14 @@ def revision_record(obj: Object) -> RevisionRecord:
 
 
 def next_revision(old: Iterable[RevisionRecord]) -> int:
-    """Give one more than the highest revision among old ReplicaSets."""
+    """Return one more than the highest revision among the old ReplicaSets."""
     return max((replicaset.revision for replicaset in old), default=0) + 1
 
 
 def wanted_annotations(
     deployment: Object, current: Mapping[str, str], revision: int
 ) -> dict[str, str]:
-    """Give a new ReplicaSet's annotations: the Deployment's, the revision and its history."""
+    """Return the new ReplicaSet's annotations: the Deployment's, plus revision and history."""
     theirs = deployment["metadata"].get("annotations") or {}
     wanted = dict(current)
     wanted |= {key: text for key, text in theirs.items() if key not in _NOT_COPIED}
@@ -143,7 +143,7 @@ def wanted_annotations(
 
 
 def scale_annotations(strategy: Strategy) -> dict[str, str]:
-    """Return the annotations that remember for what scale a ReplicaSet was sized."""
+    """Return the annotations that record the Deployment size a ReplicaSet was scaled for."""
     return {
         DESIRED_REPLICAS: str(strategy.replicas),
         MAX_REPLICAS: str(strategy.total_max),
@@ -153,7 +153,7 @@ def scale_annotations(strategy: Strategy) -> dict[str, str]:
 def new_replicaset(
     deployment: Object, digest: str, collisions: int, revision: int, replicas: int, plan: Strategy
 ) -> Object:
-    """Make the ReplicaSet of the Deployment's present template."""
+    """Build the ReplicaSet for the Deployment's current template."""
     meta, spec = deployment["metadata"], deployment["spec"]
     hash_ = template_hash(digest, collisions)
     template = spec["template"]

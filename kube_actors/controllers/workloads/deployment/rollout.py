@@ -1,9 +1,8 @@
-"""How large each ReplicaSet of a Deployment should be: the arithmetic of a rollout.
+"""Rollout arithmetic: computes the size of each ReplicaSet of a Deployment.
 
-Pure numbers in, pure numbers out. Two promises hold at every step: never more than ``replicas +
-max_surge`` pods are asked for, and nothing is scaled down that would leave fewer than ``replicas -
-max_unavailable`` pods available. The rules are Kubernetes' (pkg/controller/deployment/rolling.go,
-sync.go, util/deployment_util.go).
+The functions are pure and keep two invariants: at most ``replicas + max_surge`` pods are requested,
+and no scale-down leaves fewer than ``replicas - max_unavailable`` pods available. The rules are
+Kubernetes' (pkg/controller/deployment/rolling.go, sync.go, util/deployment_util.go).
 """
 
 from collections.abc import Sequence
@@ -17,9 +16,9 @@ from kube_actors.controllers.objects import scaled_value
 
 @frozen
 class Size:
-    """One ReplicaSet: what it is asked for, what is available, and its place in time.
+    """One ReplicaSet's desired and available replicas, and its creation order.
 
-    ``max_replicas`` is what its Deployment could have had when it was last scaled (0: unknown).
+    ``max_replicas`` is the Deployment's replicas plus surge at the last scaling (0 if unknown).
     """
 
     name: str
@@ -31,7 +30,7 @@ class Size:
 
 @frozen
 class Strategy:
-    """``replicas`` wanted; ``max_surge`` and ``max_unavailable`` are resolved counts of pods."""
+    """A Deployment's desired replicas and strategy, with percentages resolved to pod counts."""
 
     replicas: int
     rolling: bool
@@ -40,12 +39,12 @@ class Strategy:
 
     @property
     def total_max(self) -> int:
-        """The most pods that may be asked for at once, old and new together."""
+        """The maximum total replicas of the old and new ReplicaSets."""
         return self.replicas + self.max_surge
 
 
 def strategy_of(spec: dict[str, Any]) -> Strategy:
-    """Read a Deployment's spec: surge rounds up, unavailable rounds down, never both zero."""
+    """Parse a Deployment's strategy; surge rounds up, unavailable down, and never both to 0."""
     replicas = spec.get("replicas", 1)
     strategy = spec.get("strategy") or {}
     if strategy.get("type", "RollingUpdate") != "RollingUpdate":
@@ -59,7 +58,7 @@ def strategy_of(spec: dict[str, Any]) -> Strategy:
 
 
 def total(sizes: Sequence[Size]) -> int:
-    """Sum up how many pods the sets are asked for."""
+    """Return the sum of the ReplicaSets' desired replicas."""
     return sum(size.replicas for size in sizes)
 
 
@@ -75,7 +74,7 @@ def new_size(strategy: Strategy, new: Size | None, old: Sequence[Size]) -> int:
 
 
 def scale_down_old(strategy: Strategy, new: Size, old: Sequence[Size]) -> dict[str, int]:
-    """Give smaller sizes for old ReplicaSets: first what is unhealthy, then what can be spared."""
+    """Return reduced sizes for old ReplicaSets, removing unavailable replicas first."""
     if total(old) == 0:
         return {}
     available_min = strategy.replicas - strategy.max_unavailable
@@ -105,9 +104,9 @@ def scale_down_old(strategy: Strategy, new: Size, old: Sequence[Size]) -> dict[s
 
 
 def proportional(strategy: Strategy, active: Sequence[Size], reported: int) -> dict[str, int]:
-    """Spread a change of scale over several active ReplicaSets by their share.
+    """Distribute a replica change over the active ReplicaSets in proportion to their sizes.
 
-    ``reported`` (the status's replicas) is the base of the share where a set records none.
+    ``reported`` (``status.replicas``) is used as the previous total for a set that records none.
     """
     allowed = strategy.total_max if strategy.replicas > 0 else 0
     to_add = allowed - total(active)

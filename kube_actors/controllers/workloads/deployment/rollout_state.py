@@ -23,21 +23,21 @@ class RolloutState:
 
     @property
     def everything(self) -> tuple[RevisionRecord, ...]:
-        """All ReplicaSets by age, oldest first, the present template's last."""
+        """All ReplicaSets: the old ones from oldest to newest, then the new one."""
         return self.old if self.new is None else (*self.old, self.new)
 
     @property
     def collisions(self) -> int:
-        """Return how often the present template's name was found taken (``collisionCount``)."""
+        """The number of template hash collisions (``status.collisionCount``)."""
         return int((self.deployment.get("status") or {}).get("collisionCount", 0))
 
 
 def survey(deployment: Object, owned: Sequence[RevisionRecord]) -> RolloutState:
-    """Find the ReplicaSet of the present template (the oldest of several) among those owned."""
+    """Split a Deployment's ReplicaSets into the new one (current template) and the old ones."""
     digest = template_digest(deployment["spec"]["template"])
     ordered = sorted(owned, key=lambda replicaset: (replicaset.created_s, replicaset.name))
     same = [replicaset for replicaset in ordered if replicaset.template == digest]
-    # Releases that stored one template in two forms may have left an older one, scaled to zero.
+    # Prefer a non-empty set: earlier releases may have left an older duplicate scaled to zero.
     new = min(same, key=lambda replicaset: replicaset.replicas == 0, default=None)
     old = tuple(replicaset for replicaset in ordered if replicaset is not new)
     return RolloutState(deployment, rollout.strategy_of(deployment["spec"]), digest, new, old)

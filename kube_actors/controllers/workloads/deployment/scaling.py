@@ -14,7 +14,7 @@ from kube_actors.controllers.workloads.deployment.rollout_state import RolloutSt
 
 
 def scale_changed(situation: RolloutState) -> bool:
-    """Check whether a set that has replicas was sized for another scale than the present one."""
+    """Check whether a non-empty ReplicaSet was sized for a different ``spec.replicas``."""
     wanted = str(situation.plan.replicas)
     return any(
         replicaset.replicas > 0
@@ -26,7 +26,7 @@ def scale_changed(situation: RolloutState) -> bool:
 def resize(
     situation: RolloutState, replicaset: RevisionRecord, replicas: int
 ) -> tuple[Effect, ...]:
-    """Ask for another size of a ReplicaSet and say so; nothing if it is that size already."""
+    """Return the patch and event that resize a ReplicaSet, or () if it is up to date."""
     annotations = replicasets.scale_annotations(situation.plan)
     same = all(replicaset.annotations.get(key) == text for key, text in annotations.items())
     if replicaset.replicas == replicas and same:
@@ -40,14 +40,14 @@ def resize(
 
 
 def scaled_event(situation: RolloutState, name: str, before: int, after: int) -> Emit:
-    """Say that a set was asked for another size (reason ``ScalingReplicaSet``)."""
+    """Return the ``ScalingReplicaSet`` event for a resize."""
     direction = "up" if after > before else "down"
     text = f"Scaled {direction} replica set {name} from {before} to {after}"
     return Emit(reference_to(situation.deployment), "ScalingReplicaSet", text)
 
 
 def scale_effects(situation: RolloutState) -> list[Effect]:
-    """Spread the present scale over the sets: one takes it all, several by their share."""
+    """Scale the ReplicaSets to ``spec.replicas``, proportionally if several are active."""
     plan, new = situation.plan, situation.new
     active = [replicaset for replicaset in situation.everything if replicaset.replicas > 0]
     if len(active) <= 1:

@@ -19,12 +19,12 @@ PROGRESS_MEMBERS = ("updatedReplicas", "readyReplicas", "availableReplicas")
 
 
 def has_deadline(deployment: Object) -> bool:
-    """Check whether lack of progress is to be reported."""
+    """Check whether the Deployment has a progress deadline."""
     return bool(deployment["spec"].get("progressDeadlineSeconds", NO_DEADLINE) < NO_DEADLINE)
 
 
 def condition(type_: str, status: str, reason: str, message: str, round_: Round) -> Condition:
-    """Make a Deployment condition of this round."""
+    """Build a Deployment condition with the current timestamp."""
     return {
         "type": type_,
         "status": status,
@@ -36,7 +36,7 @@ def condition(type_: str, status: str, reason: str, message: str, round_: Round)
 
 
 def put_condition(conditions: Sequence[Condition], new: Condition) -> list[Condition]:
-    """Put ``new`` unless the same status and reason stand already; keep the transition time."""
+    """Set a condition unless status and reason are unchanged; a new reason keeps its time."""
     old = find_condition(conditions, new["type"])
     if old is not None and old["status"] == new["status"]:
         if old.get("reason") == new["reason"]:
@@ -48,7 +48,7 @@ def put_condition(conditions: Sequence[Condition], new: Condition) -> list[Condi
 def counts(
     deployment: Object, new: RevisionRecord | None, everything: Sequence[RevisionRecord]
 ) -> dict[str, Any]:
-    """Return the counting part of the status."""
+    """Return the replica counts of a Deployment's status."""
     available = sum(replicaset.available for replicaset in everything)
     wanted = sum(replicaset.replicas for replicaset in everything)
 
@@ -124,7 +124,7 @@ def base_status(
     everything: Sequence[RevisionRecord],
     round_: Round,
 ) -> dict[str, Any]:
-    """Give counts and the Available condition; other conditions stay as they are."""
+    """Return a status with new counts and Available condition, keeping the other conditions."""
     status = counts(deployment, new, everything)
     old = (deployment.get("status") or {}).get("conditions") or ()
     available = availability(deployment, status.get("availableReplicas", 0), round_)
@@ -192,7 +192,7 @@ def creation_failure(deployment: Object, name: str, failure: Failure, round_: Ro
 
 
 def recheck_after_s(deployment: Object, status: dict[str, Any], round_: Round) -> float | None:
-    """Return when to look again for a rollout that made no progress; None if there is no need."""
+    """Return the delay until the progress deadline check; None if no deadline is running."""
     progressing = find_condition(status.get("conditions"), "Progressing")
     if not has_deadline(deployment) or progressing is None:
         return None

@@ -1,8 +1,7 @@
 """Runs a Job's pods until enough have succeeded or too many have failed.
 
-What is counted, when a Job has come to its end, which pods come and go, and what the status says
-are decided apart from each other. Deleting a Job that has finished, and freeing pods whose Job is
-gone, are controllers of their own.
+Pod counting, completion, pod changes and the status are computed in separate modules. Two more
+controllers delete finished Jobs and remove the tracking finalizer from pods whose Job is gone.
 """
 
 from kube_actors.controllers.workloads.job.job import JOB

@@ -1,8 +1,8 @@
 """Job backoff: the delay before a failed pod is replaced.
 
-Ten seconds, doubled with each failure since the last success, ten minutes at most
-(pkg/controller/job/backoff_utils.go). Counted from the pods that are still there: a master that
-takes over waits as long.
+The delay starts at ten seconds and doubles with each failure since the last success, up to ten
+minutes (pkg/controller/job/backoff_utils.go). It is computed from the existing pods, so it survives
+a leader change.
 """
 
 from collections.abc import Sequence
@@ -19,14 +19,14 @@ def _left_s(failures: int, last_s: float, now_s: float) -> float:
 
 
 def job_backoff_s(state: JobState, pods: Sequence[JobPod], now_s: float) -> float:
-    """Return how long no pod of the Job may be replaced."""
+    """Return the remaining backoff, in seconds, before the Job may replace a failed pod."""
     succeeded_s = max((pod.ended_s for pod in pods if pod.phase == "Succeeded"), default=0.0)
     ends = [pod.ended_s for pod in pods if state.failed(pod) and pod.ended_s > succeeded_s]
     return _left_s(len(ends), max(ends), now_s) if ends else 0.0
 
 
 def index_backoff_s(last: JobPod | None, now_s: float) -> float:
-    """Return how long an index whose ``last`` pod has failed waits for its next one."""
+    """Return the remaining backoff of a completion index whose ``last`` pod failed."""
     if last is None:
         return 0.0
     return _left_s(last.failures + last.ignored + 1, last.ended_s, now_s)

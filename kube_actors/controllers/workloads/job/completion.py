@@ -1,7 +1,7 @@
 """Job completion: decides whether a Job has succeeded or failed, and why.
 
-An end once announced in a condition is not judged again. Failures are looked for before successes
-(``syncJob`` in pkg/controller/job); reasons and messages are Kubernetes'.
+An outcome already recorded in a condition is final. Failure is checked before success (``syncJob``
+in pkg/controller/job); reasons and messages are Kubernetes'.
 """
 
 from attrs import frozen
@@ -19,7 +19,7 @@ ANNOUNCED = {"Complete": "SuccessCriteriaMet", "Failed": "FailureTarget"}
 
 @frozen
 class Ending:
-    """``type`` is Complete or Failed."""
+    """A Job's outcome: ``type`` (Complete or Failed), with its reason and message."""
 
     type: str
     reason: str
@@ -32,14 +32,14 @@ class Ending:
 
 
 def final_condition(job: Object) -> Object | None:
-    """Return the condition that says a Job has ended, None while it has not."""
+    """Return the Job's true Complete or Failed condition; None if it has not finished."""
     conditions = (job.get("status") or {}).get("conditions") or ()
     ended = (one for one in conditions if one.get("type") in ANNOUNCED)
     return next((one for one in ended if one.get("status") == "True"), None)
 
 
 def judge_ending(state: JobState, now: Count, now_s: float) -> Ending | None:
-    """Return the Job's end, None if it goes on."""
+    """Decide whether the Job has succeeded or failed; None if it keeps running."""
     conditions = (state.job.get("status") or {}).get("conditions")
     for type_, announced in ANNOUNCED.items():
         known = find_condition(conditions, announced)
@@ -67,7 +67,7 @@ def _failure(state: JobState, now: Count, now_s: float) -> Ending | None:
 
 
 def _restarted_too_often(state: JobState, limit: int) -> bool:
-    """Restarts in place count where no pod ever fails."""
+    """Check whether container restarts reach ``backoffLimit`` under restartPolicy OnFailure."""
     if (state.job["spec"]["template"].get("spec") or {}).get("restartPolicy") != "OnFailure":
         return False
     going = (pod for pod in state.pods if pod.phase in ("Running", "Pending"))
@@ -75,9 +75,9 @@ def _restarted_too_often(state: JobState, limit: int) -> bool:
 
 
 def deadline_left_s(job: Object, now_s: float) -> float | None:
-    """Return how long the Job may still be active, None if nothing ends it.
+    """Return the seconds left of ``activeDeadlineSeconds``; None if no deadline is running.
 
-    A Job that is resumed still shows its old start until the status says that it goes on.
+    A resumed Job has no deadline until its Suspended condition clears, as its start time is stale.
     """
     status = job.get("status") or {}
     deadline, started_s = job["spec"].get("activeDeadlineSeconds"), seconds(status.get("startTime"))

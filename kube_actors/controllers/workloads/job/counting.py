@@ -1,8 +1,8 @@
 """Job pod accounting: counts each finished pod exactly once, even if writes are lost.
 
-What the status already counts, what it has noted and not counted yet (``uncountedTerminatedPods``),
-and what ended since then are kept apart by the tracking finalizer. A pod noted whose finalizer is
-gone is counted now; one without a finalizer was counted before.
+The tracking finalizer separates three groups: pods already counted, pods listed in
+``uncountedTerminatedPods``, and newly finished pods. A listed pod is counted once its finalizer is
+gone; an unlisted pod without a finalizer was counted earlier.
 """
 
 from collections.abc import Mapping, Sequence
@@ -24,13 +24,13 @@ class UncountedPods:
 
 @frozen
 class Count:
-    """The pods of one round.
+    """A Job's pod counts in one reconcile.
 
-    ``counted_succeeded`` and ``counted_failed`` are the status' own numbers, brought up to date;
-    ``succeeded`` and ``failed`` are those that decide, with what is noted or new. ``completed`` are
-    the succeeded indexes; ``lost`` those that failed for good (None without a limit per index), and
-    ``held`` the last failed pod of each index that will be tried again: it stays until the next one
-    carries its count.
+    ``counted_succeeded`` and ``counted_failed`` are the updated status counters. ``succeeded`` and
+    ``failed`` also include uncounted pods and decide completion. ``completed`` are the succeeded
+    indexes, ``lost`` the permanently failed ones (None without ``backoffLimitPerIndex``). ``held``
+    has the last failed pod of each index to be retried, kept until its replacement carries the
+    failure count.
     """
 
     active: tuple[JobPod, ...]
@@ -48,7 +48,7 @@ class Count:
 
 
 def count(state: JobState) -> Count:
-    """Count what the view shows."""
+    """Count a Job's pods from its status and the cached pods."""
     spec, status = state.job["spec"], state.job.get("status") or {}
     tracked = {pod.uid for pod in state.pods if pod.tracked}
     before = status.get("uncountedTerminatedPods") or {}
@@ -93,7 +93,7 @@ def _indexes(pods: Sequence[JobPod]) -> list[int]:
 
 
 def _lost(state: JobState, new_failed: Sequence[JobPod]) -> Intervals | None:
-    """Return the indexes that have used up their retries, None where only the Job has a limit."""
+    """Return the indexes that exhausted their retries; None without ``backoffLimitPerIndex``."""
     spec, status = state.job["spec"], state.job.get("status") or {}
     limit = spec.get("backoffLimitPerIndex")
     if limit is None:

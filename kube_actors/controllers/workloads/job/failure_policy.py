@@ -14,7 +14,7 @@ from kube_actors.controllers.workloads.job.records import JobPod
 
 @frozen
 class Verdict:
-    """``action`` is FailJob, FailIndex, Ignore, Count or "" without a rule; ``message`` for all."""
+    """The matching rule's action (FailJob, FailIndex, Ignore, Count or "") and a message."""
 
     action: str = ""
     message: str = ""
@@ -26,7 +26,7 @@ class Verdict:
 
 
 def judge_failure(spec: Mapping[str, Any], pod: JobPod) -> Verdict:
-    """Apply the policy in a Job's ``spec``, if it has one."""
+    """Match a failed pod against the ``podFailurePolicy`` in a Job's ``spec``."""
     for place, rule in enumerate((spec.get("podFailurePolicy") or {}).get("rules") or ()):
         action = rule["action"]
         where = f"matching {action} rule at index {place}"

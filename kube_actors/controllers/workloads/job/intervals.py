@@ -1,7 +1,7 @@
 """Sets of completion indexes as Kubernetes writes them: ``1,3-5``.
 
-Few intervals stand for many indexes: a Job of 100,000 completions that succeed in order is one
-interval. Immutable; what cannot be read, or lies beyond the Job's completions, is left out.
+Sets are immutable and stored as intervals, so 100,000 consecutive indexes take one pair. Parsing
+drops malformed parts and indexes beyond the Job's completions.
 """
 
 from bisect import bisect_right
@@ -14,7 +14,7 @@ from kube_actors.api import decimal_of
 
 @frozen
 class Intervals:
-    """Ascending pairs (first, last) that neither overlap nor touch."""
+    """A set of indexes, stored as sorted (first, last) pairs that neither overlap nor touch."""
 
     pairs: tuple[tuple[int, int], ...] = ()
 
@@ -33,12 +33,12 @@ class Intervals:
         )
 
     def with_indexes(self, indexes: Iterable[int]) -> "Intervals":
-        """Add indexes, in any order."""
+        """Return a copy with ``indexes`` added; they may be in any order."""
         new = sorted(set(indexes))
         return _joined([*self.pairs, *((index, index) for index in new)]) if new else self
 
     def shared_with(self, other: "Intervals") -> int:
-        """Count the indexes that are in both."""
+        """Count the indexes that are in both sets."""
         found, left, right = 0, list(self.pairs), list(other.pairs)
         while left and right:
             (first, last), (begin, end) = left[-1], right[-1]
@@ -58,7 +58,7 @@ def _joined(pairs: list[tuple[int, int]]) -> Intervals:
 
 
 def read_intervals(text: str | None, completions: int) -> Intervals:
-    """Read ``1,3-5`` as far as the indexes are below ``completions``."""
+    """Parse an index list such as ``1,3-5``, keeping the indexes below ``completions``."""
     pairs = []
     for part in (text or "").split(","):
         head, _, tail = part.partition("-")

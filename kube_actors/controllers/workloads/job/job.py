@@ -54,7 +54,7 @@ from kube_actors.controllers.workloads.pod_changes import delete_pods
 
 
 def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
-    """Take a Job's next step: claim its pods, count them, add or remove some, end it."""
+    """Reconcile a Job: adopt and count its pods, write its status, and create or delete pods."""
     job = state.job
     if job["spec"].get("managedBy", CONTROLLER) != CONTROLLER or final_condition(job) is not None:
         return ()
@@ -86,7 +86,7 @@ def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
 
 
 def _moved(state: JobState, now: Count, ending: Ending | None) -> PodChanges:
-    """Tell which pods are removed, and which need not be tracked any more."""
+    """Return the pods to delete and the pods whose tracking finalizer can be removed."""
     removed = surplus(state, now) if ending is None else now.active
     if ending is not None:
         settled = [pod for pod in state.pods if pod.tracked][:MOVED_MAX]
@@ -96,7 +96,7 @@ def _moved(state: JobState, now: Count, ending: Ending | None) -> PodChanges:
         settled = [pod for pod in ended if pod.tracked and pod.uid not in held][:MOVED_MAX]
     failed = {pod.uid for pod in now.new_failed}
     if ending is not None and ending.failed:
-        # Whatever has not succeeded when the Job fails has failed with it.
+        # When the Job fails, every pod that has not succeeded counts as failed.
         failed |= {pod.uid for pod in state.pods if pod.phase != "Succeeded" and state.counts(pod)}
         failed -= {*now.noted.succeeded, *now.noted.failed}
     return PodChanges(removed, tuple(settled), _failures(state, settled, failed))
@@ -111,7 +111,7 @@ def _removals(state: JobState, ending: Ending | None, moved: PodChanges) -> tupl
     deletes = delete_pods(state.owner, moved.removed)
     if ending is not None and ending.failed:
         return (*deletes, *untrack(moved.settled))
-    # Pods that are not wanted any more have not failed: nobody is to count them.
+    # Remove the finalizer from surplus pods first, so that they are not counted as failures.
     settled = {pod.uid for pod in moved.settled}
     uncounted = [pod for pod in moved.removed if pod.tracked and pod.uid not in settled]
     return (*untrack([*moved.settled, *uncounted]), *deletes)
@@ -129,7 +129,7 @@ def gather(view: View, key: Key) -> JobState | None:
 
 
 def _orphan(pod: JobPod) -> tuple[str, ...]:
-    """Put a pod without a controller under the Job that its labels name, and its namespace."""
+    """Index an orphan pod by the Job UID in its labels and by its namespace."""
     if pod.owner_uid or pod.deleting:
         return ()
     named = pod.labels.get(OWNER_LABEL)

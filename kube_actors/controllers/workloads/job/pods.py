@@ -1,8 +1,8 @@
 """Selects the Job pods to create or delete, and builds new pods.
 
-New pods are named after the Job's uid and what was seen, so a lost answer makes nothing twice;
-Indexed Jobs give each index to one pod. Either pods are removed or some are added, never both
-(``manageJob`` in pkg/controller/job).
+Pod names are derived from the Job's UID and its cached pods, so a retry after a lost response
+creates no duplicates. Indexed Jobs run one pod per index. A reconcile either deletes or creates
+pods, never both (``manageJob`` in pkg/controller/job).
 """
 
 from collections.abc import Mapping, Sequence
@@ -34,14 +34,14 @@ _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 
 @frozen
 class Growth:
-    """Pods to make now, and when to look again for those that must wait."""
+    """The pod creates to send now, and the delay until those in backoff are due."""
 
     creates: tuple[Effect, ...] = ()
     wait_s: float | None = None
 
 
 def surplus(state: JobState, now: Count) -> tuple[JobPod, ...]:
-    """Return the active pods that a Job which goes on does not want."""
+    """Return the active pods that an unfinished Job should delete."""
     if state.job["spec"].get("suspend"):
         return now.active
     excess = max(0, len(now.active) - _wanted(state, now))
@@ -59,7 +59,7 @@ def _removal_rank(pod: JobPod) -> tuple[bool, int, bool, float, int, str]:
 
 
 def _without_a_place(state: JobState, ranked: Sequence[JobPod]) -> list[JobPod]:
-    """Return the pods without a valid index and all but the best of each index."""
+    """Return the pods with an invalid index, and all but the best-ranked pod of each index."""
     best = {pod.index: pod.uid for pod in ranked if state.counts(pod)}
     return [pod for pod in ranked if best.get(pod.index) != pod.uid]
 
@@ -73,7 +73,7 @@ def _wanted(state: JobState, now: Count) -> int:
 
 
 def growth(state: JobState, now: Count, round_: Round) -> Growth:
-    """Return the pods that are missing, as far as failed ones may be replaced already."""
+    """Return the creates for a Job's missing pods, respecting the failure backoff."""
     missing = _wanted(state, now) - len(now.active)
     if state.waits_for_the_end:
         missing -= now.terminating
@@ -134,7 +134,7 @@ def _create(
 
 
 def _tries(state: JobState, now: Count, index: int | None) -> dict[str, str]:
-    """Hand the failures of an index on to its next pod."""
+    """Return the annotations that carry an index's failure counts to its next pod."""
     if index is None or now.lost is None:
         return {}
     last = now.held.get(index)
@@ -146,7 +146,7 @@ def _tries(state: JobState, now: Count, index: int | None) -> dict[str, str]:
 
 
 def _with_index(template: Mapping[str, Any], job: str, index: int) -> dict[str, Any]:
-    """Tell each container its index and give the pod its stable hostname."""
+    """Return the spec fields that set JOB_COMPLETION_INDEX and the pod's stable hostname."""
     spec = template.get("spec") or {}
     source = {"fieldRef": {"apiVersion": "v1", "fieldPath": f"metadata.labels['{INDEX}']"}}
     variable = {"name": "JOB_COMPLETION_INDEX", "valueFrom": source}

@@ -1,7 +1,7 @@
 """Cache records of Jobs and their pods.
 
-A pod that is not counted yet carries the tracking finalizer, so none goes uncounted: it is taken
-off when the status has its uid, and the uid leaves the status when the finalizer is gone.
+A pod keeps the tracking finalizer until its UID is in the Job's status, so every pod is counted.
+The UID leaves the status once the finalizer is gone.
 """
 
 import sys
@@ -34,19 +34,19 @@ CONTROLLER = "kubernetes.io/job-controller"
 
 @frozen
 class JobRecord(Whole):
-    """A Job; ``manual_in`` is its namespace if it chose its selector itself, else ""."""
+    """A cached Job; ``manual_in`` is its namespace if it has ``manualSelector``, else ""."""
 
     manual_in: str
 
 
 @frozen
 class JobPod(Record):
-    """One pod; ``ended_s`` is when it ended, as well as can be told, ``since_s`` when it became
-    ready or else was made.
+    """A cached pod of a Job.
 
-    ``exits`` are (container, exit code) of those that failed, containers before init containers;
-    they and ``conditions``, (type, status), are kept of failed pods only. ``failures`` and
-    ``ignored`` count earlier pods of its index.
+    ``ended_s`` estimates when it finished; ``since_s`` is when it became ready, else when it was
+    created. Only failed pods have ``exits``, the non-zero (container, exit code) pairs with init
+    containers last, and ``conditions`` as (type, status). ``failures`` and ``ignored`` count the
+    earlier pods of its index.
     """
 
     owner_uid: str
@@ -67,18 +67,18 @@ class JobPod(Record):
 
     @property
     def active(self) -> bool:
-        """Return whether it is running or may still run."""
+        """Check whether the pod is neither finished nor being deleted."""
         return not self.deleting and self.phase not in FINISHED_PHASES
 
     @property
     def terminating(self) -> bool:
-        """Return whether it was asked to go and has not ended yet."""
+        """Check whether the pod is being deleted and has not finished yet."""
         return self.deleting and self.phase not in FINISHED_PHASES
 
 
 @frozen
 class JobState:
-    """A Job, the pods that it controls, ended ones too, and pods without a controller."""
+    """A Job, all pods it controls including finished ones, and the orphans it might adopt."""
 
     job: Object
     pods: Sequence[JobPod]
@@ -86,19 +86,17 @@ class JobState:
 
     @property
     def owner(self) -> Reference:
-        """The Job as the owner of pods."""
+        """A reference to the Job, for owner references and events."""
         return reference_to(self.job)
 
     @property
     def indexed(self) -> bool:
-        """Return whether each pod has an index of its own, so that success counts once
-        per index.
-        """
+        """Check whether the Job's completion mode is Indexed."""
         return bool(self.job["spec"].get("completionMode") == "Indexed")
 
     @property
     def waits_for_the_end(self) -> bool:
-        """Return whether a pod counts as failed, and is replaced, only when it has really ended."""
+        """Check whether a terminating pod must finish before it is counted and replaced."""
         spec = self.job["spec"]
         return spec.get("podReplacementPolicy") == "Failed" or "podFailurePolicy" in spec
 
@@ -107,14 +105,14 @@ class JobState:
         return pod.phase == "Failed" or (pod.terminating and not self.waits_for_the_end)
 
     def counts(self, pod: JobPod) -> bool:
-        """Check whether a pod has a place in this Job: an index that there is, if it is Indexed."""
+        """Check whether a pod counts for the Job; in an Indexed Job it needs a valid index."""
         if not self.indexed:
             return True
         return pod.index is not None and pod.index < self.job["spec"]["completions"]
 
 
 def job_record(obj: Object) -> JobRecord:
-    """Cache a Job whole."""
+    """Build a Job's cache record, which holds the full object."""
     manual = bool((obj.get("spec") or {}).get("manualSelector"))
     kept = whole(obj)
     where = kept.namespace if manual else ""
@@ -124,7 +122,7 @@ def job_record(obj: Object) -> JobRecord:
 
 
 def job_pod(obj: Object) -> JobPod:
-    """Cache what counting a Job's pods needs."""
+    """Build a pod's cache record for the Job controller."""
     meta, status = obj["metadata"], obj.get("status") or {}
     notes = meta.get("annotations") or {}
     phase = sys.intern(status.get("phase", ""))
@@ -161,7 +159,7 @@ def _conditions(status: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
 
 
 def _ended_s(meta: Mapping[str, Any], status: Mapping[str, Any]) -> float:
-    """Return when the last container stopped; else when it was told to, or was made."""
+    """Estimate when a pod finished, falling back to its deletion request or creation time."""
     runs = status.get("containerStatuses") or ()
     ended = [((run.get("state") or {}).get("terminated") or {}).get("finishedAt") for run in runs]
     times = [time for text in ended if (time := seconds(text)) is not None]

@@ -1,7 +1,7 @@
 """Job status: pod counts, suspension, indexes and terminal conditions.
 
-The end is announced first (``FailureTarget``, ``SuccessCriteriaMet``); the final condition waits
-until every pod is counted and none is left running. Reasons and messages are Kubernetes'
+The interim condition (``FailureTarget``, ``SuccessCriteriaMet``) is set first; the final condition
+waits until every pod is counted and none is running. Reasons and messages are Kubernetes'
 (pkg/controller/job).
 """
 
@@ -20,7 +20,7 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 class PodChanges:
     """Pod changes of one reconcile: ``removed`` are deleted, ``settled`` lose their finalizer.
 
-    ``failures`` are those of the settled that count as failed from now on.
+    ``failures`` are the ``settled`` pods that are newly counted as failed.
     """
 
     removed: tuple[JobPod, ...] = ()
@@ -31,7 +31,7 @@ class PodChanges:
 def job_status(
     state: JobState, now: Count, ending: Ending | None, moved: PodChanges, round_: Round
 ) -> tuple[dict[str, Any], tuple[Effect, ...]]:
-    """Return the status of this round, and the events that tell what has changed in it."""
+    """Return the Job's new status and the events for its changes."""
     old = state.job.get("status") or {}
     status: dict[str, Any] = dict(old)
     conditions = list(old.get("conditions") or ())
@@ -105,7 +105,7 @@ def _condition(type_: str, status: str, reason: str, message: str, round_: Round
 
 
 def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
-    """Return the condition if it changes; a Job that never was suspended has none."""
+    """Return the new Suspended condition, or None if the suspension state is unchanged."""
     known = find_condition(conditions, "Suspended")
     if (known is not None and known.get("status") == "True") == suspended:
         return None
@@ -117,7 +117,7 @@ def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
 def _with_ending(
     state: JobState, now: Count, ending: Ending, moved: PodChanges, round_: Round
 ) -> tuple[list[Any], bool]:
-    """Announce the end; tell whether it is final."""
+    """Return the conditions with the Job's outcome, and whether the final one was set."""
     conditions = list((state.job.get("status") or {}).get("conditions") or ())
     announced = _condition(ANNOUNCED[ending.type], "True", ending.reason, ending.message, round_)
     conditions = set_condition(conditions, announced)

@@ -1,7 +1,7 @@
 """Removes the Job tracking finalizer from counted pods and from pods whose Job is gone.
 
-The second is a controller of its own, because it concerns pods, not Jobs. It asks the API server
-about the Job first: a view that does not show a new Job yet must not make its pods uncountable.
+The latter is a separate controller because it is keyed by pod. It first reads the Job live, so that
+a stale cache cannot untrack the pods of a new Job.
 """
 
 from collections.abc import Iterable, Sequence
@@ -33,7 +33,7 @@ from kube_actors.controllers.workloads.job.records import CONTROLLER, OWNER_LABE
 
 @frozen
 class TrackedPod(Record):
-    """A pod that a Job made: the Job's name and uid ("" without one), and whether it is tracked."""
+    """A cached pod: its Job's name and UID ("" if none), and whether it has the finalizer."""
 
     job: str
     job_uid: str
@@ -42,13 +42,13 @@ class TrackedPod(Record):
 
 @frozen
 class KnownJob(Record):
-    """A Job; ``over`` once it has ended."""
+    """A cached Job; ``over`` is True once it has finished."""
 
     over: bool
 
 
 def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, ...]:
-    """Take the finalizer off; no effect for no pods. ``as_seen``: unless the pod has changed."""
+    """Remove the tracking finalizer from pods; with ``as_seen``, only if they are unchanged."""
     body = {"$deleteFromPrimitiveList/finalizers": [TRACKING]}
     patches = tuple(
         Patch(
@@ -65,7 +65,7 @@ def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, .
 
 
 def tracked_pod(obj: Object) -> TrackedPod:
-    """Cache what tells whether a pod's Job is still there."""
+    """Build a pod's cache record with its Job and tracking finalizer."""
     meta = obj["metadata"]
     owners = [one for one in meta.get("ownerReferences") or () if one.get("controller")]
     name = next((one["name"] for one in owners if one.get("kind") == "Job"), "")
@@ -74,12 +74,12 @@ def tracked_pod(obj: Object) -> TrackedPod:
 
 
 def known_job(obj: Object) -> KnownJob:
-    """Cache whether a Job has ended."""
+    """Build a Job's cache record, noting whether it has finished."""
     return KnownJob(*identity(obj), over=final_condition(obj) is not None)
 
 
 def reconcile(pod: TrackedPod, round_: Round) -> tuple[Effect, ...]:
-    """Free a pod that no Job will ever count."""
+    """Remove the tracking finalizer from a pod whose Job is gone or has finished."""
     if pod.job:
         question = Look("Job", pod.namespace, pod.job)
         if not round_.asked(question):
@@ -89,12 +89,12 @@ def reconcile(pod: TrackedPod, round_: Round) -> tuple[Effect, ...]:
             elsewhere = job["spec"].get("managedBy", CONTROLLER) != CONTROLLER
             if elsewhere or final_condition(job) is None:
                 return ()
-    # Another Job may adopt it at the same time, and its finalizer with it.
+    # Require an unchanged pod: another Job may be adopting it, finalizer included.
     return untrack((pod,), as_seen=True)
 
 
 def gather(view: View, key: Key) -> TrackedPod | None:
-    """Give a tracked pod whose Job is not to be seen, or has ended."""
+    """Return a tracked pod if its Job is missing from the cache or has finished."""
     pod: TrackedPod | None = view.get("pods", *split_key(key))
     if pod is None or not pod.tracked:
         return None

@@ -1,4 +1,4 @@
-"""Deletes a finished Job ``ttlSecondsAfterFinished`` after its end, if it has that."""
+"""TTL-after-finished controller: deletes a Job ``ttlSecondsAfterFinished`` after it finishes."""
 
 from kube_actors.api import Object
 from kube_actors.controllers.loop import (
@@ -18,7 +18,7 @@ from kube_actors.controllers.workloads.job.completion import final_condition
 
 
 def reconcile(job: Object, round_: Round) -> tuple[Effect, ...]:
-    """Delete a Job whose time is over, or wait for that."""
+    """Delete a finished Job whose TTL has expired, or requeue it for the expiry."""
     final, ttl_s = final_condition(job), job["spec"].get("ttlSecondsAfterFinished")
     if final is None or ttl_s is None or job["metadata"].get("deletionTimestamp"):
         return ()
@@ -31,7 +31,7 @@ def reconcile(job: Object, round_: Round) -> tuple[Effect, ...]:
 
 
 def gather(view: View, key: str) -> Object | None:
-    """Return the Job."""
+    """Return the cached Job, or None."""
     return workload(view, "jobs", key)
 
 

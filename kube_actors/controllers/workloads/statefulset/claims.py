@@ -1,8 +1,8 @@
 """StatefulSet PVCs: naming, creation and retention policy.
 
-``persistentVolumeClaimRetentionPolicy`` is carried out by owner references: a claim that goes with
-the set is the set's, one that goes with a pod that is scaled away is that pod's, and the garbage
-collector does the rest. A claim left by an earlier pod of the name must be gone before the next.
+``persistentVolumeClaimRetentionPolicy`` is implemented with owner references and the garbage
+collector: the set owns PVCs to be deleted with it, and a scaled-down pod owns those to be deleted
+with it. Such a PVC must be gone before a pod of the same name is created again.
 """
 
 from collections.abc import Iterator, Mapping
@@ -29,13 +29,13 @@ from kube_actors.controllers.workloads.statefulset.plan import (
 
 
 def claim_names(spec: Mapping[str, Any], pod: str) -> dict[str, str]:
-    """Name the claims of a pod, by template."""
+    """Return a pod's PVC names, keyed by volume claim template name."""
     templates = spec.get("volumeClaimTemplates") or ()
     return {one["metadata"]["name"]: f"{one['metadata']['name']}-{pod}" for one in templates}
 
 
 def must_wait(state: StatefulState, plan: Plan, name: str) -> bool:
-    """Check whether a claim of this name is on its way out: the new pod is not to have it."""
+    """Check whether pod ``name`` must wait for an old PVC of its own to be deleted."""
     found = (state.claims.get(claim) for claim in claim_names(plan.spec, name).values())
     return any(
         claim is not None and (claim.deleting or any(owner.kind == "Pod" for owner in claim.owners))
@@ -44,7 +44,7 @@ def must_wait(state: StatefulState, plan: Plan, name: str) -> bool:
 
 
 def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
-    """Make the claims that a pod names and that are not there."""
+    """Return effects that create the missing PVCs of pod ``name``."""
     names = claim_names(plan.spec, name)
     labels = (plan.spec.get("selector") or {}).get("matchLabels") or {}
     made: list[Effect] = []

@@ -17,7 +17,7 @@ from kube_actors.controllers.workloads.controller_revisions import (
 
 @frozen
 class VolumeClaim(Record):
-    """A PersistentVolumeClaim and whose it is."""
+    """A cached PersistentVolumeClaim with its owner references."""
 
     owners: tuple[OwnerReference, ...]
     deleting: bool
@@ -25,9 +25,9 @@ class VolumeClaim(Record):
 
 @frozen
 class StatefulState:
-    """A StatefulSet, its pods, its recorded templates, and its pods' claims by name.
+    """A StatefulSet, its pods, its ControllerRevisions, and its pods' PVCs by name.
 
-    ``orphans`` are pods without a controller that have one of its names.
+    ``orphans`` are pods without a controller that are named ``<set>-<ordinal>``.
     """
 
     statefulset: Object
@@ -39,7 +39,7 @@ class StatefulState:
 
 @frozen
 class Plan:
-    """Which template each ordinal should have; ``first`` and ``end`` bound the ordinals."""
+    """A StatefulSet's desired ordinals, ``range(first, end)``, and their revisions."""
 
     owner: Reference
     spec: Mapping[str, Any]
@@ -61,7 +61,7 @@ class Plan:
 
     @property
     def rolling(self) -> Mapping[str, Any] | None:
-        """How pods are replaced; None if they are not (``OnDelete``)."""
+        """The ``rollingUpdate`` settings; None if the strategy is ``OnDelete``."""
         strategy = self.spec.get("updateStrategy") or {}
         if strategy.get("type", "RollingUpdate") != "RollingUpdate":
             return None
@@ -79,16 +79,16 @@ class Plan:
         return max(1, scaled_value(wanted, self.end - self.first, round_up=False))
 
     def revision_of(self, ordinal: int) -> str:
-        """Name the template of an ordinal: those below the partition keep the current one."""
+        """Return an ordinal's revision name; those below the partition keep the current one."""
         return self.current if ordinal < self.partition else self.update
 
     def well(self, pod: PodRecord | None) -> bool:
-        """Check whether a pod is there, stays, and has been ready for long enough."""
+        """Check whether a pod exists, is active and has been ready for ``minReadySeconds``."""
         return pod is not None and pod.active and pod.available(self.min_ready_s, self.now_s)
 
 
 def make_plan(state: StatefulState, owner: Reference, now_s: float) -> Plan:
-    """Read what the StatefulSet asks for."""
+    """Compute a StatefulSet's ordinal range and its current and update revisions."""
     spec = state.statefulset["spec"]
     update = revision_name(state.statefulset, state.revisions)
     current = (state.statefulset.get("status") or {}).get("currentRevision") or update
@@ -99,7 +99,7 @@ def make_plan(state: StatefulState, owner: Reference, now_s: float) -> Plan:
 def revision_of(pod: PodRecord) -> str:
     """Return the name of the ControllerRevision that a pod was made from.
 
-    The label holds that name, ``<set>-<hash>``. In data of format 1 it holds the hash alone.
+    The label holds that name, ``<set>-<hash>``; in data format version 1 it holds only the hash.
     """
     label = pod.labels.get(HASH_LABEL, "")
     return label if "-" in label or not label else f"{pod.name.rpartition('-')[0]}-{label}"
@@ -112,6 +112,6 @@ def ordinal_of(name: str) -> int:
 
 
 def volume_claim(obj: Object) -> VolumeClaim:
-    """Cache whose a claim is."""
+    """Build a PVC's cache record with its owner references."""
     deleting = bool(obj["metadata"].get("deletionTimestamp"))
     return VolumeClaim(*identity(obj), owners_of(obj), deleting)

@@ -14,7 +14,7 @@ POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
 def deletion(plan: Plan, pod: PodRecord) -> Delete:
-    """Delete a pod and tell of it."""
+    """Return the effect that deletes a pod and emits an event."""
     text = f"delete Pod {pod.name} in StatefulSet {plan.owner.name}"
     failed = f"{text} failed error: {{error}}"
     announce = Announce(
@@ -24,7 +24,7 @@ def deletion(plan: Plan, pod: PodRecord) -> Delete:
 
 
 def named(pod: PodRecord) -> list[Effect]:
-    """Give a pod its name as a label again, by which a Service may select it alone."""
+    """Restore a pod's name and index labels, which let a Service select a single pod."""
     if pod.labels.get(POD_NAME) == pod.name or pod.deleting:
         return []
     labels = {POD_NAME: pod.name, POD_INDEX: str(ordinal_of(pod.name))}
@@ -33,7 +33,7 @@ def named(pod: PodRecord) -> list[Effect]:
 
 
 def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:
-    """Make the pod of an ordinal, after its claims."""
+    """Return effects that create an ordinal's missing PVCs and then its pod."""
     wanted = plan.revision_of(ordinal)
     older = next((one for one in state.revisions if one.name == wanted), None)
     template = plan.spec["template"] if older is None else older.object()
@@ -50,7 +50,7 @@ def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:
 
 
 def _spec(plan: Plan, template: Mapping[str, Any], name: str) -> dict[str, Any]:
-    """Give a pod its stable hostname, and its own claims in the place of the template's volumes."""
+    """Return a pod's stable hostname and volumes; its PVCs replace volumes of the same name."""
     claims = claim_names(plan.spec, name)
     theirs = (template.get("spec") or {}).get("volumes") or ()
     volumes = [volume for volume in theirs if volume.get("name") not in claims]

@@ -1,4 +1,4 @@
-"""The StatefulSet controller: records templates, writes the status, takes the next steps.
+"""The StatefulSet controller: records revisions, writes the status and manages pods.
 
 A pod's name never belongs to two pods at once: a replacement waits until the old one is gone.
 """
@@ -57,7 +57,7 @@ REVISION_HASH = "controller.kubernetes.io/hash"
 
 
 def reconcile(state: StatefulState, round_: Round) -> tuple[Effect, ...]:
-    """Claim pods, record the template, write the status, and take the next steps that may be."""
+    """Adopt pods, record the revision, write the status, and create, delete or update pods."""
     statefulset = state.statefulset
     spec, owner = statefulset["spec"], reference_to(statefulset)
     plan = make_plan(state, owner, round_.now_s)
@@ -106,7 +106,7 @@ def _status(state: StatefulState, plan: Plan) -> dict[str, Any]:
 
 
 def gather(view: View, key: Key) -> StatefulState | None:
-    """Collect a StatefulSet, its pods, their claims, and its templates."""
+    """Collect a StatefulSet, its pods, their PVCs, and its ControllerRevisions."""
     statefulset = workload(view, "statefulsets", key)
     if statefulset is None:
         return None
@@ -130,7 +130,7 @@ def gather(view: View, key: Key) -> StatefulState | None:
 
 
 def _claim_keys(view: View, old: VolumeClaim | None, new: VolumeClaim | None) -> list[Key]:
-    """Enqueue the sets that may have made a claim: ``<template>-<set>-<ordinal>``."""
+    """Enqueue the StatefulSets that match a PVC's name, ``<template>-<set>-<ordinal>``."""
     record = new if new is not None else old
     if old == new or record is None or ordinal_of(record.name) < 0:
         return []

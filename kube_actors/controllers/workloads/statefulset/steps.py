@@ -1,8 +1,8 @@
 """Selects the StatefulSet pods to create, delete or replace next.
 
-With ``OrderedReady`` each pod waits until all before it are available, and they go in the opposite
-order; ``Parallel`` waits for none. Scaling goes before updating. An update replaces pods from the
-highest ordinal down to the partition, as many at once as may be unavailable
+With ``OrderedReady`` each pod waits until all before it are available, and pods are deleted in
+reverse order; ``Parallel`` does not wait. Scaling happens before updating. An update replaces pods
+from the highest ordinal down to the partition, up to ``maxUnavailable`` at once
 (pkg/controller/statefulset/stateful_set_control.go).
 """
 
@@ -21,7 +21,7 @@ from kube_actors.controllers.workloads.statefulset.pods import creation, deletio
 
 
 def next_steps(state: StatefulState, plan: Plan) -> list[Effect]:
-    """Bring the ordinals to one good pod each, then remove others, then update."""
+    """Return the next effects: create missing pods, then delete surplus ones, then update."""
     by_ordinal = {ordinal_of(pod.name): pod for pod in state.pods}
     fills: list[list[Effect]] = []
     for ordinal in range(plan.first, plan.end):
@@ -42,7 +42,7 @@ def next_steps(state: StatefulState, plan: Plan) -> list[Effect]:
 
 
 def _slow_start(steps: list[list[Effect]]) -> list[Effect]:
-    """Take the steps of 1, 2, 4 … pods at a time; a failure stops the later batches only."""
+    """Batch per-pod effects in groups of 1, 2, 4 …; a failure stops only the later batches."""
     sizes = (1 << power for power in range(len(steps).bit_length()))
     return [effect for size in sizes for effect in independent(*steps[size - 1 : 2 * size - 1])]
 
@@ -58,7 +58,7 @@ def _fill(state: StatefulState, plan: Plan, ordinal: int, pod: PodRecord | None)
 
 
 def _remove_last(plan: Plan, condemned: list[PodRecord]) -> list[Effect]:
-    """Remove the highest; an ill one waits as long as one before it is ill too."""
+    """Delete the highest surplus pod, unless both it and a lower one are unavailable."""
     last, *others = condemned
     if last.deleting:
         return []
@@ -68,9 +68,9 @@ def _remove_last(plan: Plan, condemned: list[PodRecord]) -> list[Effect]:
 
 
 def _update(plan: Plan, by_ordinal: Mapping[int, PodRecord]) -> list[Effect]:
-    """Replace old pods from the top, as many as may be unavailable.
+    """Delete outdated pods from the highest ordinal down, within ``maxUnavailable``.
 
-    In parallel the old ones that are ill go first and cost nothing: they serve nobody.
+    With ``Parallel``, outdated pods that are already unavailable go first, outside that limit.
     """
     if plan.rolling is None:
         return []
