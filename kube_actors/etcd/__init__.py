@@ -1,6 +1,7 @@
-"""etcd v3 on the wire: our store served over gRPC, and a real etcd as the store's other engine.
+"""The etcd v3 API: a gRPC server for the built-in store, and a client for an external etcd.
 
-Needs the extra ``etcd``: without it the import says how to get it.
+``serve_etcd`` is the server; ``engine`` lets a cluster keep its data in an external etcd. Requires
+the ``etcd`` extra; without it, the import error explains how to install it.
 """
 
 from kube_actors._dependencies import require_extra

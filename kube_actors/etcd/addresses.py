@@ -1,4 +1,4 @@
-"""``http://host:port,…`` and the certificates that go with https, as endpoints."""
+"""Parsing of etcd client URLs (``http://host:port,…``) and their TLS certificate files."""
 
 import ssl
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ CLIENT_PORT = 2379
 
 
 class InvalidAddress(ValueError):
-    """This says no etcd; the message says what would."""
+    """An etcd URL, certificate or credential setting is invalid."""
 
 
 def parse_endpoints(
@@ -25,10 +25,10 @@ def parse_endpoints(
     certificate: str | Path | None = None,
     key: str | Path | None = None,
 ) -> tuple[Endpoint, ...]:
-    """Parse addresses, separated by commas if they are one text.
+    """Parse etcd URLs, given as a sequence or as one comma-separated string.
 
-    ``authority`` is a PEM file that signed the servers' certificates (without it the machine's
-    own are trusted), ``certificate`` and ``key`` are what is shown to them. Raises InvalidAddress.
+    ``authority`` is the PEM file of the CA that signed the servers' certificates (default: the
+    system's CAs). ``certificate`` and ``key`` are the client's PEM files. Raises InvalidAddress.
     """
     listed = addresses.split(",") if isinstance(addresses, str) else list(addresses)
     if (certificate is None) != (key is None):

@@ -36,7 +36,7 @@ class EtcdUser:
 
 
 class Credentials:
-    """The token of a user: requested when there is none, and again when etcd rejects it."""
+    """A user's auth token, fetched on first use and again whenever etcd rejects it."""
 
     def __init__(self, user: EtcdUser | None) -> None:
         self._user = user
@@ -44,7 +44,7 @@ class Credentials:
         self.metadata: Headers | None = [] if user is None else None
 
     async def refresh(self, subchannel: Subchannel, stale: Headers | None) -> Headers:
-        """Return other metadata than ``stale``; raises GrpcError with ``received`` False."""
+        """Return token metadata that replaces ``stale``. Raises GrpcError (``received`` False)."""
         if self._user is None:
             return []
         async with self._lock:
@@ -74,14 +74,15 @@ def parse(response: Any, data: bytes) -> Any:
 
 
 def _unsent(error: GrpcError) -> GrpcError:
-    """Return the failure of a preparatory call as that of the request, which was never sent."""
+    """Copy the error of a preparatory call, marking the actual request as never sent."""
     return GrpcError(error.code, error.text, received=False)
 
 
 class Session:
-    """One connection to one member. Methods raise GrpcError.
+    """One connection to one etcd member. Methods raise GrpcError.
 
-    A restore ends every connection, so the history is verified once for each, before its first use.
+    Restoring etcd closes all connections, so the revision history is verified once per connection,
+    before its first use.
     """
 
     def __init__(
@@ -97,7 +98,7 @@ class Session:
         self.history = history
         self.timeout_s = timeout_s
         self.abandoned = False
-        """Whether the client has moved on because this member failed."""
+        """True once the client has switched to another member because this one failed."""
         self.denied: set[str] = set()
         """Optional methods that the user may not call here."""
         self._endpoints = endpoints
@@ -107,7 +108,7 @@ class Session:
     async def send(
         self, method: str, request: Any, response: Any, timeout_s: float = 0, *, leader: bool = True
     ) -> Any:
-        """Call with etcd's own revisions; a request whose token is rejected is sent once more."""
+        """Call a method without translating revisions; retry once if the token is rejected."""
         token = self.credentials.metadata
         if token is None:
             token = await self.credentials.refresh(self.subchannel, None)
@@ -128,7 +129,10 @@ class Session:
         return parse(response, await unary([*token, *required]))
 
     async def call(self, method: str, request: Any, response: Any, timeout_s: float = 0) -> Any:
-        """Call with the cluster's revisions. Also raises Compacted, for a revision that is lost."""
+        """Call a method, translating revisions by the offset (see ``history``).
+
+        Also raises Compacted, for a revision from before a restore.
+        """
         if isinstance(request, pb.RangeRequest) and request.serializable:
             return await self._read_serializable(request)
         while True:
@@ -149,12 +153,12 @@ class Session:
 
     async def probe(self, timeout_s: float = 0) -> Any:
         """Make a linearizable read that carries no data."""
-        # A key of one zero byte: hardly ever there, and of no weight if it is.
+        # The key is a single zero byte, which rarely exists and is cheap to count.
         request = pb.RangeRequest(key=b"\0", count_only=True)
         return await self.call("KV/Range", request, pb.RangeResponse, timeout_s)
 
     async def verify(self, *, again: bool = False) -> int:
-        """Return the revision offset, once the member is known to have the history we follow."""
+        """Check the member against the known revision history, and return the revision offset."""
         history = self.history
         if history is None:
             return 0
@@ -171,12 +175,12 @@ class Session:
         except GrpcError as error:
             if error.code is not Code.PERMISSION_DENIED or history.offset is not None:
                 raise _unsent(error) from error
-        # A user who is confined to other keys runs no cluster, and gets etcd's own revisions.
+        # A user without access to the offset key runs no cluster: use etcd's own revisions.
         self.history = None
         return 0
 
     async def _read_serializable(self, request: Any) -> Any:
-        """Read from the member's own state, which needs no leader but cannot be verified then."""
+        """Do a serializable read. It works without a leader, but then skips the history check."""
         send = partial(self.send, "KV/Range", response=pb.RangeResponse, leader=False)
         try:
             offset = await self.verify()
@@ -190,7 +194,7 @@ class Session:
 
 
 class EtcdClient:
-    """Runs calls on the member in use, and moves on to the next when that one fails."""
+    """An etcd client that uses one member at a time and fails over to the next."""
 
     def __init__(
         self,
@@ -218,7 +222,7 @@ class EtcdClient:
         return len(self.voters) or self.endpoints
 
     async def read(self, method: str, request: Any, response: Any, *, revision: int = 0) -> Any:
-        """Make a call that is safe to repeat; raises the store's errors about ``revision``."""
+        """Make a call that is safe to retry. Raises store errors, which may cite ``revision``."""
         return await self.run(
             lambda session: session.call(method, request, response),
             repeatable=True,
@@ -232,7 +236,7 @@ class EtcdClient:
         async def attempt(session: Session) -> Any:
             nonlocal rejected
             if rejected:
-                # The write may be large: it is sent again only to a member that serves.
+                # The write may be large: resend it only to a member that passes a probe.
                 try:
                     await session.probe()
                 except GrpcError as error:
@@ -245,7 +249,11 @@ class EtcdClient:
     async def run(
         self, attempt: Callable[[Session], Awaitable[T]], *, repeatable: bool, revision: int = 0
     ) -> T:
-        """Try each endpoint, the first twice, and all of them again while an election lasts."""
+        """Run ``attempt`` with failover: on each endpoint, repeatedly while an election lasts.
+
+        The current endpoint is tried twice per pass. Unless ``repeatable``, an attempt is retried
+        only if it certainly was not applied.
+        """
         translate = client_errors.read_failure if repeatable else client_errors.write_failure
         while True:
             leaderless: GrpcError | None = None
@@ -288,7 +296,7 @@ class EtcdClient:
         self._channel.leave(session.subchannel)
 
     def saw_leader(self) -> None:
-        """Let calls wait for the next election again."""
+        """Record that a leader exists, so that calls wait again during the next election."""
         self._leaderless_since_s = None
 
     def _session_of(self, subchannel: Subchannel) -> Session:

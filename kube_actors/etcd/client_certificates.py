@@ -15,10 +15,10 @@ from kube_actors.grpc import Certificate, common_name
 
 @frozen
 class ClientCertificates:
-    """A server's TLS that insists on a certificate, and what it must be besides valid.
+    """A server TLS context that requires client certificates, and the rule for accepting them.
 
-    ``issuer`` is the common name of the authority all of whose clients are let in; ``subjects``
-    are the common names that another one may vouch for.
+    All certificates issued by the CA with the common name ``issuer`` are accepted. Those of another
+    trusted CA are accepted only if their common name is in ``subjects``.
     """
 
     context: ssl.SSLContext = field(repr=False)
@@ -34,8 +34,18 @@ class ClientCertificates:
         other_authority: str | None = None,
         subjects: Iterable[str] = (),
     ) -> "ClientCertificates":
-        """Read PEM files: the server's own pair, the authority of its clients, and another one of
-        whose certificates those of ``subjects`` are let in. Raises OSError or ValueError.
+        """Load the settings from PEM files.
+
+        Args:
+            certificate_chain: The server's certificate chain.
+            key: The server's private key.
+            authority: The CA whose client certificates are all accepted.
+            other_authority: A second CA, whose certificates are accepted only for ``subjects``.
+            subjects: The common names accepted from ``other_authority``.
+
+        Raises:
+            OSError: A file cannot be loaded.
+            ValueError: A CA certificate is malformed, or both CAs have the same common name.
         """
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -53,7 +63,7 @@ class ClientCertificates:
         return cls(context, issuer, frozenset(subjects))
 
     def admits(self, certificate: Certificate) -> bool:
-        """Say whether the bearer of a valid certificate is let in."""
+        """Check whether a client with this verified certificate is accepted."""
         if common_name(certificate, "issuer") == self.issuer:
             return True
         return common_name(certificate) in self.subjects

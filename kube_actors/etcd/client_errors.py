@@ -20,12 +20,12 @@ from kube_actors.store.messages import (
 LEARNER = "etcdserver: rpc not supported for learner"
 FOREIGN = "etcdserver: cluster ID mismatch"
 TOO_LARGE = "message larger than max"
-"""Part of gRPC's text for a request or a response above a size limit."""
+"""Part of gRPC's error message for a request or response above a size limit."""
 _RESPONSE_TOO_LARGE = f"trying to send {TOO_LARGE}"
 _PROPOSAL_DROPPED = "raft proposal dropped"
 _NO_LEADER = (failures.NO_LEADER, _PROPOSAL_DROPPED)
 _WRONG_MEMBER = (*_NO_LEADER, LEARNER, FOREIGN, "etcdserver: not capable")
-"""A member rejects the request before it acts on it. etcd 3.6 changed the codes, not the texts."""
+"""Errors raised before a member acts on a request. Matched by message: etcd 3.6 changed codes."""
 _LEADERLESS = (
     *_NO_LEADER,
     failures.LEADER_CHANGED,
@@ -41,7 +41,7 @@ _CODES = {code.name.replace("_", ""): code for code in Code} | {"CANCELED": Code
 
 
 def is_about_server(error: GrpcError) -> bool:
-    """Report whether another member may do better."""
+    """Check whether the error is specific to this member, so that another one may succeed."""
     if error.code in _UNDECIDED or error.code is Code.DEADLINE_EXCEEDED:
         return True
     if error.code is Code.RESOURCE_EXHAUSTED:
@@ -61,7 +61,7 @@ def has_no_leader(error: GrpcError) -> bool:
 
 
 def is_stale_token(error: GrpcError) -> bool:
-    """Report whether the request was rejected for its token, and may be sent with a new one."""
+    """Check whether the request was rejected for a stale token, and may be sent with a new one."""
     return error.text in _STALE_TOKEN
 
 
@@ -96,9 +96,10 @@ def write_failure(error: GrpcError, *, server: str, revision: int, members: int)
 
 
 def refusal(error: GrpcError, *, server: str, revision: int = 0) -> ActorError:
-    """Translate an answer of etcd's own.
+    """Translate an error that etcd itself returned into the store's error.
 
-    It does not say where it was compacted: ``revision`` + 1 is the least that it can be.
+    etcd does not report the compaction revision, so ``Compacted`` gets its lower bound,
+    ``revision`` + 1.
     """
     found = _REFUSALS.get(error.text)
     if found is not None:

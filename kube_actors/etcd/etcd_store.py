@@ -1,8 +1,8 @@
-"""A real etcd as the store's engine: ``Store`` over etcd v3's API.
+"""``EtcdStore``: the ``Store`` interface backed by an external etcd, over the etcd v3 API.
 
-``client`` chooses endpoints and retries, ``history`` notices a restored etcd, ``watch_stream``
-reads watches. etcd has no revision of zero and does not report what was compacted or which members
-answer; the docstrings here say what is returned instead.
+``client`` chooses endpoints and retries, ``history`` detects a restored etcd, and ``watch_stream``
+reads watches. etcd has no revision 0 and reports neither its compaction revision nor which members
+are reachable; the methods document what they return instead.
 """
 
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -55,10 +55,23 @@ def engine(
     password: str | None = None,
     timeout_s: float = TIMEOUT_S,
 ) -> "Callable[[Actor], EtcdStore]":
-    """Return what ``Cluster(engine=…)`` takes: each actor has a channel of its own to the etcd.
+    """Create a storage engine for ``Cluster(engine=…)`` that uses an external etcd.
 
-    For ``addresses`` and the PEM files see ``parse_endpoints``; ``user`` and ``password`` say who
-    we are to an etcd that asks. Raises InvalidAddress.
+    Args:
+        addresses: etcd client URLs, as a sequence or as one comma-separated string.
+        authority: PEM file of the CA that signed the servers' certificates; by default the system's
+            CAs are trusted.
+        certificate: PEM file of the client certificate; requires ``key``.
+        key: PEM file of the client's private key.
+        user: User name, if etcd has authentication enabled; requires ``password``.
+        password: The user's password.
+        timeout_s: Timeout of one attempt at one endpoint.
+
+    Returns:
+        A factory that gives each actor an ``EtcdStore`` with its own connection.
+
+    Raises:
+        InvalidAddress: A URL or PEM file is invalid, or only half of a pair was given.
     """
     if (user is None) != (password is None):
         raise InvalidAddress("a user and a password go together: give both")
@@ -76,11 +89,17 @@ def engine(
 
 
 class EtcdStore:
-    """Implements ``Store``.
+    """A ``Store`` that keeps its data in an external etcd. Usually created through ``engine``.
 
-    ``timeout_s`` bounds one attempt at one endpoint; a read goes on while its response arrives.
-    With a ``history`` revisions keep growing when the etcd is restored or replaced; without one
-    they are always etcd's own.
+    Args:
+        actor: The owning actor, which runs the connection's tasks.
+        endpoints: The etcd members, tried in order.
+        user: Credentials, if etcd has authentication enabled.
+        timeout_s: Timeout of one attempt at one endpoint. For a read it is extended while the
+            response is still arriving.
+        dial: Opens a connection to an endpoint.
+        history: If given, revisions keep growing even if etcd is restored or replaced. Otherwise
+            they are always etcd's own.
     """
 
     def __init__(
@@ -98,9 +117,19 @@ class EtcdStore:
         )
 
     async def range(self, request: Range) -> Ranged:
-        """Read keys, linearizably unless asked otherwise. Raises what ``Store.range`` does.
+        """Read a range of keys; the read is linearizable unless ``request.serializable`` is set.
 
         A range that etcd cannot send in one response is read in pages, all at one revision.
+
+        Returns:
+            The matching key-values and the revision of the read.
+
+        Raises:
+            Compacted: The requested revision has been compacted.
+            FutureRevision: The requested revision does not exist yet.
+            NoQuorum: etcd has no leader.
+            Unreachable: No endpoint can be reached.
+            DeadlineExceeded: etcd did not respond in time.
         """
         try:
             return await self._range(range_to(request))
@@ -115,7 +144,7 @@ class EtcdStore:
         )
 
     async def _range_in_pages(self, request: Range) -> Ranged:
-        """Start with one key, so that an etcd that is down costs only one more timeout."""
+        """Read in growing pages. The first has one key, so a dead etcd costs one more timeout."""
         asked = range_to(request)
         asked.limit = 1
         first = page = await self._range(asked)
@@ -138,8 +167,17 @@ class EtcdStore:
         return Ranged(first.revision, tuple(kvs), page.more, first.count)
 
     async def txn(self, request: Txn) -> TxnDone:
-        """Write in one transaction; never applied twice, so its outcome may be unknown. Raises what
-        ``Store.txn`` does.
+        """Run a transaction, which is applied at most once.
+
+        Returns:
+            The revision, whether the comparisons succeeded, and each operation's result.
+
+        Raises:
+            OutcomeUnknown: The transaction may or may not have been applied.
+            NoQuorum: etcd has no leader; nothing was applied.
+            Unreachable: No endpoint can be reached; nothing was applied.
+            NoSpace: etcd's storage quota is exhausted.
+            InvalidRequest: etcd rejected the request.
         """
         return txn_from(await self._client.write("KV/Txn", txn_to(request), pb.TxnResponse))
 
@@ -148,7 +186,12 @@ class EtcdStore:
         return int((await self._client.run(Session.probe, repeatable=True)).header.revision)
 
     async def compact(self, revision: int) -> int:
-        """Forget what is older. A ``Compacted`` says where the least is that it can be."""
+        """Discard the history before ``revision``, and return ``revision``.
+
+        Raises:
+            Compacted: It is already compacted. The error's revision is only a lower bound.
+            FutureRevision: ``revision`` does not exist yet.
+        """
         request = pb.CompactionRequest(revision=revision)
         await self._client.write("KV/Compact", request, pb.CompactionResponse, revision=revision)
         return revision
@@ -156,7 +199,14 @@ class EtcdStore:
     async def lease(
         self, request: LeaseGrant | LeaseRevoke | LeaseKeepAlive | LeaseTimeToLive
     ) -> LeaseState:
-        """Grant, end, prolong or inspect; etcd grants 2 s at least."""
+        """Grant, revoke, renew or inspect a lease. etcd grants a TTL of at least 2 s.
+
+        Returns:
+            The lease's ID and remaining TTL, which is -1 after a revocation.
+
+        Raises:
+            LeaseNotFound: The lease to revoke or renew does not exist.
+        """
         asked: Any
         if isinstance(request, LeaseGrant):
             asked = pb.LeaseGrantRequest(TTL=request.ttl_s, ID=request.id)
@@ -183,17 +233,21 @@ class EtcdStore:
         return LeaseState(request.id, answer.TTL, answer.TTL)
 
     async def status(self) -> MemberStatus:
-        """Return the status of a voting member that has a leader, else of any that responds.
+        """Return the status of a voting member that has a leader, or else of any that responds.
 
-        ``answering`` is a majority if it knows a leader, else 1; ``compact_revision`` is 0. If the
-        user may not call ``Status``, the member that responds stands in for the ``leader``, and
-        indexes and sizes are 0.
+        ``answering`` is the size of a majority if the member has a leader, and otherwise 1.
+        ``compact_revision`` is always 0. If the user may not call ``Status``, the responding member
+        is reported as the ``leader``, and indexes and sizes are 0.
         """
         return await read_status(self._client)
 
     def watch(self, request: Watch) -> AbstractAsyncContextManager[AsyncIterator[Watched]]:
-        """Watch from a revision on. The stream is not resumed: it ends with an error when its
-        member is lost, loses its leader or stops delivering, and with ``Compacted`` on a restore.
+        """Open a watch. It is not resumed automatically after a failure.
+
+        Returns:
+            A context manager that yields the stream of events. The stream ends with an error if its
+                member fails, loses its leader or stops delivering, and with ``Compacted`` if etcd
+                is restored.
         """
         return open_watch(self._client, request)
 

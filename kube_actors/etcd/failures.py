@@ -47,7 +47,7 @@ STALE_TOKEN = tuple(
     f"etcdserver: {why.value}"
     for why in (Refusal.INVALID_TOKEN, Refusal.OLD_REVISION, Refusal.USER_EMPTY)
 )
-"""Upon these a client asks for another token."""
+"""Errors after which a client should request a new token."""
 KEY_NOT_FOUND = "etcdserver: key not found"
 INVALID_SORT = "etcdserver: invalid sort option"
 
@@ -88,23 +88,23 @@ _ACCESS = {
     Refusal.PERMISSION_DENIED: Code.PERMISSION_DENIED,
     Refusal.INVALID_TOKEN: Code.UNAUTHENTICATED,
 }
-"""The other refusals are preconditions that failed."""
+"""gRPC codes of auth errors; all others are FAILED_PRECONDITION."""
 
 
 def refused_access(error: AccessRefused) -> GrpcError:
-    """Say why a user may not."""
+    """Convert an auth error to etcd's gRPC error."""
     code = _ACCESS.get(error.reason, Code.FAILED_PRECONDITION)
     return GrpcError(code, f"etcdserver: {error.reason.value}")
 
 
 def as_status(error: GrpcError) -> str:
-    """Write an error as Go does, where etcd puts one into a text."""
+    """Format an error like Go's gRPC status, for the places where etcd embeds one in a string."""
     code = "".join(word.capitalize() for word in error.code.name.split("_"))
     return f"rpc error: code = {code} desc = {error.text}"
 
 
 def to_grpc(error: Exception) -> GrpcError | None:
-    """Say a store's error as etcd would; None for what is no error of the store."""
+    """Convert a store error to etcd's gRPC error; return None for any other exception."""
     if isinstance(error, InvalidRequest):
         code = _REQUEST_TEXTS.get(error.text, Code.INVALID_ARGUMENT)
         return GrpcError(code, f"etcdserver: {error.text}")

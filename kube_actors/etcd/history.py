@@ -1,10 +1,10 @@
 """Detection of an etcd that was restored, wiped or replaced while the cluster runs.
 
 Caches, controllers, kubelets and clients all assume that revisions only grow. So when etcd's
-history is no longer the one that was seen, an offset above every revision seen so far is stored in
-etcd and added to its revisions from then on. Every object then looks newly written and every old
-revision compacted, as after ``etcdutl snapshot restore --bump-revision --mark-compacted``: all
-watchers list again, and no guard from the lost history holds.
+history diverges from the one seen so far, an offset above every seen revision is stored in etcd and
+added to its revisions from then on. Every object then looks newly written and every old revision
+compacted, as after ``etcdutl snapshot restore --bump-revision --mark-compacted``: all watchers
+relist, and no compare-and-swap on a lost revision succeeds.
 """
 
 import logging
@@ -34,7 +34,7 @@ Unary = Callable[[str, Any, Any], Awaitable[Any]]
 
 @attrs.frozen
 class _Witness:
-    """A change that etcd must still remember; a ``value`` of None is a deletion."""
+    """A past change used to test that etcd's history is intact; ``value`` None is a deletion."""
 
     revision: int = 0
     key: bytes = b""
@@ -44,7 +44,7 @@ class _Witness:
 
 @attrs.define
 class _Seen:
-    """What is known of one history, in etcd's own revisions."""
+    """The known state of one etcd history, in etcd's own revisions."""
 
     cluster_id: int
     offset: int
@@ -54,7 +54,7 @@ class _Seen:
 
 
 class History:
-    """What all stores of one engine have seen of their etcd. It holds no task and no lock."""
+    """The etcd history observed so far, shared by all stores of an engine. Uses no task or lock."""
 
     def __init__(self) -> None:
         self._seen: _Seen | None = None
@@ -72,9 +72,9 @@ class History:
         return self._seen.revision if self._seen is not None else 0
 
     def record(self, offset: int, request: Any, response: Any, floor: int = 0) -> bool:
-        """Learn from an untranslated response; return False if it contradicts the history.
+        """Record an untranslated response; return False if it contradicts the known history.
 
-        ``floor`` is the least revision that the response may have.
+        ``floor`` is the lowest revision that the response may have.
         """
         seen, header = self._seen, response.header
         if seen is None or seen.offset != offset:
@@ -97,9 +97,9 @@ class History:
         return True
 
     async def verify(self, call: Unary, endpoint: str, endpoints: int) -> int:
-        """Check one member against what was seen, store a new offset if needed, and return it.
+        """Check a member against the known history, store a new offset if needed, and return it.
 
-        Raises GrpcError, also for a member of another cluster that has not replaced ours.
+        Raises GrpcError, also if the member belongs to another cluster that has not replaced ours.
         """
         while True:
             current = self._seen
@@ -160,7 +160,7 @@ def stored_offset(found: Any) -> int:
 def _changes(request: Any, response: Any) -> list[_Witness]:
     """Return the newest changes that a response proves."""
     if isinstance(response, pb.WatchResponse):
-        # Of each type the last one.
+        # The last event of each type.
         return [
             _Witness(kv.mod_revision, kv.key, None if kind == _DELETE else kv.value)
             for kind, kv in {event.type: event.kv for event in response.events}.items()
@@ -176,7 +176,7 @@ def _changes(request: Any, response: Any) -> list[_Witness]:
 
 
 async def _divergence(call: Unary, seen: _Seen, header: Any, stored: int) -> str:
-    """Return why a member's history is not the one that was seen; "" if it is."""
+    """Return how a member's history differs from the known one, or "" if it does not."""
     if header.cluster_id != seen.cluster_id:
         return f"its cluster ID is {header.cluster_id:x} and was {seen.cluster_id:x}"
     if header.revision < seen.revision:
@@ -199,7 +199,7 @@ async def _remembers(call: Unary, witness: _Witness) -> bool:
         if witness.deleted_since:
             # No trace of it is left in our own history either; the last deletion decides.
             return True
-        # Only the present can tell. A put that was overwritten since counts as lost: a needless
+        # Check the current value instead. A put overwritten since counts as lost: a needless
         # offset costs one more list, a missed restore leaves wrong caches for good.
         found = await call("KV/Range", pb.RangeRequest(key=witness.key), pb.RangeResponse)
     if witness.value is None:

@@ -55,7 +55,7 @@ _COMPARED = (
 
 
 def range_of(request: Any) -> Range:
-    """Raises GrpcError for an order or a target that nobody knows."""
+    """Translate etcd's RangeRequest. Raises GrpcError for an unknown sort order or target."""
     if not (0 <= request.sort_order < len(_ORDERS) and 0 <= request.sort_target < len(_TARGETS)):
         raise GrpcError(Code.INVALID_ARGUMENT, INVALID_SORT)
     return Range(
@@ -93,7 +93,7 @@ def delete_of(request: Any) -> DeleteRange:
 
 
 def txn_of(request: Any) -> Txn:
-    """Raises GrpcError for an operation or a comparison that is none."""
+    """Translate etcd's TxnRequest. Raises GrpcError for an invalid operation or comparison."""
     return Txn(
         tuple(_compare_of(each) for each in request.compare),
         tuple(_operation_of(each) for each in request.success),
@@ -131,11 +131,11 @@ def _operation_of(operation: Any) -> Operation:
             raise GrpcError(Code.INVALID_ARGUMENT, KEY_NOT_FOUND)
 
 
-# -- answers
+# -- responses
 
 
 def fill_kv(target: Any, kv: KeyValue) -> None:
-    """Fill an mvccpb.KeyValue; its value is copied, for protobuf holds no references."""
+    """Fill an mvccpb.KeyValue. The value is copied, because protobuf cannot reference it."""
     target.key = kv.key
     target.create_revision = kv.create_revision
     target.mod_revision = kv.mod_revision
@@ -151,26 +151,26 @@ def fill_kvs(target: Any, kvs: Iterable[KeyValue]) -> None:
 
 
 def fill_ranged(answer: Any, ranged: Ranged) -> None:
-    """Fill a RangeResponse but for its header."""
+    """Fill a RangeResponse, except for its header."""
     fill_kvs(answer.kvs, ranged.kvs)
     answer.more = ranged.more
     answer.count = ranged.count
 
 
 def fill_put(answer: Any, done: PutDone) -> None:
-    """Fill a PutResponse but for its header."""
+    """Fill a PutResponse, except for its header."""
     if done.prev_kv is not None:
         fill_kv(answer.prev_kv, done.prev_kv)
 
 
 def fill_delete(answer: Any, done: DeleteDone) -> None:
-    """Fill a DeleteRangeResponse but for its header."""
+    """Fill a DeleteRangeResponse, except for its header."""
     answer.deleted = done.deleted
     fill_kvs(answer.prev_kvs, done.prev_kvs)
 
 
 def fill_txn(answer: Any, done: TxnDone) -> None:
-    """Every answer inside says the revision as of its operation, as in etcd."""
+    """Fill a TxnResponse; as in etcd, each inner response has the revision as of its operation."""
     wrote = _writes(done)
     _fill_txn(answer, done, done.revision - wrote, dirty=False)
 
@@ -185,7 +185,7 @@ def _writes(done: TxnDone) -> bool:
 
 
 def _fill_txn(answer: Any, done: TxnDone, before: int, *, dirty: bool) -> bool:
-    """Return whether something was written up to here, upon the revision ``before``."""
+    """Fill the responses, starting at revision ``before``; return True after any write."""
     answer.succeeded = done.succeeded
     for each in done.responses:
         response = answer.responses.add()

@@ -1,7 +1,7 @@
-"""Translation between the cluster's revisions and etcd's, which differ by an offset. Pure.
+"""Translation between the cluster's revisions and etcd's, which differ by an offset.
 
 The offset is 0 until an etcd is restored (see ``history``). A revision of 0 means "none" on both
-sides, and one from 1 to the offset belongs to a history that no longer exists.
+sides. Revisions from 1 to the offset are "lost": they belong to the history before the restore.
 """
 
 from typing import Any
@@ -13,11 +13,11 @@ _REVISIONS = frozenset(("revision", "create_revision", "mod_revision", "compact_
 _FILTERS = ("min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision")
 _GREATER, _LESS = 1, 2
 _LOST = {_GREATER: 0, _LESS: 1}
-"""What stands for a lost revision in a guard: it lies above absent keys and below all others."""
+"""Substitute for a lost revision in a comparison: above absent keys and below all existing ones."""
 
 
 def to_etcd(request: Any, offset: int) -> Any:
-    """Return the request with etcd's revisions; raises Compacted if it reads at a lost one."""
+    """Convert a request to etcd's revisions. Raises Compacted for a read from before a restore."""
     if not offset:
         return request
     copy = type(request)()
@@ -27,7 +27,7 @@ def to_etcd(request: Any, offset: int) -> Any:
 
 
 def from_etcd(response: Any, offset: int) -> None:
-    """Give a response the cluster's revisions, in place."""
+    """Convert a response from etcd's revisions to the cluster's, in place."""
     if not offset:
         return
     for field, value in response.ListFields():
@@ -39,7 +39,7 @@ def from_etcd(response: Any, offset: int) -> None:
 
 
 def etcd_revision(revision: int, offset: int) -> int:
-    """Return etcd's number for a revision; raises Compacted for a lost one."""
+    """Convert a cluster revision to etcd's. Raises Compacted if it is from before a restore."""
     if 0 < revision <= offset:
         raise Compacted(offset + 1)
     return revision - offset if revision > 0 else revision

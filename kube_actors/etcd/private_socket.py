@@ -13,9 +13,9 @@ BACKLOG = 128
 
 
 async def listen_privately(path: Path) -> SocketListener:
-    """Listen at ``path`` for processes of this user; what a dead process left there is replaced.
+    """Listen on a Unix socket at ``path`` that only this user can use; replace a stale socket.
 
-    Raises OSError when another process listens there, or when something else has the name.
+    Raises OSError if another process listens there, or if the path exists and is not a socket.
     """
     return await SocketListener.from_socket(_bound(path))
 
@@ -24,7 +24,7 @@ def _bound(path: Path) -> socket.socket:
     _make_room(path)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        # Linux gives the file what the unbound socket has: no moment in which others may connect.
+        # On Linux the file inherits the unbound socket's mode, so others can never connect.
         os.fchmod(listener.fileno(), SOCKET_MODE)
         listener.bind(str(path))
         path.chmod(SOCKET_MODE)

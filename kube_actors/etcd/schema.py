@@ -1,4 +1,4 @@
-"""etcd v3's protobuf messages; ``Parser`` turns bytes that are none into ValueError."""
+"""etcd v3's protobuf message classes, and a ``Parser`` that raises ValueError for bad input."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ pb = messages_of(TABLE)
 
 
 class Parser:
-    """Reads one kind of message."""
+    """Parser for one protobuf message type."""
 
     __slots__ = ("_parse", "name")
 
@@ -20,7 +20,7 @@ class Parser:
         self._parse = message.FromString
 
     def FromString(self, data: bytes) -> Any:  # noqa: N802
-        """Return the message; raises ValueError when the bytes are none."""
+        """Parse a message. Raises ValueError if ``data`` is not a valid encoding."""
         try:
             return self._parse(data)
         except DecodeError as error:

@@ -1,6 +1,6 @@
-"""etcd v3's messages as a table: names and numbers from its .proto files.
+"""etcd v3's protobuf messages as a table, with the names and numbers of its .proto files.
 
-See ``grpc.messages_of`` for what a line is.
+See ``grpc.tables`` for the format.
 """
 
 TABLE = """

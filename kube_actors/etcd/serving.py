@@ -42,16 +42,20 @@ async def serve_etcd(
     cluster_id: int = CLUSTER_ID,
     serve_http: Callable[[Gateway, ByteStream], Awaitable[None]] | None = None,
 ) -> None:
-    """Serve the group as etcd v3 to every connection of ``listener``, until cancelled.
+    """Serve the store over the etcd v3 API on ``listener``, until cancelled.
 
-    The first of ``members`` is the one that an etcd client takes the endpoint for: its status and
-    its maintenance are asked of it alone; keys are read and written through another while it is
-    away. ``entropy`` gives salts and keys, as ``os.urandom`` does. ``tls`` decides which clients
-    are accepted: a plain ``SSLContext`` accepts every certificate that it verifies.
-
-    ``serve_http`` serves an ASGI application on one HTTP/1.1 connection, as
-    ``kube_actors.apiserver.http.serve_connection`` does. With it the same port also answers
-    ``/version``, ``/health`` and the JSON gateway.
+    Args:
+        actor: The actor that sends the requests to the store.
+        members: The store's members. The endpoint represents the first one, which handles status
+            and maintenance requests. Reads and writes fail over to the others.
+        listener: Accepts the client connections.
+        entropy: Source of salts and token keys, like ``os.urandom``.
+        tls: Enables TLS and decides which clients are accepted. A plain ``SSLContext`` accepts
+            every certificate that it verifies.
+        cluster_id: Base of the cluster ID in response headers.
+        serve_http: Serves an ASGI application on one HTTP/1.1 connection, like
+            ``kube_actors.apiserver.http.serve_connection``. If given, the same port also serves
+            ``/version``, ``/health`` and the JSON gateway.
     """
     server = etcd_server(actor, members, cluster_id, entropy=entropy)
     http1 = None
@@ -70,7 +74,7 @@ def etcd_server(
     *,
     entropy: Entropy,
 ) -> GrpcServer:
-    """Put the services together."""
+    """Build a gRPC server with all etcd services."""
     store = StoreClient(actor, members, learn=True)
     administration = Administration(actor, store)
     visitors = Authenticator(store)

@@ -1,4 +1,4 @@
-"""One watch on a real etcd, as a stream of whole revisions that never goes silent unnoticed."""
+"""A watch on an external etcd, which delivers whole revisions and detects stalled streams."""
 
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager
@@ -18,7 +18,7 @@ from kube_actors.grpc import Call, Code, GrpcError
 from kube_actors.store.messages import Compacted, Event, Watch, Watched
 
 CHECK_S = 0.5
-"""How often a silent watch checks that its member is still worth waiting for."""
+"""Interval at which an idle watch checks whether its member has failed or stalled."""
 
 
 @asynccontextmanager
@@ -35,7 +35,7 @@ async def open_watch(
 
 async def _open(client: EtcdClient, request: Watch, session: Session) -> "_Stream":
     start = request.start_revision or (await session.probe()).header.revision + 1
-    # Verified now, any later change of the offset is an event of this watch.
+    # Verify now, so that any later change of the offset arrives as an event of this watch.
     offset = await session.verify(again=True)
     create = pb.WatchCreateRequest(
         key=request.key,
@@ -135,7 +135,7 @@ class _Stream:
         return answer
 
     async def _wait(self) -> bytes | None:
-        """Receive a message. Silence is counted in checks, so a starved event loop adds little."""
+        """Receive a message. Stalls are measured in checks, so event loop lag hardly counts."""
         behind_s = 0.0
         while True:
             received = self.call.received_bytes

@@ -1,8 +1,10 @@
-"""gRPC over HTTP/2 on anyio byte streams: framing without IO, then a server and a channel.
+"""A gRPC server and client over HTTP/2, on anyio byte streams.
 
-``h2`` speaks HTTP/2; what gRPC adds is here. It runs on asyncio and trio, on virtual time over
-in-memory streams, and every wait can be cancelled. Messages are bytes; ``health`` and ``tables``
-know protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
+``h2`` implements HTTP/2, and this package adds gRPC. It runs on asyncio and trio, also in virtual
+time over in-memory streams, and every wait can be cancelled. Messages are bytes; only ``health``
+and ``tables`` use protobuf.
+
+Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
 
 from typing import TYPE_CHECKING

@@ -10,13 +10,13 @@ from kube_actors.grpc.signal import Signal
 from kube_actors.grpc.status import Code, GrpcError, Headers, trailers_of
 
 BACKLOG_BYTES = 256 << 10
-"""How much a sender may be ahead of the peer's window."""
+"""``send`` blocks while more than this many bytes wait for the peer's flow-control window."""
 UNREAD_BYTES = 256 << 10
-"""How much may wait to be received before the window is kept closed."""
+"""The receive window is not reopened while more than this many bytes are unread."""
 
 
 class Carrier(Protocol):
-    """What a call needs of the connection that carries it."""
+    """The interface that a ``Call`` needs from its connection."""
 
     message_bytes_max: int
     closed: bool
@@ -26,14 +26,14 @@ class Carrier(Protocol):
         """Return the HTTP/2 connection without IO."""
 
     def flush(self) -> None:
-        """Have what the link holds written."""
+        """Schedule writing the link's pending output."""
 
     def forget(self, call: "Call") -> None:
-        """Let a call go that is over."""
+        """Remove a finished call from the connection."""
 
 
 class Call:
-    """Both sides' half of the state. Several tasks may send; each message goes whole."""
+    """One gRPC call, on the client or the server. Concurrent sends do not interleave."""
 
     __slots__ = (
         "_answered",
@@ -72,10 +72,10 @@ class Call:
         self.method: Any = None
         self.on_failure: Callable[[], None] | None = None
 
-    # -- what the connection tells
+    # -- called by the connection
 
     def arrived(self, data: bytes, weight: int) -> None:
-        """Take data; raises GrpcError when it can be no message."""
+        """Process received DATA bytes. Raises GrpcError for invalid message framing."""
         self.received_bytes += len(data)
         for message in self._reader.feed(data):
             self._inbox.append(message)
@@ -87,14 +87,14 @@ class Call:
         self._changed.notify()
 
     def end(self) -> None:
-        """The other side sends no more."""
+        """Record that the peer has finished sending."""
         if self._reader.partial and self.error is None:
             self.error = GrpcError(Code.INTERNAL, "grpc: the stream ended inside a message")
         self.ended = True
         self._changed.notify()
 
     def fail(self, error: GrpcError) -> None:
-        """The call is over, badly; what was received before can still be read."""
+        """End the call with ``error``; messages already received can still be read."""
         if self.error is None:
             self.error = error
         self.ended = True
@@ -103,19 +103,19 @@ class Call:
             self.on_failure()
 
     def release(self) -> None:
-        """Nobody will read what came: give its part of the connection's window back."""
+        """Return the unread bytes to the connection's flow-control window."""
         held, self._held = self._held, 0
         self._connection.link.consumed(self.stream, held)
 
     def drained(self) -> None:
-        """Some of what was to be sent is on its way."""
+        """Wake blocked senders after some queued data has been written."""
         self._changed.notify()
 
-    # -- what its user does
+    # -- called by the user of the call
 
     @property
     def messages(self) -> int:
-        """How many messages wait to be received."""
+        """The number of received messages that have not been read yet."""
         return len(self._inbox)
 
     async def receive(self) -> bytes | None:
@@ -135,7 +135,7 @@ class Call:
         return message
 
     def send_nowait(self, *pieces: bytes, end: bool = False) -> None:
-        """Queue a message, in one piece or several, however far behind the peer is."""
+        """Queue one message, given in one or more pieces, without waiting for flow control."""
         first, *others = pieces
         link = self._connection.link
         more = sum(map(len, others))
@@ -145,7 +145,7 @@ class Call:
         self._connection.flush()
 
     async def send(self, *pieces: bytes) -> None:
-        """Queue a message; wait while the peer is far behind. Raises GrpcError if it is gone."""
+        """Queue a message once the backlog allows it. Raises GrpcError if the call ended."""
         link = self._connection.link
         while link.waiting(self.stream) > BACKLOG_BYTES and not self._gone:
             await self._changed.wait()
@@ -158,12 +158,12 @@ class Call:
         return self.finished or self.error is not None or self._connection.closed
 
     def end_sending(self) -> None:
-        """Say that no more messages follow."""
+        """Half-close the call: no more messages will be sent."""
         self._connection.link.data(self.stream, b"", end=True)
         self._connection.flush()
 
     def answer_headers(self) -> None:
-        """Begin the answer, once."""
+        """Send the response headers, unless they have been sent already."""
         if not self._answered:
             self._answered = True
             self._connection.link.headers(
@@ -171,7 +171,7 @@ class Call:
             )
 
     def finish(self, code: Code, text: str = "") -> None:
-        """End the call from the server's side; without an answer begun in one block of headers."""
+        """End the call on the server with a status; trailers-only if no headers were sent."""
         if self.finished:
             return
         self.finished = True
@@ -182,7 +182,7 @@ class Call:
         self._connection.forget(self)
 
     def cancel(self) -> None:
-        """End the call from either side without a word about why."""
+        """Cancel the call, from either side, by resetting its stream."""
         if not self.finished:
             self.finished = True
             self._connection.link.reset(self.stream)

@@ -1,8 +1,8 @@
-"""A gRPC client: one connection to one of several endpoints, dialled when it is needed.
+"""A gRPC client channel: one connection to one of several endpoints, dialled on demand.
 
-When an endpoint cannot be reached, or its connection broke, the next one is tried. What was sent
-is never sent again from here: a ``GrpcError`` says whether the request was surely not received,
-and the caller decides.
+If an endpoint is unreachable or its connection breaks, the next one is tried. The channel never
+retries a request: ``GrpcError.received`` is False if the server certainly did not get it, and the
+caller decides.
 """
 
 import ssl
@@ -30,7 +30,7 @@ Spawn = Callable[..., Any]
 
 @frozen
 class Endpoint:
-    """Where a server is; with ``tls`` its certificate must be for ``host``."""
+    """A server's address; with ``tls``, its certificate must be valid for ``host``."""
 
     host: str
     port: int
@@ -38,7 +38,7 @@ class Endpoint:
 
     @property
     def authority(self) -> str:
-        """Host and port as a URL has them."""
+        """``host:port`` as in a URL, with an IPv6 address in brackets."""
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     def __str__(self) -> str:
@@ -49,7 +49,7 @@ Dial = Callable[[Endpoint], Awaitable[ByteStream]]
 
 
 async def dial_tcp(endpoint: Endpoint) -> ByteStream:
-    """Connect, and shake hands if the endpoint has TLS; raises OSError."""
+    """Open a TCP connection, with a TLS handshake if the endpoint uses TLS. Raises OSError."""
     stream: ByteStream = await connect_tcp(endpoint.host, endpoint.port, guarded=False)
     if endpoint.tls is None:
         return stream
@@ -69,7 +69,7 @@ async def dial_tcp(endpoint: Endpoint) -> ByteStream:
 
 
 async def _abandon(stream: ByteStream) -> None:
-    """Close at once, even when cancelled: nobody else would."""
+    """Close the stream immediately, shielded from cancellation so that it cannot leak."""
     with anyio.CancelScope(shield=True):
         await anyio.aclose_forcefully(stream)
 
@@ -142,7 +142,7 @@ def _timed_out(endpoint: Endpoint, timeout_s: float, *, received: bool) -> GrpcE
 
 
 class Channel:
-    """Calls go over the present connection; ``spawn`` runs it and must not end before its users."""
+    """A client channel with failover. ``spawn`` starts its tasks, which must outlive the calls."""
 
     def __init__(
         self,
@@ -169,13 +169,13 @@ class Channel:
 
     @property
     def endpoint(self) -> Endpoint:
-        """The one that is used, or tried next."""
+        """The endpoint in use, or the one to try next."""
         return self._endpoints[self._preferred]
 
     def move_on(self, failed: str) -> None:
-        """Use the next endpoint for further calls, unless ``failed`` is left already.
+        """Switch to the next endpoint for new calls, if ``failed`` is still the current one.
 
-        Calls at hand go on where they are.
+        Calls in progress stay on their connection.
         """
         if str(self.endpoint) != failed:
             return
@@ -192,9 +192,9 @@ class Channel:
     async def unary(
         self, path: str, request: bytes, timeout_s: float, metadata: Headers | None = None
     ) -> bytes:
-        """Call and return the answer; raises GrpcError, DEADLINE_EXCEEDED after ``timeout_s``.
+        """Make a unary call. Raises GrpcError, with DEADLINE_EXCEEDED after ``timeout_s``.
 
-        ``metadata`` are headers that the call brings besides its own.
+        ``metadata`` holds additional request headers.
         """
         subchannel: Subchannel | None = None
         with anyio.move_on_after(timeout_s) as dialling:
@@ -208,7 +208,7 @@ class Channel:
     async def stream(
         self, path: str, metadata: Headers | None = None
     ) -> AsyncGenerator[Call, None]:
-        """Open a call that streams; leaving the block cancels it."""
+        """Open a streaming call; leaving the block cancels it."""
         call = await (await self.connect()).begin(path, None, metadata)
         try:
             yield call

@@ -39,7 +39,10 @@ _RESET_CODES = {
 
 
 class Connection:
-    """Runs a ``Link`` over a byte stream. ``begun`` and ``ended`` tell a server of its requests."""
+    """Runs a ``Link`` over a byte stream.
+
+    On a server, ``begun`` is called when a request starts and ``ended`` when it is complete.
+    """
 
     def __init__(
         self,
@@ -85,7 +88,7 @@ class Connection:
 
     @property
     def usable(self) -> bool:
-        """Whether a new call may be begun here."""
+        """True if new calls may be started on this connection."""
         return not (self.closed or self.leaving)
 
     def call(self, headers: list[tuple[bytes, bytes]]) -> Call:
@@ -106,20 +109,18 @@ class Connection:
             await self._room.wait()
 
     def forget(self, call: Call) -> None:
-        """Let a finished call go: its stream is free for another, its unread bytes return to the
-        window.
-        """
+        """Remove a finished call, freeing its stream slot and its share of the receive window."""
         self._calls.pop(call.stream, None)
         call.release()
         self._room.notify()
         self.flush()
 
     def flush(self) -> None:
-        """Have the writing task look for output."""
+        """Wake the writer task to send pending output."""
         self._output.notify()
 
     def retire(self) -> None:
-        """Begin no more calls; close when those at hand are over."""
+        """Drain the connection: start no new calls, and close when the open ones have ended."""
         self.leaving = True
         self._retired.set()
 
@@ -175,9 +176,10 @@ class Connection:
         scope.cancel()
 
     async def _keep_alive(self) -> None:
-        """Give up a peer that is silent even when pinged: nothing else ends a cut link.
+        """Send keepalive pings, and close the connection if the peer stays silent.
 
-        A client asks only while calls wait, and soon; a server now and then, for ever.
+        Nothing else detects a dead link. A client pings only while it has open calls; a server
+        always does, at a longer interval.
         """
         interval_s = CLIENT_PING_S if self._client else SERVER_PING_S
         while True:
@@ -194,7 +196,7 @@ class Connection:
                 await anyio.aclose_forcefully(self._stream)
                 return
 
-    # -- what came
+    # -- received events
 
     def _happened(self, happening: Happening) -> None:
         match happening:
@@ -248,7 +250,7 @@ class Connection:
             self._ended(call)
 
     def _refuse(self, call: Call, error: GrpcError) -> None:
-        """What came is no message: the call is over, the connection lives."""
+        """Fail a call that received an invalid message; the connection stays open."""
         call.fail(error)
         if self._client:
             call.cancel()

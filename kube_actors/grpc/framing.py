@@ -1,4 +1,4 @@
-"""Messages in DATA frames: one byte of flags, four of length, the message. And ``grpc-timeout``."""
+"""gRPC message framing (a flags byte, four length bytes, the message) and ``grpc-timeout``."""
 
 from math import ceil
 from struct import Struct
@@ -11,12 +11,12 @@ _TIMEOUT_DIGITS_MAX = 8
 
 
 def framed(message: bytes, *, more: int = 0) -> bytes:
-    """Put the prefix before a message that is not compressed; ``more`` bytes of it follow later."""
+    """Add the length prefix to an uncompressed message, of which ``more`` bytes follow later."""
     return _PREFIX.pack(0, len(message) + more) + message
 
 
 class MessageReader:
-    """Cuts what arrives into messages of at most ``bytes_max``."""
+    """Splits received bytes into gRPC messages of at most ``bytes_max`` bytes."""
 
     __slots__ = ("_buffer", "_bytes_max")
 
@@ -26,11 +26,11 @@ class MessageReader:
 
     @property
     def partial(self) -> bool:
-        """Whether a message has begun and not ended."""
+        """True if an incomplete message is buffered."""
         return bool(self._buffer)
 
     def feed(self, data: bytes) -> list[bytes]:
-        """Return the messages that are whole now; raises GrpcError for what no message can be."""
+        """Add bytes and return the completed messages. Raises GrpcError for bad flags or size."""
         buffer = self._buffer
         # In place: a message of many frames would otherwise be copied once for each of them.
         buffer += data
@@ -63,7 +63,7 @@ def _refused_flags(flags: int) -> GrpcError:
 
 
 def parse_timeout(value: bytes) -> float:
-    """Return a ``grpc-timeout`` in seconds; raises GrpcError when it is none."""
+    """Parse a ``grpc-timeout`` header into seconds. Raises GrpcError if it is malformed."""
     digits, unit = value[:-1], _UNITS_S.get(value[-1:])
     if unit is None or not digits.isdigit() or len(digits) > _TIMEOUT_DIGITS_MAX:
         shown = value.decode("latin-1")
@@ -72,7 +72,7 @@ def parse_timeout(value: bytes) -> float:
 
 
 def format_timeout(timeout_s: float) -> bytes:
-    """Write a ``grpc-timeout`` of at most eight digits, never shorter than asked."""
+    """Format a ``grpc-timeout`` header of at most eight digits, rounding up."""
     for unit, digits in ((b"m", 1e3), (b"S", 1.0)):
         amount = max(1, ceil(timeout_s * digits))
         if amount < 10**_TIMEOUT_DIGITS_MAX:

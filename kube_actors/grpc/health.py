@@ -1,4 +1,4 @@
-"""Asking a server how it is, by gRPC's health checking protocol (``grpc.health.v1``)."""
+"""Client for gRPC's health checking protocol (``grpc.health.v1``)."""
 
 import anyio
 from google.protobuf.message import DecodeError
@@ -16,10 +16,10 @@ _METADATA = [(b"user-agent", b"kube-probe/1.36")]
 
 
 async def check(endpoint: Endpoint, service: str, timeout_s: float, limit: str = "") -> str:
-    """Say what is wrong with a service ("" is the whole server); "" if it serves.
+    """Probe a service ("" means the whole server); return the failure message, or "" if healthy.
 
-    The messages are those of Kubernetes' ``pkg/probe/grpc``; ``limit`` is the timeout as they are
-    to show it. As there, a server that does not listen yet is dialled until the timeout.
+    The messages match Kubernetes' ``pkg/probe/grpc``; ``limit`` is the timeout as shown in them. As
+    in Kubernetes, a server that is not listening yet is redialled until the timeout.
     """
     limit = limit or f"{timeout_s:g}s"
     async with anyio.create_task_group() as tasks:

@@ -1,9 +1,8 @@
-"""One HTTP/2 connection without IO: bytes in, happenings out; frames asked for, bytes out.
+"""A sans-I/O HTTP/2 connection: it turns received bytes into events, and frames into bytes.
 
-Wraps ``h2`` and adds what it leaves to its user: what does not fit the peer's flow-control window
-waits in an outbox per stream, trailers wait behind the data, and windows are opened again as data
-is consumed. Raises ``LinkBroken`` for whatever is no HTTP/2; the bytes of a GOAWAY that says why
-are then in ``take``.
+Wraps ``h2`` and adds flow control: data that exceeds the peer's window waits in a per-stream
+outbox, trailers wait behind the data, and receive windows reopen as data is consumed. A protocol
+error raises ``LinkBroken``; ``data_to_send`` then returns the GOAWAY frame with the reason.
 """
 
 from collections import deque
@@ -40,19 +39,18 @@ _KEPT_SETTINGS_MAX, _TABLE_BYTES = 64, 4096
 STREAM_WINDOW = 1 << 20
 CONNECTION_WINDOW = 16 << 20
 OUTPUT_BYTES = 1 << 20
-"""How much may wait to be written before outboxes are left alone."""
+"""Limit on the bytes moved from the outboxes to the output buffer at a time."""
 CHUNK_BYTES = 16 << 10
-"""What waits is in pieces of a frame's usual size: cutting frames off a whole would copy the rest
-each time."""
+"""Queued data is split into frame-sized chunks, so that taking a frame does not copy the rest."""
 
 
 class LinkBroken(Exception):
-    """The other side does not speak HTTP/2, or not any more; the message says what it did."""
+    """The HTTP/2 connection is unusable, usually because the peer violated the protocol."""
 
 
 @frozen
 class HeadersReceived:
-    """Headers: a request, or the answer to one."""
+    """Event: the headers of a request or a response arrived."""
 
     stream: int
     headers: Headers
@@ -60,7 +58,7 @@ class HeadersReceived:
 
 @frozen
 class Arrived:
-    """Data; ``weight`` is what it takes of the windows until ``Link.consumed``."""
+    """Event: data arrived. It uses ``weight`` bytes of the windows until ``Link.consumed``."""
 
     stream: int
     data: bytes
@@ -69,7 +67,7 @@ class Arrived:
 
 @frozen
 class Trailed:
-    """A call of ours was ended by its trailers (grpc-status and its text are among them)."""
+    """Event: the trailers that end a call arrived, including ``grpc-status``."""
 
     stream: int
     headers: Headers
@@ -77,14 +75,14 @@ class Trailed:
 
 @frozen
 class Ended:
-    """The other side sends no more on this stream."""
+    """Event: the peer has finished sending on this stream."""
 
     stream: int
 
 
 @frozen
 class WasReset:
-    """The stream is gone; ``code`` is an HTTP/2 error code."""
+    """Event: the stream was reset with the HTTP/2 error ``code``."""
 
     stream: int
     code: int
@@ -92,7 +90,7 @@ class WasReset:
 
 @frozen
 class GoAwayReceived:
-    """GOAWAY: streams above ``last_stream`` were not and will not be looked at."""
+    """Event: GOAWAY arrived; the peer will not process streams above ``last_stream``."""
 
     last_stream: int
     code: int
@@ -110,7 +108,7 @@ Happening = (
 
 @define(eq=False)
 class _Outbox:
-    """What waits for the peer's window; ``trailers`` end the stream, so does ``end``."""
+    """Data waiting for the peer's window, followed by ``trailers`` or END_STREAM (``end``)."""
 
     chunks: deque[bytes]
     waiting: int = 0
@@ -119,7 +117,10 @@ class _Outbox:
 
 
 class _Trimming(Decoder):
-    """Go's clients send values with spaces around them, for which ``h2`` would end the link."""
+    """HPACK decoder that strips the spaces Go's clients send around values.
+
+    ``h2`` would close the connection for them.
+    """
 
     def decode(self, data: bytes, raw: bool = False) -> Iterable[HeaderTuple]:
         return [
@@ -140,7 +141,7 @@ class _Draining(H2Connection):
 
 
 class Link:
-    """One side of a connection; ``window`` is how many bytes of a stream may come unasked."""
+    """One side of an HTTP/2 connection; ``window`` is each stream's receive window in bytes."""
 
     def __init__(
         self, *, client: bool, streams_max: int = 1000, window: int = STREAM_WINDOW
@@ -165,10 +166,10 @@ class Link:
         self._h2.initiate_connection()
         self._h2.increment_flow_control_window(CONNECTION_WINDOW - 65535)
 
-    # -- what came
+    # -- receiving
 
     def receive(self, data: bytes) -> list[Happening]:
-        """Take bytes of the peer; raises LinkBroken."""
+        """Process bytes from the peer and return the resulting events. Raises LinkBroken."""
         try:
             events = self._h2.receive_data(data)
         except (H2Error, HPACKError, HyperframeError, ValueError, IndexError) as error:
@@ -201,7 +202,7 @@ class Link:
         return found
 
     def _judge_settings(self, changed: RemoteSettingsChanged) -> None:
-        """``h2`` keeps each setting that it does not know, and ``hpack`` each size of its table."""
+        """Bound memory use: ``h2`` keeps every unknown setting, and ``hpack`` every table size."""
         self._kept_settings += sum(code not in _HARMLESS for code in changed.changed_settings)
         if self._kept_settings > _KEPT_SETTINGS_MAX:
             raise LinkBroken("too many settings")
@@ -209,14 +210,14 @@ class Link:
             self._h2.encoder.header_table_size = _TABLE_BYTES
 
     def consumed(self, stream: int, weight: int) -> None:
-        """Open the windows again by what was taken; a stream that is gone needs no window."""
+        """Reopen the receive windows by ``weight`` consumed bytes; ignore a closed stream."""
         if weight:
             try:
                 self._h2.acknowledge_received_data(weight, stream)
             except (StreamClosedError, NoSuchStreamError):
                 return
 
-    # -- what goes
+    # -- sending
 
     def open(self, headers: Headers) -> int:
         """Begin a request; raises LinkBroken when no further stream can be opened."""
@@ -272,14 +273,13 @@ class Link:
             return
 
     def leave(self, stream: int) -> None:
-        """Reset a stream that the other side has ended, unless this side has too: the half that
-        is left would count as open as long as the connection lives."""
+        """Reset a half-closed stream, which would otherwise count as open forever."""
         known = self._h2.streams.get(stream)
         if known is not None and not known.closed:
             self.reset(stream, ErrorCodes.NO_ERROR)
 
     def ping(self) -> None:
-        """Ask for a sign of life; a ``PingAcknowledged`` follows (RFC 9113, 6.7)."""
+        """Send a PING, which the peer's ``PingAcknowledged`` answers (RFC 9113, 6.7)."""
         try:
             self._h2.ping(b"alive??\0")
         except H2Error:
@@ -287,7 +287,7 @@ class Link:
             return
 
     def close(self, code: ErrorCodes = ErrorCodes.NO_ERROR) -> None:
-        """Say GOAWAY."""
+        """Send GOAWAY."""
         try:
             self._h2.close_connection(code)
         except H2Error:
@@ -300,7 +300,7 @@ class Link:
 
     @property
     def streams_left(self) -> bool:
-        """Whether the peer lets us open another stream now."""
+        """True if the peer's concurrency limit allows opening another stream."""
         allowed = self._h2.remote_settings.max_concurrent_streams
         return self._h2.open_outbound_streams < allowed
 
@@ -312,7 +312,7 @@ class Link:
         return data
 
     def _pump(self) -> None:
-        """Move what waits into the windows, a frame of each stream in turn."""
+        """Send queued data as the windows allow, one frame per stream in round-robin order."""
         moved = True
         budget = OUTPUT_BYTES
         while moved and self._outboxes and budget > 0:

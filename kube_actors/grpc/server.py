@@ -1,8 +1,7 @@
-"""A gRPC server: finds the method of each request, runs it in a task, answers with its outcome.
+"""A gRPC server: routes each request to its method and runs the handler in its own task.
 
-A connection that speaks no HTTP/2, a message that cannot be read or a handler that fails costs
-that connection or that call; everybody else is served on. Leaving early (a reset, a deadline, a
-closed connection) cancels the handler.
+A protocol error, an unparsable message or a failing handler affects only that connection or call. A
+stream reset, an expired deadline or a closed connection cancels the handler.
 """
 
 import logging
@@ -31,22 +30,22 @@ _log = logging.getLogger(__name__)
 
 
 class Parsed(Protocol):
-    """A protobuf message, as far as a method's answer is concerned."""
+    """A response message: anything with protobuf's ``SerializeToString``."""
 
     def SerializeToString(self) -> bytes:  # noqa: N802
         """Return its bytes."""
 
 
 class Parser(Protocol):
-    """A protobuf message class, as far as a method's request is concerned."""
+    """A request parser: anything with protobuf's ``FromString``."""
 
     def FromString(self, data: bytes) -> Any:  # noqa: N802
-        """Parse bytes; raises protobuf's DecodeError for what is no such message."""
+        """Parse a message; raise an exception if ``data`` is not a valid encoding."""
 
 
 @frozen
 class Peer:
-    """Who calls: the headers of the call, and the common name of a certificate that was shown."""
+    """The caller: its request headers, and the common name of its client certificate, if any."""
 
     headers: Headers = field(default=(), repr=False)
     certified: str = ""
@@ -54,7 +53,7 @@ class Peer:
 
 @frozen
 class Unary:
-    """One request, one answer."""
+    """A unary method: its request parser and its handler."""
 
     request: Parser
     handler: Callable[[Any, Peer], Awaitable[Parsed]]
@@ -62,7 +61,7 @@ class Unary:
 
 @frozen
 class Streaming:
-    """Requests as they come, answers through ``send``; ends when the handler returns."""
+    """A streaming method: its request parser and its handler, whose return ends the call."""
 
     request: Parser
     handler: "Callable[[AsyncIterator[Any], ResponseWriter, Peer], Awaitable[None]]"
@@ -83,7 +82,7 @@ Translate = Callable[[Exception], GrpcError | None]
 
 
 class Guard(Protocol):
-    """Runs the handler of a call with these headers, or raises; ``lasting`` for a stream."""
+    """Interceptor that runs a call's handler or rejects it; ``lasting`` is True for streams."""
 
     async def __call__(
         self, headers: Headers, handler: Callable[[], Awaitable[None]], *, lasting: bool
@@ -97,10 +96,10 @@ async def _unguarded(
 
 
 class ResponseSink(Protocol):
-    """Where the responses of a streaming call go: a ``Call``, or a gateway's client."""
+    """Destination of a streaming call's responses: a ``Call``, or a JSON gateway client."""
 
     def answer_headers(self) -> None:
-        """Begin the response, once."""
+        """Send the response headers, unless they have been sent already."""
 
     async def send(self, *pieces: bytes) -> None:
         """Send one serialized message."""
@@ -111,25 +110,26 @@ Http1 = Callable[[ByteStream], Awaitable[None]]
 
 
 class ResponseWriter:
-    """The answers of a streaming call."""
+    """Sends the responses of a streaming call."""
 
     def __init__(self, call: ResponseSink) -> None:
         self._call = call
 
     async def send(self, answer: Parsed) -> None:
-        """Send one; waits while the reader is far behind."""
+        """Send one response, waiting if the client is too far behind."""
         await self.send_pieces([answer.SerializeToString()])
 
     async def send_pieces(self, pieces: Sequence[bytes]) -> None:
-        """Send one that is already bytes, in pieces that need not be copied together."""
+        """Send one serialized response, given in pieces to avoid concatenating them."""
         self._call.answer_headers()
         await self._call.send(*pieces)
 
 
 class GrpcServer:
-    """Serves ``methods`` by their paths. ``translate`` names the failures handlers may raise.
+    """A gRPC server for ``methods``, which are keyed by path.
 
-    ``guard`` runs each handler and may refuse to.
+    ``translate`` converts a handler's expected exceptions to ``GrpcError``. ``guard`` wraps each
+    handler and may reject the call.
     """
 
     def __init__(
@@ -160,11 +160,10 @@ class GrpcServer:
     ) -> None:
         """Serve every connection that ``listener`` accepts, until cancelled.
 
-        With ``tls`` that asks for certificates, ``admits`` says whose connections are served.
-        With ``http1`` the port is shared: the first bytes of a connection decide who serves it.
-
-        Whoever comes when there are ``connections_max`` already is hung up on: each of them may
-        have a thousand streams open, and others shall be served on.
+        If ``tls`` requires client certificates, ``admits`` decides which ones are accepted. With
+        ``http1``, connections that do not start with HTTP/2's preface are passed to it. Connections
+        beyond ``connections_max`` are closed immediately to protect the existing ones, each of
+        which may have a thousand streams open.
         """
 
         async def handle(stream: ByteStream) -> None:
@@ -227,9 +226,9 @@ class GrpcServer:
             )
 
     async def serve_connection(self, stream: ByteStream, certified: str = "") -> None:
-        """Serve one connection until it ends; says GOAWAY when cancelled.
+        """Serve one connection until it ends; send GOAWAY when cancelled.
 
-        ``certified`` is the common name of the certificate that the client has shown.
+        ``certified`` is the common name of the client's certificate.
         """
         async with anyio.create_task_group() as calls:
             served = _Served(self, calls, certified)
@@ -246,7 +245,7 @@ class GrpcServer:
                 calls.cancel_scope.cancel()
 
     def method(self, call: Call) -> Unary | Streaming:
-        """Find what a request is for; raises GrpcError."""
+        """Validate a call's headers and return the method for its path. Raises GrpcError."""
         headers = dict(call.headers)
         if headers.get(b":method") != b"POST":
             raise GrpcError(Code.INTERNAL, "a gRPC request is a POST")
@@ -259,7 +258,7 @@ class GrpcServer:
         return found
 
     async def run(self, call: Call, method: Unary | Streaming, certified: str) -> None:
-        """Run a handler and say how it ended."""
+        """Run a call's handler and send the final status."""
         peer = Peer(call.headers, certified)
         handle: Callable[[], Awaitable[None]]
         if isinstance(method, Unary):
@@ -339,7 +338,7 @@ class _Served:
 
 
 class _Requests:
-    """The requests of a streaming call. No generator: whoever stops early leaves nothing to end."""
+    """Iterator over a streaming call's requests. Unlike a generator, it needs no closing."""
 
     def __init__(self, call: Call, parser: Parser) -> None:
         self._call = call

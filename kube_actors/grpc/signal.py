@@ -1,10 +1,10 @@
-"""A condition that one task waits for and others bring about, again and again."""
+"""A reusable wake-up signal, like a condition variable without a lock."""
 
 import anyio
 
 
 class Signal:
-    """``wait`` returns at the next ``notify``; who waits looks again whether it holds."""
+    """Wakes waiting tasks at the next ``notify``; they must then recheck their condition."""
 
     __slots__ = ("_event",)
 
@@ -12,13 +12,13 @@ class Signal:
         self._event: anyio.Event | None = None
 
     def notify(self) -> None:
-        """Wake the task that waits, if there is one; what nobody waits for is not remembered."""
+        """Wake the waiting tasks; if there are none, the notification is lost."""
         event, self._event = self._event, None
         if event is not None:
             event.set()
 
     async def wait(self) -> None:
-        """Wait for the next ``notify``; look at the condition before, it may be true already."""
+        """Wait for the next ``notify``. Check the condition first: it may already be true."""
         if self._event is None:
             self._event = anyio.Event()
         await self._event.wait()

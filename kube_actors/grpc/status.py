@@ -28,9 +28,9 @@ class Code(IntEnum):
 
 
 class GrpcError(Exception):
-    """A call ended with another code than OK.
+    """A call ended with a status other than OK.
 
-    ``received`` is False when the server surely never acted upon the request.
+    ``received`` is False if the server certainly did not act on the request.
     """
 
     def __init__(self, code: Code, text: str, *, received: bool = True) -> None:
@@ -65,7 +65,7 @@ def quote_text(text: str) -> bytes:
 
 
 def unquote_text(value: bytes) -> str:
-    """Decode a grpc-message: percent-encoded UTF-8; what is no UTF-8 is replaced, never refused."""
+    """Decode a percent-encoded ``grpc-message``, replacing invalid UTF-8."""
     return unquote_to_bytes(value).decode("utf-8", "replace")
 
 
@@ -78,7 +78,7 @@ def trailers_of(code: Code, text: str = "") -> Headers:
 
 
 def read_trailers(headers: Iterable[tuple[bytes, bytes]]) -> GrpcError | None:
-    """Return why a call failed, None if it did not; a missing status is a failure too."""
+    """Return the error in a call's trailers, or None for OK; a missing status is an error."""
     code: Code | None = None
     text = ""
     http = 200

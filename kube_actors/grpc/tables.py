@@ -32,7 +32,7 @@ def _files(table: str) -> list[FileDescriptorProto]:
             files.append(_file(words[1], files))
         elif words[0] == "enum":
             enum = files[-1].enum_type.add(name=words[1])
-            # Values of enums in one package share its names: each gets its enum's in front.
+            # Enum values share their package's namespace, so prefix each with its enum's name.
             for number, value in enumerate(words[2:]):
                 enum.value.add(name=f"{words[1]}_{value}", number=number)
         elif words[0] == "message":
@@ -52,7 +52,7 @@ def _file(package: str, before: list[FileDescriptorProto]) -> FileDescriptorProt
 
 
 def _add_field(package: str, message: Any, words: list[str]) -> None:
-    """A line is ``name number type``, then ``repeated`` or the name of its oneof."""
+    """Add the field of one table line: ``name number type [repeated | oneof's name]``."""
     name, number, kind, *rest = words
     field = message.field.add(name=name, number=int(number))
     field.label = FieldDescriptorProto.LABEL_OPTIONAL
@@ -99,5 +99,8 @@ class _Messages:
 
 
 def messages_of(table: str) -> Any:
-    """Return its classes as attributes; their pool is their own, so no other library's collide."""
+    """Build a table's message classes, and return an object that has them as attributes.
+
+    They use a private descriptor pool, so they cannot collide with another library's.
+    """
     return _Messages(_build(table))

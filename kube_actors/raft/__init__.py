@@ -1,19 +1,19 @@
 """The Raft consensus algorithm as a synchronous state machine without I/O.
 
-A ``Raft`` is one member. It is stepped with messages, ticked by whoever owns the clock, asked to
-``propose`` and to ``read_index``; what it wants done comes out of ``ready()``. This package opens
-no socket and no file, reads no clock and draws no random number that it was not given. Names are
-those of Ongaro's paper and thesis.
+A ``Raft`` is one member. The caller feeds it messages (``step``), clock ticks (``tick``) and
+requests (``propose``, ``read_index``), and performs the work that ``ready()`` returns. This package
+opens no sockets or files, reads no clock, and uses only the random source it is given. Names follow
+Ongaro's paper and thesis.
 
 The driving loop::
 
     while raft.has_ready():
         ready = raft.ready()
-        send(ready.messages)                          # may leave before the write
+        send(ready.messages)                          # may be sent before the write
         disk.write(ready.snapshot, ready.entries, ready.hard_state)
         if ready.must_sync:
             disk.sync()
-        send(ready.messages_after_persist)            # only now: they promise what was written
+        send(ready.messages_after_persist)            # only now: they depend on the write
         if ready.snapshot is not None:
             machine.restore(ready.snapshot)
         for entry in ready.committed_entries:         # NORMAL with b"" data: skip it
@@ -21,23 +21,23 @@ The driving loop::
         answer(ready.read_states)                     # each once applied_index >= its index
         raft.advance(ready)
 
-What the caller owes:
+The caller's obligations:
 
-- Write in the order of the Readys; ``entries`` replace whatever the disk holds from the first
-  one's index on; a ``snapshot`` replaces the whole log. An fsync that fails ends the member.
-- ``messages`` may leave at once. ``messages_after_persist`` of a Ready leave after that Ready
-  **and every one before it** is durable (if none of those has ``must_sync``: at once).
+- Write Readys in order. ``entries`` overwrite the log on disk from the first one's index on; a
+  ``snapshot`` replaces the whole log. Stop the member if an fsync fails.
+- ``messages`` may be sent immediately. Send ``messages_after_persist`` only after that Ready
+  **and every one before it** is durable (immediately, if none of them has ``must_sync``).
 - ``step``, ``tick``, ``propose`` and ``read_index`` may be called at any time, also while a
   write is in flight. So may ``ready()``: several Readys may be in flight, and one fsync may
-  cover them all. ``advance(r)`` acknowledges ``r`` and all before it, in order: durable, sent
-  and applied. The leader counts its own copy, and entries become committed_entries, only then.
-- Messages may be lost, duplicated, delayed and reordered at will; they must not be changed. One
-  that no member can have sent is refused with ``UnknownMessage``, and life goes on.
-- A restarted member is a new ``Raft`` from the durable hard state, snapshot and entries; the
-  state machine restarts from the snapshot, later entries are handed out again.
+  cover them all. ``advance(r)`` acknowledges ``r`` and all before it, in order, as durable, sent
+  and applied. Only then does the leader count its own copy, and can entries be delivered.
+- Messages may be lost, duplicated, delayed and reordered, but not altered. An invalid message
+  raises ``UnknownMessage``, which is not fatal.
+- To restart a member, create a new ``Raft`` from the durable hard state, snapshot and entries.
+  Restore the state machine from the snapshot; later entries are delivered again.
 - ``SafetyViolation`` and ``CorruptState`` are fatal: stop the member.
 
-Founding, and what may be asked::
+Creating a member, and its main methods::
 
     Raft(RaftConfig(id=1), random=Random(seed), members=(1, 2, 3),
          hard_state=None, snapshot=None, entries=())
@@ -50,23 +50,22 @@ Founding, and what may be asked::
     raft.compact(Snapshot(raft.snapshot_metadata(), data), keep_entries=5000)
     raft.status() -> Status                     # and .term .role .leader .commit_index …
 
-Every member of a new group is given the same ``members``; one that joins later is given none and
-is added by a change, best as a learner first. A group of one commits alone.
+Give every member of a new group the same ``members``. A member that joins later gets none and is
+added by a membership change, preferably as a learner first. A group of one commits on its own.
 
-Beside the algorithm, each as pure as it and of use alone:
+Optional features, also free of I/O:
 
-- **Lease reads.** ``RaftConfig(read_only=ReadOnly.LEASE, lease_drift=1)`` at all members: a read
-  costs no message while the leader is sure that nobody else leads (``lease``). The caller owes
-  ticks that keep time: ``lease_drift`` bounds how far two members' ticks may run apart.
-- **Snapshots in chunks.** Not to send an ``InstallSnapshot`` whole, give it to a
-  ``SnapshotSending`` and let a ``SnapshotReceiving`` put it together at the other end: resumed
-  after a loss, within windows, verified before it is stepped in.
+- **Lease reads.** With ``RaftConfig(read_only=ReadOnly.LEASE, lease_drift=1)`` on all members, a
+  read needs no messages while the leader's lease is valid (see ``lease``). Ticks must then follow
+  real time: ``lease_drift`` bounds how far two members' ticks may drift apart.
+- **Chunked snapshots.** ``SnapshotSending`` splits an ``InstallSnapshot`` into chunks and
+  ``SnapshotReceiving`` reassembles it, with resumption, flow control and checksum verification.
 - **Client sessions.** ``Sessions``, inside the caller's state machine, applies each
-  ``ClientRequest`` once however often it is in the log.
+  ``ClientRequest`` once, even if it is in the log several times.
 
-There are no witness members. One that votes and keeps no log must still vote as if it had the log
-that it acknowledged, so it would persist (index, term) in place of entries, never lead, and never
-be read from: a second kind of log and of member under every rule here, for the price of one disk.
+Witness members (voters without a log) are not supported. A witness would have to persist (index,
+term) instead of entries, and never lead or serve reads. That would add a second kind of log and of
+member to every rule, to save one disk.
 """
 
 from typing import TYPE_CHECKING

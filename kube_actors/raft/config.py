@@ -18,8 +18,11 @@ def _positive(_: object, attribute: "Attribute[Any]", value: int) -> None:
 
 
 class ReadOnly(Enum):
-    """SAFE: a linearizable read costs a round of heartbeats, many reads share one (thesis 6.4).
-    LEASE: none while the leader's lease is certain (thesis 6.4.1), otherwise as SAFE."""
+    """How linearizable reads are served.
+
+    SAFE: a read waits for a round of heartbeats, which many reads share (thesis 6.4). LEASE: no
+    round is needed while the leader's lease is valid (thesis 6.4.1); otherwise like SAFE.
+    """
 
     SAFE = "safe"
     LEASE = "lease"
@@ -28,20 +31,37 @@ class ReadOnly(Enum):
 @accepts_old_fields
 @frozen(kw_only=True)
 class RaftConfig:
-    """Validated on construction; raises ValueError naming the field.
+    """Settings of one Raft member.
 
-    ``election_ticks``: a follower campaigns after this many ticks without a leader, up to twice
-    as many (drawn anew each time). ``snapshot_resend_ticks``: how long an unanswered snapshot is
-    waited for, 0 means ten election timeouts. ``uncommitted_bytes_max`` limits what the leader
-    accepts before it commits; one entry always passes. ``forward_proposals``: whether a follower
-    passes proposals on to the leader or refuses them. ``step_down_on_removal``: whether a leader
-    that the committed configuration drops or makes a learner stops leading. ``broadcast_commits``:
-    whether a leader sends every commit at once, in a message of its own if need be; else it goes
-    with the next append or heartbeat, unless ``Raft.tell_commit`` is called.
+    Args:
+        id: This member's ID, at least 1.
+        election_ticks: A follower campaigns after a random timeout of between this many ticks and
+            twice as many without hearing from a leader.
+        heartbeat_ticks: Interval between the leader's heartbeats; less than ``election_ticks``.
+        pre_vote: Run a pre-vote before each election (thesis 9.6).
+        check_quorum: A leader steps down if it has not heard from a quorum for an election timeout,
+            and a voter that recently heard from a leader ignores candidates.
+        forward_proposals: A follower forwards proposals to the leader instead of rejecting them.
+        step_down_on_removal: A leader steps down once its removal or demotion is committed.
+        broadcast_commits: The leader sends each new commit index immediately, in a separate message
+            if necessary. If False, the index goes with the next append or heartbeat, unless
+            ``Raft.tell_commit`` is called.
+        message_bytes_max: Size limit of the entries in one append; at least one entry is sent.
+        inflight_messages_max: Limit on unacknowledged appends per follower.
+        inflight_bytes_max: Limit on unacknowledged bytes per follower.
+        uncommitted_bytes_max: The leader drops proposals that would exceed this many uncommitted
+            bytes. A proposal is always accepted when nothing is uncommitted.
+        committed_bytes_max: Size limit of the committed entries in one ``Ready``.
+        snapshot_resend_ticks: How long to wait for a snapshot to be acknowledged; 0 means ten
+            election timeouts.
+        promote_lag_max: A learner that lags by more entries than this cannot be promoted.
+        read_only: How linearizable reads are served. Must be the same on all members.
+        lease_drift: Bound, in ticks, on the drift between two members' clocks within one election
+            timeout. Process pauses count as drift: after a pause, call ``tick`` for the elapsed
+            time before any other method.
 
-    ``read_only`` must be the same at all members. ``lease_drift`` bounds, in ticks, how far the
-    clocks of two members may run apart within one election timeout, pauses of a process counted:
-    who was stopped must tick for the time gone by before it asks or steps anything.
+    Raises:
+        ValueError: A setting is invalid; the message names it.
     """
 
     id: int = field(validator=_positive)
@@ -85,5 +105,5 @@ class RaftConfig:
 
     @property
     def snapshot_wait_ticks(self) -> int:
-        """Give up on an unanswered snapshot after so many ticks, then probe and send it again."""
+        """Ticks to wait for a snapshot's acknowledgement before probing and resending it."""
         return self.snapshot_resend_ticks or 10 * self.election_ticks

@@ -10,7 +10,7 @@ from enum import StrEnum
 
 
 class RaftError(Exception):
-    """The root of every error that this package raises on purpose."""
+    """Base class of the exceptions of this package."""
 
 
 class DropReason(StrEnum):
@@ -27,7 +27,7 @@ class DropReason(StrEnum):
 
 
 class ProposalDropped(RaftError):
-    """The proposal did not enter the log of this member and will never commit because of it."""
+    """The proposal was neither appended nor forwarded, so this attempt can never commit."""
 
     def __init__(self, reason: DropReason) -> None:
         super().__init__(f"proposal dropped: {reason.value}")
@@ -35,7 +35,7 @@ class ProposalDropped(RaftError):
 
 
 class ReadDropped(RaftError):
-    """The read index was not asked for; no read state will follow."""
+    """The read index request was dropped; no ``ReadState`` will follow."""
 
     def __init__(self, reason: DropReason) -> None:
         super().__init__(f"read dropped: {reason.value}")
@@ -51,7 +51,7 @@ class TransferRejected(RaftError):
 
 
 class LogCompacted(RaftError):
-    """``index`` is older than the first entry that is kept."""
+    """The entry at ``index`` has been compacted out of the log."""
 
     def __init__(self, index: int, first_index: int) -> None:
         super().__init__(f"entry {index} is compacted, the log begins at {first_index}")
@@ -73,15 +73,15 @@ class InvalidChange(RaftError, ValueError):
 
 
 class UnknownMessage(RaftError, TypeError):
-    """``step`` was given something that is not a Raft message for this member."""
+    """``step`` received something that is not a valid Raft message for this member."""
 
 
 class BadChunk(RaftError, ValueError):
-    """A chunk of a snapshot, or the answer to one, contradicts itself or its transfer."""
+    """A snapshot chunk or chunk reply is malformed or does not match its transfer."""
 
 
 class SessionUnknown(RaftError, LookupError):
-    """The session was never opened or is gone: whether the request was applied is unknown."""
+    """The session does not exist (any more); an earlier attempt may or may not have applied."""
 
     def __init__(self, session: int) -> None:
         super().__init__(f"session {session} is not known: open a new one")
@@ -110,7 +110,7 @@ class BadSessions(RaftError, ValueError):
 
 
 class CorruptState(RaftError):
-    """What was recovered from disk contradicts itself; starting from it could lose data."""
+    """The state recovered from disk is inconsistent; starting from it could lose data."""
 
 
 class SafetyViolation(RaftError):

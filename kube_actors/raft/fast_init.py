@@ -1,9 +1,10 @@
-"""Frozen attrs classes with slots that are as cheap to make as ones that can be changed.
+"""A faster ``__init__`` for frozen attrs classes with slots.
 
-The ``__init__`` that attrs writes for a frozen class calls ``object.__setattr__`` once per field.
-Messages and Readys are made by the hundred thousand, so ``with_fast_init`` writes another: the new
-object is of a twin class without the guard while its fields are stored, and of its own class from
-then on. Nobody else can hold it in between. Everything but ``__init__`` stays as attrs made it.
+The ``__init__`` that attrs generates for a frozen class calls ``object.__setattr__`` once per
+field, which is slow for messages and Readys that are created by the hundred thousand.
+``with_fast_init`` generates one that switches the new object to a mutable subclass, assigns the
+fields, and switches it back. No other code can see the object in between. Only ``__init__`` is
+replaced.
 """
 
 from typing import Any, Final, TypeVar
@@ -16,10 +17,10 @@ _SET_CLASS: Final = vars(object)["__class__"].__set__
 
 
 def with_fast_init(cls: C) -> C:
-    """Give a frozen attrs class with slots a quick ``__init__`` of the same signature.
+    """Give a frozen attrs class with slots a faster ``__init__`` with the same signature.
 
-    Worth it from four fields on. Raises TypeError for a class whose fields need more than to be
-    stored (a converter, a validator, a default that is made anew), or that has a base.
+    Pays off for four or more fields. Raises TypeError if the class has a base class or a post-init
+    hook, or if a field needs more than assignment (a converter, a validator, a default factory).
     """
     fields = attrs.fields(cls)
     names: dict[str, Any] = {"set_class": _SET_CLASS, "own": cls}

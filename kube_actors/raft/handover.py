@@ -15,7 +15,7 @@ from kube_actors.raft.state import RaftState
 
 
 def has_ready(state: RaftState) -> bool:
-    """Say whether there is anything to hand out."""
+    """Check whether the next ``Ready`` would contain any work."""
     log = state.log
     hard, soft = state.given_hard, state.given_soft
     return bool(
@@ -35,7 +35,7 @@ def has_ready(state: RaftState) -> bool:
 
 
 def take_ready(state: RaftState, number: int) -> Ready:
-    """Hand out everything that is to be done."""
+    """Collect all pending work into a ``Ready``."""
     log = state.log
     if state.dirty:
         _flush(state)
@@ -99,7 +99,7 @@ def _take_committed(state: RaftState) -> Sequence[Entry]:
 
 
 def acknowledge(state: RaftState, number: int) -> None:
-    """Take in that every Ready up to ``number`` is durable, sent and applied."""
+    """Record that every Ready up to ``number`` is durable, sent and applied."""
     log = state.log
     in_flight = log.in_flight
     while in_flight and in_flight[0].number <= number:

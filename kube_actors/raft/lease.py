@@ -1,12 +1,13 @@
-"""Reads under the leader's lease (thesis 6.4.1), which trusts clocks within a stated bound.
+"""Leader lease for reads (thesis 6.4.1), which assumes that clock drift is bounded.
 
-A voter that hears from a leader promises by it to vote for nobody else for an election timeout. A
-leader whose heartbeat was answered by a quorum therefore leads alone until that timeout, counted
-from when the heartbeat was *sent*, has passed on the fastest clock of them. One tick is lost to
-each side's granularity, ``lease_drift`` ticks to the clocks. Where anything is uncertain there is
-no lease and reads go by heartbeat rounds: before a commit in the own term, without check_quorum,
-without a quorum's recent answers, and for good once a transfer began, since its TimeoutNow makes
-voters break the promise and may arrive whenever it likes.
+A voter that hears from a leader promises not to vote for anyone else for one election timeout. So
+once a quorum has acknowledged a heartbeat, no other leader can be elected until that timeout,
+counted from when the heartbeat was *sent*, has passed on the fastest of their clocks. The lease is
+shortened by one tick on each side for granularity, and by ``lease_drift`` ticks for drift.
+
+There is no lease, and reads fall back to heartbeat rounds, before the leader has committed in its
+term, without check_quorum, and without recent replies from a quorum. A leadership transfer ends the
+lease for the rest of the term: its TimeoutNow overrides the voters' promise and may arrive late.
 """
 
 from collections import deque
@@ -18,11 +19,13 @@ from kube_actors.raft.config import RaftConfig, ReadOnly
 
 @define
 class Lease:
-    """``sent``: (round, tick) of heartbeat rounds that may still count. ``held``: by member, the
-    tick at which the newest round that it answered was sent. ``broken``: not in this term again.
+    """Lease state of one member, both as a leader and as a voter.
 
-    ``promise_tick``: a voter's side, when a leader was last heard. It outlives changes of term,
-    and a member that restarts promises anew: it may have promised just before.
+    ``sent``: (round, tick) of the heartbeat rounds that are recent enough to count. ``held``: for
+    each member, the tick at which the newest round it acknowledged was sent. ``broken``: no lease
+    for the rest of this term. ``promise_tick``: when this voter last heard from a leader. It
+    survives term changes, and a restart renews it, because the member may have promised just
+    before.
     """
 
     promise_tick: int
@@ -31,7 +34,7 @@ class Lease:
     broken: bool = False
 
     def clear(self) -> None:
-        """Drop what a leader held, at a change of role; what it promised as a voter stays."""
+        """Reset the leader's lease state on a role change; keep the promise made as a voter."""
         self.sent.clear()
         self.held.clear()
         self.broken = False
@@ -43,25 +46,25 @@ class Lease:
         self.sent.append((number, tick))
 
     def answered(self, member: int, number: int) -> None:
-        """Take note that ``member`` promised on the heartbeat of this round."""
+        """Record that ``member`` acknowledged heartbeat round ``number``."""
         for sent, tick in self.sent:
             if sent == number:
                 self.held[member] = max(tick, self.held.get(member, tick))
 
     def holders(self, tick: int, config: RaftConfig) -> list[int]:
-        """List the members whose promise surely still binds them."""
+        """List the members whose promise not to vote for another leader is still valid."""
         if self.broken or config.read_only is not ReadOnly.LEASE or not config.check_quorum:
             return []
         ticks = lease_ticks(config)
         return [member for member, sent in self.held.items() if tick - sent <= ticks]
 
     def promises(self, tick: int, config: RaftConfig) -> bool:
-        """Say whether this member may not help to elect anyone yet."""
+        """Check whether this member's promise to a leader still forbids it to vote or campaign."""
         return (
             config.read_only is ReadOnly.LEASE and tick - self.promise_tick < config.election_ticks
         )
 
 
 def lease_ticks(config: RaftConfig) -> int:
-    """Return for how many ticks after a heartbeat was sent its answer is a lease."""
+    """Return the lease duration in ticks, counted from when the heartbeat was sent."""
     return config.election_ticks - 2 - config.lease_drift

@@ -1,11 +1,11 @@
-"""The replicated log of one member, in memory: what follows the last compaction.
+"""The in-memory Raft log of one member, holding the entries since the last compaction.
 
-Four marks move through it, always in this order: ``applied`` (the caller said so) ≤ ``delivered``
-(handed out to be applied) ≤ ``committed`` ≤ ``last_index``; and beside them ``persisted`` (the
-caller said that it is on disk) ≤ ``written`` (handed out to be written) ≤ ``last_index``. Nothing
-is delivered before it is both committed and persisted here. Writes may be in flight while the log
-grows or is truncated: a mark is pulled back at once by a truncation, and an acknowledgement of an
-older write can never move it over entries that have been replaced since.
+Its indexes always satisfy ``applied`` (acknowledged by the caller) ≤ ``delivered`` (returned for
+applying) ≤ ``committed`` ≤ ``last_index``, and ``persisted`` (acknowledged as on disk) ≤
+``written`` (returned for writing) ≤ ``last_index``. An entry is delivered only when it is both
+committed and persisted locally. The log may grow or be truncated while writes are in flight:
+truncation lowers the indexes immediately, and acknowledging an older write never marks entries as
+persisted that have been replaced since.
 """
 
 from bisect import bisect_right
@@ -22,12 +22,12 @@ ENTRY_OVERHEAD_BYTES: Final = 16
 
 
 class LogStorage(Protocol):
-    """What one member reads of its log to bring another up to date, and ``Raft.log`` shows.
+    """Read-only interface of the log, used for replication and exposed as ``Raft.log``.
 
-    ``MemoryLog`` is the only one: a member holds in memory whatever follows its last compaction,
-    and reads its disk only to start. How much that is, is the caller's: ``Raft.compact`` with
-    ``keep_entries``. ``first_index`` is one after the last compacted entry, also when the log is
-    empty; ``snapshot`` replaces everything before it and perhaps more.
+    ``MemoryLog`` is the only implementation: a member keeps all entries since its last compaction
+    in memory and reads its disk only at startup. The caller controls the size with ``Raft.compact``
+    and ``keep_entries``. ``first_index`` follows the last compacted entry, even if the log is
+    empty; ``snapshot`` covers at least all entries before it.
     """
 
     snapshot: Snapshot
@@ -43,13 +43,19 @@ class LogStorage(Protocol):
         """The term of the last entry; of the last compacted one if the log is empty."""
 
     def term(self, index: int) -> int:
-        """Also of the last compacted entry. Raises LogCompacted or LogUnavailable."""
+        """Return the term of an entry, which may be the last compacted one.
+
+        Raises LogCompacted or LogUnavailable.
+        """
 
     def matches(self, index: int, term: int) -> bool:
-        """Say whether it surely holds that entry; never raises."""
+        """Check whether the log is known to hold an entry with this index and term."""
 
     def slice(self, first: int, bytes_max: int) -> tuple[tuple[Entry, ...], int]:
-        """Return entries and their size, at least one. Raises LogCompacted."""
+        """Return entries from ``first`` on (at least one, up to ``bytes_max``) and their size.
+
+        Raises LogCompacted.
+        """
 
 
 @define
@@ -64,7 +70,7 @@ class Write:
 
 
 class MemoryLog:
-    """Entries after ``offset`` in a list; the entry of index i is at i - offset - 1."""
+    """In-memory log: a list of the entries after ``offset``, with entry i at i - offset - 1."""
 
     __slots__ = (
         "applied",
@@ -82,7 +88,7 @@ class MemoryLog:
     )
 
     def __init__(self, snapshot: Snapshot, entries: Sequence[Entry], commit: int) -> None:
-        """Recover from what was durable. Raises CorruptState if it contradicts itself."""
+        """Rebuild the log from durable state. Raises CorruptState if that is inconsistent."""
         metadata = snapshot.metadata
         self.snapshot = snapshot
         self.offset: int = metadata.index
@@ -100,7 +106,7 @@ class MemoryLog:
 
     @property
     def first_index(self) -> int:
-        """One after ``offset``, whether or not there is an entry."""
+        """The first index after the compacted prefix, even if the log is empty."""
         return self.offset + 1
 
     @property
@@ -120,14 +126,14 @@ class MemoryLog:
         raise LogCompacted(index, self.first_index)
 
     def matches(self, index: int, term: int) -> bool:
-        """Say whether this log surely holds an entry of that index and term."""
+        """Check whether the log is known to hold an entry with this index and term."""
         position = index - self.offset
         if position > 0:
             return index <= self.last_index and self.entries[position - 1].term == term
         return position == 0 and self.offset_term == term
 
     def is_up_to_date(self, last_index: int, last_term: int) -> bool:
-        """Compare a candidate's log with this one, as §5.4.1 of the paper."""
+        """Check whether a candidate's log is at least as up to date as this one (paper §5.4.1)."""
         mine = self.last_term
         return last_term > mine or (last_term == mine and last_index >= self.last_index)
 
@@ -147,14 +153,14 @@ class MemoryLog:
         return found, self.offset_term if self.offset_term <= term else 0
 
     def slice(self, first: int, bytes_max: int) -> tuple[tuple[Entry, ...], int]:
-        """Return entries from ``first`` on within a size, at least one, and their size."""
+        """Return entries from ``first`` on (at least one, up to ``bytes_max``) and their size."""
         position = first - self.offset - 1
         if position < 0:
             raise LogCompacted(first, self.first_index)
         return bounded(self.entries, position, len(self.entries), bytes_max)
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Add entries, replacing what conflicts. Raises SafetyViolation below the commit."""
+        """Append entries, overwriting conflicts. Raises SafetyViolation if one is committed."""
         first = entries[0].index
         if first != self.last_index + 1:
             self._truncate(first - 1)
@@ -184,7 +190,7 @@ class MemoryLog:
         return ()
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Replace everything by a snapshot that is still to be written and applied."""
+        """Replace the whole log with a snapshot that has yet to be written and applied."""
         self.snapshot = self.pending_snapshot = snapshot
         index = snapshot.metadata.index
         self.offset = self.last_index = self.committed = self.delivered = self.written = index
@@ -195,9 +201,9 @@ class MemoryLog:
             write.last_index = 0
 
     def compact(self, snapshot: Snapshot, keep_entries: int) -> bool:
-        """Remember a newer snapshot and forget entries before it, except the last few.
+        """Store a newer snapshot and discard the entries it covers, except ``keep_entries``.
 
-        Returns False if a newer one is held already. Raises LogUnavailable above ``applied``.
+        Returns False if the log has a newer snapshot. Raises LogUnavailable above ``applied``.
         """
         index = snapshot.metadata.index
         if index < self.snapshot.metadata.index:
@@ -213,7 +219,7 @@ class MemoryLog:
         return True
 
     def take_unwritten(self) -> Sequence[Entry]:
-        """Hand out what is to be written."""
+        """Return the entries that the caller must write next, and advance ``written``."""
         if self.written == self.last_index:
             return ()
         entries = self.entries[self.written - self.offset :]
@@ -221,7 +227,7 @@ class MemoryLog:
         return entries
 
     def take_committed(self, bytes_max: int) -> tuple[Sequence[Entry], int]:
-        """Hand out what is to be applied, within a size, at least one; and its size."""
+        """Return the next entries to apply, limited by ``bytes_max``, and their size."""
         end = min(self.committed, self.persisted)
         if end <= self.delivered:
             return (), 0
@@ -232,7 +238,7 @@ class MemoryLog:
         return found, size
 
     def acknowledge(self, write: Write) -> None:
-        """Take in that a write is durable and that what came with it is applied."""
+        """Advance ``persisted`` and ``applied`` after a write has been acknowledged."""
         if write.last_index > self.persisted:
             self.persisted = write.last_index
         if write.applied > self.applied:
@@ -242,7 +248,7 @@ class MemoryLog:
 def bounded(
     entries: Sequence[Entry], start: int, end: int, bytes_max: int
 ) -> tuple[tuple[Entry, ...], int]:
-    """Cut ``entries[start:end]`` at a size, keeping at least one; return it and its size."""
+    """Return a non-empty prefix of ``entries[start:end]`` up to ``bytes_max``, and its size."""
     if end - start == 1:
         entry = entries[start]
         return (entry,), len(entry.data) + ENTRY_OVERHEAD_BYTES

@@ -22,8 +22,11 @@ NOBODY: Final = MemberId(0)
 
 
 class EntryType(IntEnum):
-    """NORMAL data belongs to the caller; CONFIG data is a whole configuration with the context of
-    the change to it (``decode_config``), and in a ``Propose`` the ``ConfigChange`` itself."""
+    """Type of a log entry.
+
+    NORMAL data is opaque to Raft. CONFIG data is a complete configuration plus the context of the
+    change (see ``decode_config``); in a ``Propose`` it is the encoded ``ConfigChange``.
+    """
 
     NORMAL = 0
     CONFIG = 1
@@ -71,7 +74,7 @@ class SnapshotMetadata:
 
 @frozen
 class Snapshot:
-    """``data`` is opaque; it may be empty when the caller attaches it while sending."""
+    """A state machine snapshot. ``data`` is opaque, and may be empty if it is sent separately."""
 
     metadata: SnapshotMetadata = SnapshotMetadata()
     data: bytes = b""
@@ -93,7 +96,7 @@ class Vote:
 @with_fast_init
 @frozen
 class VoteReply:
-    """Whether ``source`` voted for ``target`` in ``term`` (paper, figure 2).
+    """Reply to RequestVote: whether ``source`` voted for ``target`` in ``term`` (paper, figure 2).
 
     Sent only once term and vote are durable: a grant is a promise to vote for nobody else.
     """
@@ -107,7 +110,7 @@ class VoteReply:
 @with_fast_init
 @frozen
 class PreVote:
-    """Would you vote for me in ``term``? Changes nothing at the receiver (thesis 9.6)."""
+    """Pre-vote request for ``term``; it changes no state at the receiver (thesis 9.6)."""
 
     source: int
     target: int
@@ -119,9 +122,9 @@ class PreVote:
 @with_fast_init
 @frozen
 class PreVoteReply:
-    """Whether ``source`` would vote for ``target``; binds nobody (thesis 9.6).
+    """Non-binding reply to a pre-vote: whether ``source`` would vote for ``target`` (thesis 9.6).
 
-    ``term`` is the candidate's future term in a grant, the voter's own in a refusal.
+    ``term`` is the candidate's future term in a grant, and the voter's own in a rejection.
     """
 
     source: int
@@ -147,9 +150,10 @@ class Append:
 @with_fast_init
 @frozen
 class AppendReply:
-    """``index``: what now matches, or the refused ``previous_index`` when ``rejected``.
+    """Reply to AppendEntries or InstallSnapshot.
 
-    The hint says where the follower's log may first agree: at ``hint_index``, of ``hint_term``.
+    ``index`` is the last matching index or, if ``rejected``, the rejected ``previous_index``.
+    ``hint_index`` and ``hint_term`` then name the last entry at which the logs may still match.
     """
 
     source: int
@@ -164,7 +168,7 @@ class AppendReply:
 @with_fast_init
 @frozen
 class Heartbeat:
-    """``round`` numbers the leader's read rounds within its term; the reply echoes it."""
+    """The leader's heartbeat. ``round`` is its ReadIndex round number, which the reply echoes."""
 
     source: int
     target: int
@@ -176,10 +180,10 @@ class Heartbeat:
 @with_fast_init
 @frozen
 class HeartbeatReply:
-    """``source`` still followed in ``term`` when the heartbeat of ``round`` came (thesis 6.4).
+    """Reply to heartbeat ``round``: ``source`` still follows the leader of ``term`` (thesis 6.4).
 
-    It says nothing of the log. Under lease reads it is a promise to elect nobody else for an
-    election timeout.
+    It carries no information about the log. With lease reads it is also a promise not to vote for
+    anyone else for an election timeout.
     """
 
     source: int
@@ -191,7 +195,7 @@ class HeartbeatReply:
 @with_fast_init
 @frozen
 class InstallSnapshot:
-    """Answered by an ``AppendReply`` for the snapshot's index."""
+    """The leader sends a snapshot to a follower, which replies with an ``AppendReply``."""
 
     source: int
     target: int
@@ -202,7 +206,7 @@ class InstallSnapshot:
 @with_fast_init
 @frozen
 class ReadIndex:
-    """A follower asks the leader for a read index; ``incarnation`` fends off old replies."""
+    """A follower asks the leader for a read index; ``incarnation`` identifies stale replies."""
 
     source: int
     target: int
@@ -214,9 +218,9 @@ class ReadIndex:
 @with_fast_init
 @frozen
 class ReadIndexReply:
-    """These reads are linearizable once ``index`` is applied at the follower (thesis 6.4).
+    """Reply to ReadIndex: the follower may serve the reads once it has applied ``index``.
 
-    A reply to another ``incarnation`` is to a member that has restarted since, and is dropped.
+    See thesis 6.4. A reply with another ``incarnation`` predates a restart and is dropped.
     """
 
     source: int

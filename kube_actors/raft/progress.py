@@ -23,11 +23,12 @@ SNAPSHOT = ProgressState.SNAPSHOT
 
 
 class Progress:
-    """``match_index`` is surely stored there; ``next_index`` is what to send next.
+    """The leader's view of replication to one follower.
 
-    ``paused``: an append has been sent and nothing more is until it is answered or a heartbeat
-    is. ``must_send``: an append is owed even if it carries nothing. ``sent_commit``: the commit it
-    was told; ``tell_commit``: a newer one is owed now, where they are not told at once.
+    ``match_index``: the last index known to be stored there. ``next_index``: the next one to send.
+    ``paused``: a probe was sent; wait for a reply to it or to a heartbeat. ``must_send``: send an
+    append even if it is empty. ``sent_commit``: the last commit index sent. ``tell_commit``: send
+    the new commit index now although ``broadcast_commits`` is off.
     """
 
     __slots__ = (
@@ -71,7 +72,7 @@ class Progress:
         self.inflight_bytes = 0
 
     def become_probe(self) -> None:
-        """Fall back to one append at a time, from what is surely stored there."""
+        """Enter PROBE: send one append at a time, starting after the last known match."""
         if self.state is SNAPSHOT:
             next_index = max(self.match_index, self.snapshot_index) + 1
         else:
@@ -82,14 +83,14 @@ class Progress:
         self.must_send = True
 
     def become_replicate(self) -> None:
-        """Pipeline from here on: the logs are known to agree up to ``match_index``."""
+        """Enter REPLICATE: pipeline appends, as the logs match up to ``match_index``."""
         self._enter(REPLICATE)
         self.next_index = self.match_index + 1
 
     def become_snapshot(self, index: int, tick: int) -> None:
-        """Send nothing more until the snapshot of ``index``, handed out in ``tick``, is answered.
+        """Enter SNAPSHOT: pause appends until the snapshot at ``index`` is acknowledged.
 
-        Appends go on from ``index`` + 1; the waiting is timed from ``tick``.
+        Appends then resume at ``index`` + 1. The timeout is counted from ``tick``.
         """
         self._enter(SNAPSHOT)
         self.snapshot_index = index
@@ -99,13 +100,13 @@ class Progress:
         self.must_send = False
 
     def abandon_snapshot(self) -> None:
-        """The snapshot did not arrive: probe again from what is surely stored there."""
+        """Give up on the pending snapshot and probe again from ``match_index``."""
         self.snapshot_index = 0
         self.become_probe()
 
     @property
     def is_paused(self) -> bool:
-        """Say whether entries must wait, whatever is in the log."""
+        """True if flow control forbids sending more entries to this follower now."""
         if self.state is REPLICATE:
             return (
                 len(self.inflight) >= self.inflight_max
@@ -114,13 +115,13 @@ class Progress:
         return self.paused or self.state is SNAPSHOT
 
     def sent(self, last_index: int, size: int) -> None:
-        """Take note of an append whose last entry is ``last_index``."""
+        """Record an in-flight append whose last entry is ``last_index``."""
         self.next_index = last_index + 1
         self.inflight.append((last_index, size))
         self.inflight_bytes += size
 
     def acknowledge(self, index: int) -> bool:
-        """Take note that the member stored up to ``index``; say whether that is news."""
+        """Record that the member stored up to ``index``; return True if ``match_index`` grew."""
         inflight = self.inflight
         while inflight and inflight[0][0] <= index:
             self.inflight_bytes -= inflight.popleft()[1]
@@ -133,9 +134,9 @@ class Progress:
         return True
 
     def refuse(self, refused_index: int, agreeing_index: int) -> bool:
-        """Take note of a refused append; say whether it was not an old one.
+        """Handle a rejected append; return False if the rejection is stale.
 
-        ``agreeing_index`` is where the logs may first agree, found from the follower's hint.
+        ``agreeing_index`` is the last index at which the logs may match, from the follower's hint.
         """
         if self.state is REPLICATE:
             if refused_index <= self.match_index:

@@ -16,13 +16,13 @@ NO_LIMIT: Final = (1 << 63) - 1
 
 
 class HasMatch(Protocol):
-    """What counting needs of a member: up to where its copy of the log is surely durable."""
+    """A member's progress as a quorum needs it: the last index that it has stored durably."""
 
     match_index: int
 
 
 class VoteResult(Enum):
-    """WON or LOST once no vote still to come could change it, PENDING before that."""
+    """Result of an election: PENDING until the outstanding votes can no longer change it."""
 
     PENDING = "pending"
     WON = "won"
@@ -35,7 +35,7 @@ def _in_order(members: Iterable[int]) -> tuple[int, ...]:
 
 @frozen
 class Quorum:
-    """The voters, sorted; ``outgoing`` is empty outside of joint consensus."""
+    """A majority or joint quorum of sorted voter IDs; only a joint one has ``outgoing`` voters."""
 
     voters: tuple[int, ...] = field(converter=_in_order)
     outgoing: tuple[int, ...] = field(default=(), converter=_in_order)
@@ -47,7 +47,7 @@ class Quorum:
 
     @classmethod
     def of(cls, config: ConfigState) -> "Quorum":
-        """Count by a configuration: joint if it has outgoing voters; learners never count."""
+        """Build the quorum of a configuration: joint if it has outgoing voters; no learners."""
         return cls(config.voters, config.voters_outgoing)
 
     def committed_index(self, progress: Mapping[int, HasMatch]) -> int:
@@ -58,7 +58,7 @@ class Quorum:
         return index
 
     def vote_result(self, votes: Mapping[int, bool]) -> VoteResult:
-        """Say where an election stands; members without a vote are still awaited."""
+        """Tally the votes of an election; voters missing from ``votes`` have yet to reply."""
         results = (_majority_vote(self.voters, votes), _majority_vote(self.outgoing, votes))
         if VoteResult.LOST in results:
             return VoteResult.LOST
@@ -67,7 +67,7 @@ class Quorum:
         return VoteResult.WON
 
     def is_met(self, agreeing: Collection[int]) -> bool:
-        """Say whether these members suffice for a decision."""
+        """Check whether the members in ``agreeing`` form a quorum."""
         return _has_majority(self.voters, agreeing) and _has_majority(self.outgoing, agreeing)
 
 

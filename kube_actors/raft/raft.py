@@ -1,7 +1,7 @@
-"""``Raft``: one member of a group, as a machine that is stepped, ticked and read out.
+"""``Raft``: one member of a Raft group, driven by ``step``, ``tick`` and ``ready``.
 
-It holds no clock, no socket, no disk and no source of randomness of its own; every method returns
-at once. The package docstring says what the caller owes.
+It has no clock, socket, disk or random source of its own, and no method blocks. The package
+docstring lists the caller's obligations.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -56,7 +56,7 @@ from kube_actors.raft.rules import (
 from kube_actors.raft.state import RaftState
 from kube_actors.raft.status import Status, describe
 
-# What is asked for often returns its number as it is: calling Index or Term costs more than that.
+# Hot paths return plain ints, because wrapping them in Index or Term costs a call.
 _NORMAL: Final = EntryType.NORMAL
 
 _HANDLERS: Final[dict[type, Callable[[RaftState, Any], None]]] = {
@@ -78,7 +78,7 @@ _HANDLERS: Final[dict[type, Callable[[RaftState, Any], None]]] = {
 
 
 class Raft:
-    """One member. Not thread-safe; methods never wait and never call back."""
+    """One member of a Raft group. Not thread-safe; methods never block or invoke callbacks."""
 
     __slots__ = ("_number", "_state")
 
@@ -92,24 +92,34 @@ class Raft:
         snapshot: Snapshot | None = None,
         entries: Sequence[Entry] = (),
     ) -> None:
-        """Start a member, new or from what its disk holds.
+        """Create a new member, or restart one from its durable state.
 
-        ``members`` are the voters that the group was founded with; a snapshot overrules them.
-        Everything committed after the snapshot is handed out again to be applied. Raises
-        CorruptState if the recovered parts contradict each other.
+        Committed entries after the snapshot are delivered again, to be reapplied.
+
+        Args:
+            config: This member's ID and settings.
+            random: Source of randomness, mainly for election timeouts.
+            members: The group's initial voters; empty for a member that joins later. Ignored if
+                ``snapshot`` is given.
+            hard_state: The term, vote and commit index recovered from disk.
+            snapshot: The latest snapshot recovered from disk.
+            entries: The log entries recovered from disk.
+
+        Raises:
+            CorruptState: The recovered state is inconsistent.
         """
         hard = on_disk = hard_state or HardState()
         if snapshot is None:
             snapshot = Snapshot(SnapshotMetadata(config=ConfigState(tuple(sorted(members)))))
         log = MemoryLog(snapshot, entries, hard.commit)
         if log.last_term > hard.term:
-            # A crash came between the entries and the hard state of one Ready: nothing that
-            # this member promised in the newer term had left yet.
+            # The member crashed between writing a Ready's entries and its hard state, so no
+            # message that depends on the newer term was sent.
             hard = HardState(log.last_term, 0, hard.commit)
         self._state = RaftState(config, random, log, hard, snapshot.metadata.config)
         if hard is not on_disk:
-            # The newer term is in the log only, and a snapshot may replace that: write it down
-            # before anything is promised in it.
+            # The newer term is in the log only, which a snapshot may replace: persist it
+            # before sending messages that depend on it.
             self._state.given_hard = on_disk
             self._state.durable_term = on_disk.term
             self._state.durable_vote = on_disk.vote
@@ -121,10 +131,12 @@ class Raft:
     # -- input ---------------------------------------------------------------------------
 
     def step(self, message: Message) -> None:
-        """Take in a message from another member.
+        """Process a message from another member.
 
-        Raises UnknownMessage for one that no member can have sent: nothing of it is taken in but
-        perhaps its term. Raises SafetyViolation: stop this member.
+        Raises:
+            UnknownMessage: No correct member can have sent the message. It is ignored, except that
+                its term may have been adopted.
+            SafetyViolation: A Raft invariant is broken; stop this member.
         """
         state = self._state
         handler = _HANDLERS.get(type(message))
@@ -140,7 +152,7 @@ class Raft:
         handler(state, message)
 
     def tick(self) -> None:
-        """Let one unit of time pass."""
+        """Advance the logical clock by one tick, which drives elections and heartbeats."""
         state = self._state
         state.ticks += 1
         if state.departing:
@@ -155,30 +167,49 @@ class Raft:
         return proposals.propose(self._state, (data,), _NORMAL)  # type: ignore[return-value]
 
     def propose_many(self, data: Sequence[bytes]) -> Index:
-        """Propose entries, all or none, adjacent and in order.
+        """Propose entries atomically: they are appended consecutively and in order, or not at all.
 
-        Returns the index of the first if this member leads, 0 if they were forwarded. Nothing
-        is decided until they come back as committed entries; another leader may replace them.
-        Raises ProposalDropped, and ValueError for no entries at all.
+        Another leader may still overwrite them, until they appear in ``Ready.committed_entries``.
+
+        Args:
+            data: The payload of each entry.
+
+        Returns:
+            The index of the first entry, or 0 if the proposal was forwarded to the leader.
+
+        Raises:
+            ProposalDropped: The proposal cannot be accepted now; see its ``reason``.
+            ValueError: ``data`` is empty.
         """
         if not data:
             raise ValueError("propose at least one entry")
         return proposals.propose(self._state, data, _NORMAL)  # type: ignore[return-value]
 
     def propose_change(self, change: ConfigChange) -> Index:
-        """Propose another membership; each member follows it as soon as it is in its log.
+        """Propose a membership change, which each member adopts as soon as it is in its log.
 
-        Returns its index, 0 if it was forwarded. Raises ProposalDropped while another change is
-        not committed (or the learner to promote lags), InvalidChange if it makes no sense.
+        Returns:
+            The index of the entry, or 0 if the proposal was forwarded to the leader.
+
+        Raises:
+            ProposalDropped: The change cannot be accepted now, for example because another one is
+                uncommitted or the learner to promote lags behind.
+            InvalidChange: The change is malformed or cannot be applied to the configuration.
         """
         data = (change.to_bytes(),)
         return Index(proposals.propose(self._state, data, EntryType.CONFIG))
 
     def read_index(self, context: bytes) -> None:
-        """Ask from which applied index on a read is linearizable; a ``ReadState`` answers.
+        """Request the index that must be applied before a linearizable read (ReadIndex).
 
-        No answer comes if the leader changes or a message is lost: ask again, with a context
-        never used before. Raises ReadDropped when no leader is known.
+        The result arrives as a ``ReadState`` in a later ``Ready``. None arrives if the leader
+        changes or a message is lost: retry with a new context.
+
+        Args:
+            context: A unique ID of the request, echoed in the ``ReadState``.
+
+        Raises:
+            ReadDropped: No leader is known.
         """
         reads.read_index(self._state, context)
 
@@ -187,8 +218,17 @@ class Raft:
         election.campaign(self._state)
 
     def transfer_leadership(self, target: int) -> None:
-        """Hand leadership to a voter, once its log is complete; given up after an election
-        timeout. A follower asks its leader. Raises TransferRejected."""
+        """Transfer leadership to another voter once its log has caught up.
+
+        A follower forwards the request to the leader, which gives up after an election timeout.
+
+        Args:
+            target: The ID of the new leader.
+
+        Raises:
+            TransferRejected: No leader is known, or this member is the leader and ``target`` is not
+                another voter.
+        """
         state = self._state
         if state.is_leader:
             transfer.transfer(state, target)
@@ -198,39 +238,47 @@ class Raft:
             raise TransferRejected(target, "no leader is known")
 
     def forget_leader(self) -> bool:
-        """Take the leader for gone, so that this follower may vote for another at once: for a
-        caller that knows. The term stays; a message of the leader brings it back to mind.
+        """Forget the leader, so that this follower can vote for another member immediately.
 
-        Returns whether there was one to forget: a leader or candidate forgets nothing, nor does
-        anyone under lease reads, whose safety is this very memory.
+        Call it when the leader is known to be down. The term does not change, and the leader's next
+        message undoes the call.
+
+        Returns:
+            True if a leader was forgotten. Always False on a leader or candidate, and with lease
+                reads, whose safety depends on followers remembering the leader.
         """
         return election.forget_leader(self._state)
 
     def tell_commit(self, member: int = 0) -> None:
-        """Tell ``member``, or everybody, the commit index now, if this one leads and it is news:
-        for a caller that set ``broadcast_commits`` to False and knows who waits."""
+        """Send the commit index now, for use with ``broadcast_commits=False``.
+
+        Does nothing unless this member is the leader and the recipient's commit index is behind.
+
+        Args:
+            member: The recipient's ID, or 0 for all members.
+        """
         replication.tell_commit(self._state, member)
 
     def step_down(self) -> None:
-        """Stop leading, so that another member can: for a leader that its disk fails."""
+        """Give up leadership, for example because this member's disk has failed."""
         if self.is_leader:
             become_follower(self._state, self._state.term, 0)
 
     def report_unreachable(self, member: int) -> None:
-        """Say that what was sent to ``member`` may be lost: a leader then sends carefully."""
+        """Report that messages to ``member`` may be lost; the leader falls back to probing it."""
         progress = self._state.progress.get(member)
         if progress is not None and progress.state is REPLICATE:
             progress.become_probe()
             self._state.dirty = True
 
     def report_snapshot_progress(self, member: int) -> None:
-        """Say that more of a snapshot has reached ``member``: its wait begins anew."""
+        """Report that more of a snapshot has reached ``member``, which restarts its timeout."""
         progress = self._state.progress.get(member)
         if progress is not None and progress.snapshot_index:
             progress.snapshot_tick = self._state.ticks
 
     def report_snapshot_failed(self, member: int) -> None:
-        """Say that a snapshot did not reach ``member``: the leader will try again."""
+        """Report that a snapshot did not reach ``member``; the leader will try again."""
         progress = self._state.progress.get(member)
         if progress is not None and progress.snapshot_index:
             progress.abandon_snapshot()
@@ -239,23 +287,30 @@ class Raft:
     # -- output --------------------------------------------------------------------------
 
     def has_ready(self) -> bool:
-        """Say whether ``ready()`` would hand out anything."""
+        """Check whether ``ready()`` has any work to return."""
         return has_ready(self._state)
 
     def ready(self) -> Ready:
-        """Hand out everything that is to be done; may be called while others are in flight."""
+        """Return all pending work. Earlier Readys need not have been acknowledged yet."""
         self._number += 1
         return take_ready(self._state, self._number)
 
     def advance(self, ready: Ready) -> None:
-        """Say that ``ready`` and all before it are durable, sent and applied."""
+        """Acknowledge that ``ready`` and all earlier Readys are durable, sent and applied."""
         acknowledge(self._state, ready.number)
 
     def compact(self, snapshot: Snapshot, *, keep_entries: int = 0) -> bool:
-        """Forget entries that a durable snapshot of the caller's replaces.
+        """Compact the log: discard the entries that a snapshot covers.
 
-        The last ``keep_entries`` of them stay for members that are a little behind. Returns
-        False if a newer snapshot is held. Raises LogUnavailable if it was not applied yet.
+        Args:
+            snapshot: A snapshot that the caller has made durable.
+            keep_entries: How many of the covered entries to keep for slightly lagging members.
+
+        Returns:
+            False, with nothing changed, if the log already has a newer snapshot.
+
+        Raises:
+            LogUnavailable: The snapshot's index has not been applied yet.
         """
         if not self._state.log.compact(snapshot, keep_entries):
             return False
@@ -263,11 +318,12 @@ class Raft:
         return True
 
     def snapshot_metadata(self) -> SnapshotMetadata:
-        """Describe a snapshot of the state machine as of ``applied_index``.
+        """Return the metadata for a snapshot of the state machine at ``applied_index``.
 
-        Raises LogCompacted while a snapshot from the leader is being installed, and at a member
-        that joined and has not applied any configuration yet: who founded the group is not in
-        the log, and a snapshot that does not say who belongs to it is worth nothing.
+        Raises:
+            LogCompacted: A snapshot from the leader is being installed, or this member joined later
+                and has not applied a configuration yet. The initial members are not in the log, and
+                a snapshot without the membership would be useless.
         """
         state = self._state
         index = state.log.applied
@@ -278,25 +334,30 @@ class Raft:
         return SnapshotMetadata(index, term, who)
 
     def config_as_of(self, index: int) -> ConfigState:
-        """Return the configuration in force at an applied entry, for a snapshot of a caller
-        that applies ahead of ``advance``. Raises LogCompacted if it is no longer known."""
+        """Return the configuration in effect at the applied entry ``index``.
+
+        A caller that applies entries ahead of ``advance`` needs it for its snapshots.
+
+        Raises:
+            LogCompacted: That configuration is no longer known.
+        """
         return membership.config_as_of(self._state, index)
 
-    # -- what it is ----------------------------------------------------------------------
+    # -- inspection ----------------------------------------------------------------------
 
     @property
     def id(self) -> MemberId:
-        """This member's number; fixed for its life."""
+        """This member's ID, which never changes."""
         return MemberId(self._state.id)
 
     @property
     def term(self) -> Term:
-        """The newest term that it has heard of; perhaps not durable yet."""
+        """The current term, which may not be durable yet."""
         return self._state.term  # type: ignore[return-value]
 
     @property
     def vote(self) -> MemberId:
-        """Whom it voted for in this term, 0 for nobody yet; perhaps not durable yet."""
+        """The member voted for in this term (0: none); the vote may not be durable yet."""
         return MemberId(self._state.vote)
 
     @property
@@ -306,13 +367,15 @@ class Raft:
 
     @property
     def is_leader(self) -> bool:
-        """Whether it leads ``term``. A newer leader may exist unheard: for a read, ask
-        ``read_index``."""
+        """True if this member is the leader of ``term``.
+
+        A newer leader may exist without its knowledge, so use ``read_index`` for reads.
+        """
         return self._state.role is LEADER
 
     @property
     def leader(self) -> MemberId:
-        """Who leads as far as this member knows; 0 when nobody does."""
+        """The ID of the leader, or 0 if this member knows of none."""
         return self._state.leader  # type: ignore[return-value]
 
     @property
@@ -322,7 +385,7 @@ class Raft:
 
     @property
     def applied_index(self) -> Index:
-        """The highest index that was applied: the snapshot's at first, then ``advance`` says."""
+        """The highest applied index; it starts at the snapshot's and is moved by ``advance``."""
         return self._state.log.applied  # type: ignore[return-value]
 
     @property
@@ -337,15 +400,15 @@ class Raft:
 
     @property
     def persisted_index(self) -> Index:
-        """The highest index that is on disk, as told by ``advance``.
+        """The highest index that ``advance`` has acknowledged as on disk.
 
-        0 while a snapshot from the leader is being written.
+        It is 0 while a snapshot from the leader is being written.
         """
         return Index(self._state.log.persisted)
 
     @property
     def log(self) -> MemoryLog:
-        """The log, to be read only: see ``LogStorage``."""
+        """The log, which callers must not modify; see ``LogStorage``."""
         return self._state.log
 
     @property
@@ -363,14 +426,14 @@ class Raft:
 
     @property
     def has_quorum(self) -> bool:
-        """Whether ``answering`` suffices for a decision."""
+        """True if the recently active voters (``answering``) form a quorum."""
         return self._state.quorum.is_met(self._state.answering())
 
     def match_index(self, member: int) -> Index:
-        """Return how far a member has acknowledged its log in this term; 0 unless this leads."""
+        """Return the last index that ``member`` acknowledged in this term; 0 on a non-leader."""
         progress = self._state.progress.get(member)
         return Index(0 if progress is None else progress.match_index)
 
     def status(self) -> Status:
-        """Describe this member and, if it leads, what it knows of the others."""
+        """Return this member's status, including the followers' progress if it is the leader."""
         return describe(self._state)

@@ -1,9 +1,8 @@
 """``Ready``: the batch of work that the caller must write, send and apply.
 
-A ``Ready`` is the only way anything leaves the algorithm. Its two message lists are the disk
-contract: ``messages`` promise nothing that is not on disk already and may leave at once, in
-parallel with the write; ``messages_after_persist`` promise what this Ready, and every Ready
-before it, asks to be written, and must wait for that.
+A ``Ready`` is the algorithm's only output. Its ``messages`` depend only on state that is already on
+disk, so they may be sent immediately, in parallel with the write. ``messages_after_persist`` must
+wait until the writes of this Ready and all earlier ones are durable.
 """
 
 from collections.abc import Sequence
@@ -16,9 +15,9 @@ from kube_actors.raft.messages import Entry, HardState, Message, Snapshot
 
 
 class Role(Enum):
-    """The states of figure 4 of the paper, and the pre-candidate of thesis 9.6.
+    """A member's role: the states of the paper's figure 4, plus pre-candidate (thesis 9.6).
 
-    A pre-candidate asks whether it could win before it disturbs anybody with a new term.
+    A pre-candidate checks that it could win an election before it increments its term.
     """
 
     FOLLOWER = "follower"
@@ -43,7 +42,7 @@ class SoftState:
 
 @frozen
 class ReadState:
-    """A read asked with ``context`` is linearizable once ``index`` has been applied."""
+    """Result of ``read_index(context)``: the read may be served once ``index`` is applied."""
 
     index: int
     context: bytes
@@ -52,13 +51,20 @@ class ReadState:
 @with_fast_init
 @frozen
 class Ready:
-    """One hand-over; ``number`` grows by one each time. Lists are the caller's to keep.
+    """One batch of work for the caller, who owns the lists in it.
 
-    ``hard_state``: None if unchanged. ``entries``: to be written, replacing whatever the disk
-    holds from the first one's index on. ``snapshot``: received from the leader: write it, then
-    replace the state machine by it, before anything else is applied; it replaces the whole log.
-    ``committed_entries``: to be applied in order; already durable here. ``must_sync``: whether
-    the write must be flushed before ``messages_after_persist`` (else only the commit changed).
+    Attributes:
+        number: Sequence number of this Ready.
+        hard_state: The hard state to write; None if unchanged.
+        entries: Entries to write; they overwrite the log on disk from the first one's index on.
+        snapshot: A snapshot from the leader, which replaces the whole log. Write it and restore the
+            state machine from it before applying anything else.
+        messages: Messages that may be sent immediately.
+        messages_after_persist: Messages to send once this and all earlier writes are durable.
+        committed_entries: Entries to apply in order; they are already durable locally.
+        read_states: Results of ``read_index``.
+        soft_state: The new leader and role; None if unchanged.
+        must_sync: True if the write needs an fsync; False if at most the commit index changed.
     """
 
     number: int

@@ -1,11 +1,10 @@
 """Client sessions: each request is applied once, however often it is sent (thesis 6.3).
 
-A client that got no answer must send its request again, and it may then stand in the log twice.
-Part of the replicated state machine, a ``Sessions`` remembers what it answered to each client
-until the client says that it heard. Everything here follows from the log alone, so it is the
-same at every member: a session is named by the index of the entry that opened it, and the one
-whose last request is oldest in the log goes when there are too many. What came of a request whose
-session is gone is unknown, so it is refused, never guessed.
+A client that gets no reply retries, so a request may appear in the log twice. ``Sessions`` is part
+of the replicated state machine and caches each reply until the client acknowledges it. Its state
+depends only on the log, so it is identical on all members: a session's ID is the index of the entry
+that opened it, and the least recently used session is evicted when there are too many. Requests of
+an evicted session are rejected, because they may already have been applied.
 """
 
 import struct
@@ -30,10 +29,11 @@ def _number(_: object, attribute: object, value: int) -> None:
 
 @frozen
 class ClientRequest:
-    """What a client proposes: its session, its own number for the request, and the command.
+    """A client's proposal: session ID, sequence number and command.
 
-    ``answered_below``: every request with a lower sequence has been answered as far as the
-    client cares; their replies are forgotten and they are never applied again. Raises ValueError.
+    ``answered_below`` acknowledges all lower sequence numbers: their cached replies are dropped,
+    and they are never applied again. Raises ValueError if a number does not fit in 64 unsigned
+    bits.
     """
 
     session: int = field(validator=_number)
@@ -47,7 +47,7 @@ class ClientRequest:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "ClientRequest":
-        """Decode what ``to_bytes`` made. Raises BadSessions."""
+        """Decode the output of ``to_bytes``. Raises BadSessions."""
         if len(data) < _REQUEST.size:
             raise BadSessions(f"a request of {len(data)} bytes, at least {_REQUEST.size} expected")
         session, sequence, answered_below = _REQUEST.unpack_from(data)
@@ -56,7 +56,7 @@ class ClientRequest:
 
 @define
 class _Session:
-    """``replies`` by sequence; ``time`` is whatever the caller's log said last."""
+    """One session: cached ``replies`` by sequence number, and the log ``time`` of its last use."""
 
     last_index: int
     time: int
@@ -73,7 +73,7 @@ class Sessions:
     __slots__ = ("_replies_max", "_sessions", "_sessions_max")
 
     def __init__(self, *, sessions_max: int = 10_000, replies_max: int = 1_000) -> None:
-        """Raises ValueError below 1."""
+        """Create an empty session table. Raises ValueError if a limit is below 1."""
         if sessions_max < 1 or replies_max < 1:
             raise ValueError(f"at most {sessions_max} sessions of {replies_max} replies")
         self._sessions_max = sessions_max
@@ -87,8 +87,10 @@ class Sessions:
         return session in self._sessions
 
     def open(self, index: int, *, time: int = 0) -> int:
-        """Open a session for the entry at ``index`` and return its name; the least recently used
-        one goes if there are too many."""
+        """Open a session for the entry at ``index`` and return its ID.
+
+        Evicts the least recently used session if there are too many.
+        """
         self._sessions[index] = _Session(index, time, 0, {})
         if len(self._sessions) > self._sessions_max:
             del self._sessions[next(iter(self._sessions))]
@@ -102,11 +104,10 @@ class Sessions:
         *,
         time: int = 0,
     ) -> bytes:
-        """Apply the request that the entry at ``index`` holds, once; return its reply.
+        """Apply the request in the entry at ``index`` at most once, and return its reply.
 
-        ``perform`` is called for the first of a request's entries only, later ones get the reply
-        it had. Raises SessionUnknown, AlreadyAnswered and SessionFull: nothing was performed, at
-        no member.
+        ``perform`` is called only the first time; duplicates get the cached reply. Raises
+        SessionUnknown, AlreadyAnswered or SessionFull, in which case no member calls ``perform``.
         """
         session = self._sessions.pop(request.session, None)
         if session is None:
@@ -128,10 +129,10 @@ class Sessions:
         return reply
 
     def expire(self, before_time: int) -> tuple[int, ...]:
-        """Close the sessions whose last entry had an earlier time; return their names.
+        """Close the sessions last used before ``before_time``, and return their IDs.
 
-        The time must come from the log (a leader's entry says how late it is), never from a
-        member's own clock.
+        The time must come from the log (a timestamp in a leader's entry), never from the local
+        clock.
         """
         gone = tuple(name for name, held in self._sessions.items() if held.time < before_time)
         for name in gone:
@@ -139,7 +140,7 @@ class Sessions:
         return gone
 
     def close(self, session: int) -> bool:
-        """Close a session at its client's wish; say whether there was one."""
+        """Close a session at its client's request; return True if it existed."""
         return self._sessions.pop(session, None) is not None
 
     def to_bytes(self) -> bytes:
@@ -156,7 +157,7 @@ class Sessions:
         return b"".join(parts)
 
     def restore(self, data: bytes) -> None:
-        """Become what ``to_bytes`` encoded. Raises BadSessions, changing nothing."""
+        """Load the state encoded by ``to_bytes``. Raises BadSessions, changing nothing."""
         sessions: dict[int, _Session] = {}
         try:
             (count,) = _HEAD.unpack_from(data)

@@ -1,7 +1,6 @@
-"""The state of one member, figure 2 of the paper, and the outboxes that every rule writes to.
+"""The state of one Raft member (paper, figure 2), including its outgoing message queues.
 
-Rules live beside it, one file per concern (election, replication, following, reads, proposals,
-membership), as functions over this state; it has no rules of its own beyond sending.
+The algorithm itself is in the ``rules`` package, as functions over this state.
 """
 
 from random import Random
@@ -22,7 +21,7 @@ NEVER: Final = -(1 << 63)
 
 @define
 class ReadRequest:
-    """Reads that wait for a round; ``source`` 0 is this member itself."""
+    """Reads waiting for a heartbeat round; ``source`` is 0 for local reads."""
 
     source: int
     incarnation: int
@@ -41,7 +40,7 @@ class ReadRound:
 
 @define
 class Reads:
-    """``waiting``: for the next round (leader); ``to_forward``: to the leader (follower)."""
+    """Pending reads: ``waiting`` for the leader's next round, or ``to_forward`` to the leader."""
 
     round: int = 0
     waiting: list[ReadRequest] = Factory(list)
@@ -49,9 +48,9 @@ class Reads:
     to_forward: list[bytes] = Factory(list)
 
     def clear(self) -> None:
-        """Forget all reads at a change of role: they go unanswered, and their callers ask again.
+        """Drop all pending reads on a role change; their callers must retry.
 
-        ``round`` runs on, so that no late answer counts for a newer round.
+        ``round`` is not reset, so that a late reply cannot count for a newer round.
         """
         self.waiting.clear()
         self.rounds.clear()
@@ -59,7 +58,7 @@ class Reads:
 
 
 class RaftState:
-    """Everything that changes, in one object with slots; ``dirty`` asks for a flush."""
+    """All mutable state of a member. ``dirty`` means that messages may have to be generated."""
 
     __slots__ = (
         "after_persist",
@@ -115,10 +114,10 @@ class RaftState:
         self.config_state = who
         self.quorum = Quorum.of(who)
         # The configuration in force at the snapshot and every newer one in the log, with the
-        # index since when; settled: nothing is to be done about the newest.
+        # index at which it took effect. ``config_settled``: the newest needs no further action.
         self.configs: list[tuple[int, ConfigState]] = [(log.offset, who)]
         self.config_settled: bool = True
-        # Who was removed and may not know it, with the tick since when nobody needs it.
+        # Removed members that may not know it yet, with the tick at which their timeout began.
         self.departing: dict[int, int] = {}
         self.progress: dict[int, Progress] = {}
         self.votes: dict[int, bool] = {}
@@ -141,27 +140,27 @@ class RaftState:
 
     @property
     def is_leader(self) -> bool:
-        """Whether this member leads its term."""
+        """True if this member is the leader of its term."""
         return self.role is LEADER
 
     @property
     def is_voter(self) -> bool:
-        """Whether a half of the newest configuration in its log counts its vote (§6)."""
+        """True if this member is an incoming or outgoing voter in its configuration (§6)."""
         return self.id in self.quorum.members
 
     def draw_timeout(self) -> None:
-        """Begin a new wait for a leader, of a new length: §5.2's randomised timeouts."""
+        """Reset the election timer with a new random timeout (§5.2)."""
         self.election_elapsed = 0
         ticks = self.config.election_ticks
         self.timeout_ticks = ticks + self.random.randrange(ticks)
 
     def members(self) -> tuple[int, ...]:
-        """Return everybody in the newest configuration in its log, learners too."""
+        """Return all members of the newest configuration, including learners."""
         who = self.config_state
         return (*self.quorum.members, *who.learners, *who.learners_next)
 
     def other_voters(self) -> list[int]:
-        """List the voters of both halves of the configuration but this member, in order."""
+        """List all incoming and outgoing voters except this member, in order."""
         return [member for member in self.quorum.members if member != self.id]
 
     def answering(self) -> list[int]:
@@ -171,8 +170,8 @@ class RaftState:
         return [m for m in self.quorum.members if m == me or heard.get(m, NEVER) >= since_tick]
 
     def heard_lately(self, member: int) -> bool:
-        """Say whether anything came from ``member`` within the last election timeout.
+        """Check whether a message came from ``member`` within the last election timeout.
 
-        One that was just added, or just found by a new leader, counts as heard.
+        Adding a member, or becoming the leader, counts as hearing from it.
         """
         return self.heard.get(member, NEVER) >= self.ticks - self.config.election_ticks

@@ -9,7 +9,7 @@ from kube_actors.raft.state import RaftState
 
 @frozen
 class PeerStatus:
-    """What a leader knows of one member; ``heard_ticks_ago`` since its last answer."""
+    """The leader's view of one member; ``heard_ticks_ago`` is the age of its last message."""
 
     id: int
     state: str
@@ -42,7 +42,7 @@ class Status:
 
 
 def describe(state: RaftState) -> Status:
-    """Describe a member and, if it leads, what it knows of the others."""
+    """Build a member's ``Status``, including the followers' progress if it is the leader."""
     log = state.log
     peers = tuple(
         PeerStatus(

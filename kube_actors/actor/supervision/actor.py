@@ -151,8 +151,8 @@ class Actor:
     def resting(self) -> WaitQueue:
         """The wait queue of the actor's main function (not its tasks); messages also wake it.
 
-        If ``Child.rests`` is set, waiting here uses no task. Wake-ups may be spurious, so recheck
-        the condition.
+        If ``Child.passivates`` is set, waiting here uses no task. Wake-ups may be spurious, so
+        recheck the condition.
         """
         return self._port.parking
 

@@ -32,7 +32,7 @@ class Child:
         restart: When to restart it after it exits.
         mailbox_max: Mailbox capacity, in messages.
         overflow: Policy for a full mailbox.
-        rests: Hibernate the actor: it has no task while its function waits in ``receive`` or in
+        passivates: If True, the actor has no task while its function waits in ``receive`` or in
             ``actor.resting``. No cancel scope or task group may be open at those points. See
             ``PassivatedActor``.
     """

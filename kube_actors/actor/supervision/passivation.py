@@ -1,4 +1,4 @@
-"""Actor passivation (hibernation): an idle actor holds no task. For actors by the thousands.
+"""Actor passivation: an idle actor holds no task, so that thousands of actors stay cheap.
 
 A task waiting in a task group costs 7 kB, a suspended coroutine a few hundred bytes. So when the
 actor function waits here, its coroutine is set aside and its task exits; a new task resumes it when
@@ -28,7 +28,7 @@ class Tasks(Protocol):
 
 
 class PassivatedActor:
-    """A hibernating incarnation: its ``Tasks``, and the ``WaitQueue`` of its main function only.
+    """A passivating incarnation: its ``Tasks``, and the ``WaitQueue`` of its main function only.
 
     ``ended`` is called once, after the function and all tasks have finished. It receives their
     exceptions, and whether the incarnation was cancelled from outside, along with all of ``home``.
@@ -100,7 +100,7 @@ class PassivatedActor:
         fn: Callable[..., Body] | None,
         args: tuple[Any, ...],
     ) -> None:
-        """Run ``fn`` as a task of the actor, or else the main function until it next hibernates."""
+        """Run ``fn`` as a task of the actor, or else the main function until it next passivates."""
         if self._cancelled if fn else self._body is None:
             return
         self._running.append(task := own.pop())
@@ -134,7 +134,7 @@ class PassivatedActor:
 
 @types.coroutine
 def _until_rest(body: Body) -> Generator[Any, Any, bool]:
-    """Drive ``body`` like ``await`` (PEP 380); return True if it hibernates, False if it ends."""
+    """Drive ``body`` like ``await`` (PEP 380); return True if it passivates, False if it ends."""
     try:
         asked = body.send(None)
         while asked is not _REST:

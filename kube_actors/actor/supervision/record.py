@@ -44,7 +44,7 @@ class ChildRecord:
     ended: anyio.Event | None = None
     """Set when the incarnation exits; created by the first waiter."""
     exited: Callable[["ChildRecord"], None] | None = None
-    """Exit callback of a hibernating child."""
+    """Exit callback of a passivating child."""
     injected: bool = False
     stopping: bool = False
     revive: bool = False
@@ -88,7 +88,7 @@ class ChildRecord:
             self._gone()
 
     def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
-        """Start a hibernating incarnation; call ``exited`` on exit unless ``home`` is cancelled."""
+        """Start a passivating incarnation; call ``exited`` on exit unless ``home`` is cancelled."""
         assert self.port is not None
         self.exited = exited
         self.scope = self.port.parking = resting = PassivatedActor(home, self._rested)

@@ -62,8 +62,8 @@ class Supervisor:
         intensity: More restarts than this within ``window_s`` raise ``Escalated``.
         window_s: Length of that window, in seconds.
         backoff_s: Initial and maximum delay before a restart, in seconds.
-        within: The calling actor, if it hibernates (``Child.rests``) and so cannot keep a task
-            group open. All children must then hibernate too, and ``Escalated`` is raised in one of
+        within: The calling actor, if it passivates (``Child.passivates``) and so cannot keep a task
+            group open. All children must then passivate too, and ``Escalated`` is raised in one of
             that actor's tasks.
     """
 
@@ -271,7 +271,7 @@ class Supervisor:
             await record.wait_gone()
 
     async def _end_resting(self) -> BaseException | None:
-        """Cancel hibernating children and wait for them; return any exception that interrupted.
+        """Cancel passivating children and wait for them; return any exception that interrupted.
 
         Shielding does not help when an asyncio loop shuts down and drops tasks that have not
         started, so the children are cancelled again.

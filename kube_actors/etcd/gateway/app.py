@@ -22,9 +22,9 @@ _NOT_ALLOWED = b"Method Not Allowed\n"
 
 
 class Gateway:
-    """The ASGI application for ``server``; the probes describe ``member``.
+    """ASGI application that serves ``server``'s methods as JSON, and the probes of ``member``.
 
-    ``secure`` says that the connections have TLS.
+    ``secure`` is True if the connections use TLS.
     """
 
     def __init__(self, server: GrpcServer, actor: Actor, member: Address, *, secure: bool) -> None:
@@ -60,10 +60,10 @@ class Gateway:
 
 
 def _origin_allowed(headers: dict[bytes, bytes], *, secure: bool) -> bool:
-    """Keep web pages away from a store on loopback: a browser names the page in ``Origin``.
+    """Check the ``Origin`` header, so that web pages cannot reach a store on loopback.
 
-    WebSocket libraries send the server's own address there. Without TLS that proves nothing
-    unless it is a loopback address, because a page can rebind its DNS name.
+    WebSocket libraries send the server's own address as the origin. Without TLS that is accepted
+    only for a loopback address, because of DNS rebinding.
     """
     if b"origin" not in headers:
         return True

@@ -24,9 +24,9 @@ from kube_actors.grpc import (
 )
 
 DOCUMENT_BYTES_MAX = 2 * MESSAGE_BYTES_MAX
-"""Of one request as JSON; base64 adds a third."""
+"""Size limit of one JSON request; base64 adds a third to the message size."""
 REQUEST_TIMEOUT_S = 60.0
-"""For the request of a method that takes only one."""
+"""Timeout for reading the request body of a method that takes a single request."""
 
 _HTTP_STATUS = {
     Code.CANCELLED: 408,
@@ -68,7 +68,7 @@ async def run_call(
 
 
 class _Requests:
-    """The requests in a transport's input."""
+    """Parses the JSON requests in a transport's input."""
 
     def __init__(self, transport: HttpTransport, name: str) -> None:
         self.name = name
@@ -136,7 +136,7 @@ class _Call:
             await method.handler(requests, ResponseWriter(self), peer)
 
     async def _read(self, queue: Any, call: anyio.CancelScope) -> None:
-        """Queue the further requests, then wait for the client to leave."""
+        """Queue the remaining requests, then wait for the client to disconnect."""
         with suppress(Disconnected):
             try:
                 while self._bidirectional and (request := await self._requests.next()) is not None:
@@ -168,7 +168,7 @@ class _Call:
         await self._transport.finish()
 
     def answer_headers(self) -> None:
-        """Do nothing: the head goes with the first message, whose kind decides the status."""
+        """Do nothing: headers go with the first message, which determines the HTTP status."""
 
     async def send(self, *pieces: bytes) -> None:
         """Send one serialized response as a line of JSON."""
@@ -181,7 +181,7 @@ class _Call:
 
 
 class _QueuedRequests:
-    """Iterates over queued requests and raises a queued error in its turn."""
+    """Iterator over queued requests, which raises a queued error when it reaches one."""
 
     def __init__(self, queued: AsyncIterator[Any]) -> None:
         self._queued = queued

@@ -21,11 +21,11 @@ Query = Mapping[str, list[str]]
 Response = tuple[int, bytes, bytes]
 """Status, body and content type."""
 Check = Callable[[], Awaitable[str]]
-"""Returns why it fails, or an empty string. May raise ActorError."""
+"""A health check: returns the reason for failure, or "" if it passes. May raise ActorError."""
 
 
 class Probes:
-    """``routes`` maps each path to its handler."""
+    """The HTTP probes of one member; ``routes`` maps each path to its handler."""
 
     def __init__(self, actor: Actor, member: Address) -> None:
         self._actor = actor

@@ -17,7 +17,7 @@ import orjson
 from google.protobuf.descriptor import FieldDescriptor
 
 DEPTH_MAX = 64
-"""Nested messages; each nested transaction takes two."""
+"""Maximum nesting depth of messages; each nested transaction adds two levels."""
 BATCH_ITEMS = 500
 
 _NUMBER = re.compile(r"-?[0-9]{1,30}(\.[0-9]{1,30})?([eE][-+]?[0-9]{1,2})?")
@@ -119,7 +119,7 @@ def _fill(message: Any, data: Any, path: str, depth: int) -> None:
 
 
 def _scalar(field: Any, value: Any) -> Any:
-    """Raises ValueError; so does protobuf, for an integer outside the field's range."""
+    """Convert a JSON value for a scalar field. Raises ValueError."""
     match field.type:
         case FieldDescriptor.TYPE_BYTES:
             return _bytes(value)
@@ -180,7 +180,7 @@ class ObjectSplitter:
         self._buffer += data
 
     def take(self) -> bytes | None:
-        """Return the next object, None if it is incomplete, or at once what cannot be one."""
+        """Return the next object, or None if it is incomplete; return non-object input as is."""
         buffer = self._buffer
         if not self._depth:
             start = re.match(rb"\s*", buffer)
@@ -203,7 +203,7 @@ class ObjectSplitter:
         return None
 
     def rest(self) -> bytes:
-        """Return what is left at the end of the stream: nothing, or what is not a whole object."""
+        """Return the bytes left in the buffer, such as an incomplete object at the stream's end."""
         return self._cut(len(self._buffer))
 
     def _cut(self, end: int) -> bytes:

@@ -20,7 +20,7 @@ class Disconnected(Exception):
 
 
 class HttpTransport:
-    """The request's body is the input; a streamed response is chunked, a line per message."""
+    """Gateway transport over HTTP; a streamed response is chunked, with one line per message."""
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:
         self._scope = scope
@@ -40,7 +40,10 @@ class HttpTransport:
         """Complete the handshake, if there is one."""
 
     async def read(self) -> tuple[bytes, bool]:
-        """Return input and whether more follows; after the last, wait. Raises Disconnected."""
+        """Return the next part of the body and whether more follows. Raises Disconnected.
+
+        After the last part, it blocks until the client disconnects.
+        """
         message = await self._receive()
         if message["type"] != "http.request":
             raise Disconnected

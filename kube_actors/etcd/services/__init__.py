@@ -1,7 +1,7 @@
 """etcd's services over the store: KV, Watch, Lease, Cluster, Maintenance, Auth, Lock and Election.
 
-Each method checks what etcd checks, asks the store on behalf of who calls, and answers in etcd's
-words. gRPC's health service is here too.
+Each method validates the request as etcd does, runs it on the store as the calling user, and
+returns etcd's responses and error messages. The gRPC health service is here too.
 """
 
 from kube_actors.etcd.services.administration import Administration

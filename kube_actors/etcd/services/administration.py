@@ -1,4 +1,4 @@
-"""Asks members about the group and has it changed: what ``Store`` leaves out, etcd's API has."""
+"""Membership and maintenance requests, which etcd's API has but the ``Store`` interface lacks."""
 
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager
@@ -12,7 +12,7 @@ TIMEOUT_S = 10.0
 
 
 class Administration:
-    """Speaks to a store client's home, and only if that is not there to whoever else belongs."""
+    """Sends administrative requests to the store client's first ("home") member, or to others."""
 
     def __init__(self, actor: Actor, store: StoreClient, *, timeout_s: float = TIMEOUT_S) -> None:
         self._actor = actor
@@ -21,11 +21,11 @@ class Administration:
         self._timeout_s = timeout_s
 
     async def home(self, request: Any) -> Any:
-        """Ask the home member itself, nobody else."""
+        """Send a request to the home member only, without failover."""
         return await self._actor.call(self._home, request, timeout_s=self._timeout_s)
 
     async def group(self, request: Any) -> Any:
-        """Ask the group: any member will do that takes the request."""
+        """Send a request to the first member that is reachable and not overloaded."""
         *first, last = self._store.known
         for member in first:
             try:

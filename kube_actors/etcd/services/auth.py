@@ -1,4 +1,4 @@
-"""etcd's Auth service: users, roles, and tokens for who gives the right password."""
+"""etcd's Auth service: users, roles, and password authentication with tokens."""
 
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -36,7 +36,7 @@ from kube_actors.store.messages import (
 
 TOKEN_KEY_BYTES = 32
 NO_PASSWORD = "auth: authentication failed, password was given for no password user"
-"""What etcd says, which has no code for it."""
+"""etcd's error message for this case, which has no specific gRPC code."""
 _KINDS = (PermissionKind.READ, PermissionKind.WRITE, PermissionKind.READWRITE)
 
 CHANGES: dict[str, Callable[[Any], Any]] = {
@@ -53,11 +53,11 @@ CHANGES: dict[str, Callable[[Any], Any]] = {
         request.role, request.key, request.range_end
     ),
 }
-"""What is asked as it is; the others need a password hashed, or a key."""
+"""Methods that map directly to a store request; other changes need a password hash or a key."""
 
 
 class AuthService:
-    """Every method of etcdserverpb.Auth. Passwords are hashed here: no log holds one."""
+    """The etcdserverpb.Auth service. It hashes passwords, so that none reaches the Raft log."""
 
     def __init__(
         self, store: StoreClient, visitors: Authenticator, origin: Origin, entropy: Entropy
@@ -92,18 +92,18 @@ class AuthService:
         return await self._origin.fill(getattr(pb, f"Auth{name.removeprefix('Auth')}Response")())
 
     async def enable(self, request: Any, peer: Peer) -> Any:
-        """AuthEnable; needs a user root who has the role root."""
+        """Handle AuthEnable, which requires a user ``root`` with the role ``root``."""
         await self._visitors.ask(peer, AuthEnable(self._entropy(TOKEN_KEY_BYTES)))
         return await self._origin.fill(pb.AuthEnableResponse())
 
     async def status(self, request: Any, peer: Peer) -> Any:
-        """AuthStatus, which anybody may ask."""
+        """Handle AuthStatus, which needs no authentication."""
         status = await self._store.auth_status()
         answer = pb.AuthStatusResponse(enabled=status.enabled, authRevision=status.revision)
         return await self._origin.fill(answer)
 
     async def authenticate(self, request: Any, peer: Peer) -> Any:
-        """Authenticate: a token for who gives the right password."""
+        """Handle Authenticate: check the password and return a token."""
         user = await self._store.password_of(request.name)
         if not user.password:
             raise GrpcError(Code.UNKNOWN, NO_PASSWORD)
@@ -117,13 +117,13 @@ class AuthService:
         except AccessRefused as refused:
             if refused.reason is not Refusal.INVALID_TOKEN:
                 raise
-        # Restored from a snapshot, which holds no key.
+        # The store was restored from a snapshot, which holds no token signing key.
         await self._store.enable_auth(self._entropy(TOKEN_KEY_BYTES))
         return await self._store.issue_token(user)
 
     async def add_user(self, request: Any, peer: Peer) -> Any:
-        """UserAdd; without a password for who is known by his certificate."""
-        # Who may not is told so before anything is hashed.
+        """Handle UserAdd. A user who authenticates by certificate needs no password."""
+        # Check permissions before the expensive hashing.
         await self._visitors.check_administrator(peer)
         password = b""
         if not request.options.no_password:
@@ -132,7 +132,7 @@ class AuthService:
         return await self._origin.fill(pb.AuthUserAddResponse())
 
     async def change_password(self, request: Any, peer: Peer) -> Any:
-        """UserChangePassword; an empty one lets nobody in."""
+        """Handle UserChangePassword. An empty password disables password login."""
         await self._visitors.check_administrator(peer)
         password = UNUSABLE
         if request.password:
@@ -141,17 +141,17 @@ class AuthService:
         return await self._origin.fill(pb.AuthUserChangePasswordResponse())
 
     async def user(self, request: Any, peer: Peer) -> Any:
-        """UserGet: the roles of a user."""
+        """Handle UserGet: return a user's roles."""
         user = await self._visitors.ask(peer, GetUser(request.name))
         return await self._origin.fill(pb.AuthUserGetResponse(roles=user.roles))
 
     async def users(self, request: Any, peer: Peer) -> Any:
-        """UserList, in order."""
+        """Handle UserList: return the user names in order."""
         found = await self._visitors.ask(peer, ListUsers())
         return await self._origin.fill(pb.AuthUserListResponse(users=found.names))
 
     async def role(self, request: Any, peer: Peer) -> Any:
-        """RoleGet: what a role may do."""
+        """Handle RoleGet: return a role's permissions."""
         role = await self._visitors.ask(peer, GetRole(request.role))
         answer = pb.AuthRoleGetResponse()
         for one in role.permissions:
@@ -159,7 +159,7 @@ class AuthService:
         return await self._origin.fill(answer)
 
     async def roles(self, request: Any, peer: Peer) -> Any:
-        """RoleList, in order."""
+        """Handle RoleList: return the role names in order."""
         found = await self._visitors.ask(peer, ListRoles())
         return await self._origin.fill(pb.AuthRoleListResponse(roles=found.names))
 
@@ -173,5 +173,5 @@ def _permission_of(request: Any) -> Permission:
 
 
 def _message(name: str) -> str:
-    """Return the name of a method's request: all but two begin with Auth."""
+    """Return the name of a method's request message, which always begins with ``Auth``."""
     return f"{name}Request" if name.startswith("Auth") else f"Auth{name}Request"

@@ -1,7 +1,7 @@
-"""Whoever calls, before the store: each request is asked on behalf of the user that he is.
+"""Authentication of etcd clients: each store request runs as the calling user.
 
-A token in the call's headers says who, else the common name of his certificate, as in etcd with
-``--client-cert-auth``. While authentication is off nobody is asked.
+The user is identified by a token in the call's headers or else by the common name of the client
+certificate, as in etcd with ``--client-cert-auth``. Nothing is checked while auth is disabled.
 """
 
 from typing import Any
@@ -12,17 +12,17 @@ from kube_actors.store.messages import MayAdminister, MayEnter, OnBehalf
 
 _TOKENS = (b"token", b"authorization")
 _GATEWAY = b"grpcgateway-accept"
-"""A proxy's certificate says who the proxy is."""
+"""Header that marks a proxied call, whose certificate identifies the proxy and not the user."""
 
 
 class Authenticator:
-    """Asks ``store`` for them. Every method raises AccessRefused for who may not."""
+    """Sends requests to ``store`` as the calling user. Methods raise AccessRefused if denied."""
 
     def __init__(self, store: StoreClient) -> None:
         self._store = store
 
     async def ask(self, peer: Peer, request: Any) -> Any:
-        """Ask what ``OnBehalf`` may carry; raises what the store does as well."""
+        """Run ``request`` as ``peer``'s user, wrapped in ``OnBehalf``. Also raises store errors."""
         headers = dict(peer.headers)
         token = next((headers[name] for name in _TOKENS if name in headers), b"")
         certified = "" if _GATEWAY in headers else peer.certified
@@ -30,9 +30,9 @@ class Authenticator:
         return await self._store.on_behalf(OnBehalf(request, text, certified))
 
     async def check_known(self, peer: Peer) -> None:
-        """Refuse who has not said who he is."""
+        """Reject a caller that is not authenticated."""
         await self.ask(peer, MayEnter())
 
     async def check_administrator(self, peer: Peer) -> None:
-        """Refuse who has not the role root."""
+        """Reject a caller that does not have the ``root`` role."""
         await self.ask(peer, MayAdminister())

@@ -1,4 +1,4 @@
-"""etcd's Cluster service: who belongs to the group."""
+"""etcd's Cluster service: listing and changing the group's members."""
 
 from typing import Any
 from urllib.parse import urlsplit
@@ -52,12 +52,12 @@ class ClusterService:
         }
 
     async def list(self, request: Any, peer: Peer) -> Any:
-        """MemberList, linearizable if asked."""
+        """Handle MemberList, linearizably if requested."""
         members = await self._administration.group(ListMembers(not request.linearizable))
         return await self._answer(pb.MemberListResponse(), members)
 
     async def add(self, request: Any, peer: Peer) -> Any:
-        """MemberAdd: decided when it answers; the new member is the one with the highest number."""
+        """Handle MemberAdd; respond once it is committed. The new member has the highest ID."""
         urls = _urls(request.peerURLs)
         members = await self._change(peer, AddMember("", urls, (), request.isLearner))
         answer = pb.MemberAddResponse()
@@ -65,14 +65,12 @@ class ClusterService:
         return await self._answer(answer, members)
 
     async def remove(self, request: Any, peer: Peer) -> Any:
-        """MemberRemove. Raises GrpcError with etcd's texts for who is absent or would cost the
-        quorum.
-        """
+        """Handle MemberRemove. Raises GrpcError if the member is unknown or needed for quorum."""
         members = await self._change(peer, RemoveMember(_number(request.ID)))
         return await self._answer(pb.MemberRemoveResponse(), members)
 
     async def update(self, request: Any, peer: Peer) -> Any:
-        """MemberUpdate: peer URLs alone, which are words for people here."""
+        """Handle MemberUpdate: change the peer URLs, which are only informational here."""
         asked = UpdateMember(_number(request.ID), _urls(request.peerURLs))
         members = await self._change(peer, asked)
         return await self._answer(pb.MemberUpdateResponse(), members)
@@ -83,7 +81,7 @@ class ClusterService:
         return await self._answer(pb.MemberPromoteResponse(), members)
 
     async def _change(self, peer: Peer, request: Change) -> Any:
-        """Have the group changed; a refusal is told in etcd's words, which clients compare."""
+        """Change the membership; report rejections with etcd's messages, which clients match."""
         await self._visitors.check_administrator(peer)
         try:
             return await self._administration.group(request)
@@ -119,7 +117,7 @@ def _fill(target: Any, member: MemberInfo) -> None:
 
 def _number(member: int) -> int:
     if member > _ID_MAX:
-        # No number of ours is that large, and the wire between actors takes none.
+        # No member ID is that large, and actor messages cannot encode it.
         raise GrpcError(Code.NOT_FOUND, MEMBER_NOT_FOUND)
     return member
 

@@ -86,7 +86,7 @@ class ConcurrencyService:
         }
 
     async def lock(self, request: Any, peer: Peer) -> Any:
-        """Wait for the lock; a lease that holds it already gets the same key again."""
+        """Wait for the lock; a lease that already holds it gets the same key again."""
         with _client_errors():
             own, _ = await self._enqueue(peer, request.name, request.lease, b"")
             revision = await self._wait_first(peer, request.name, own, SESSION_EXPIRED)

@@ -1,4 +1,4 @@
-"""grpc.health.v1: whether the store can serve, for whoever probes by gRPC."""
+"""The gRPC health service (grpc.health.v1), which reports whether the store can serve."""
 
 from collections.abc import AsyncIterator
 from typing import Any
@@ -15,7 +15,7 @@ POLL_S = 1.0
 
 
 class HealthService:
-    """SERVING while the member knows a leader and a quorum."""
+    """Health service that reports SERVING while the member has a leader and a quorum."""
 
     def __init__(self, origin: Origin) -> None:
         self._origin = origin
@@ -35,7 +35,7 @@ class HealthService:
     async def watch(
         self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
     ) -> None:
-        """Say the state, and say it again whenever it is another."""
+        """Send the health status now, and again whenever it changes."""
         said = 0
         while True:
             state = await self._state()

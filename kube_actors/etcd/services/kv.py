@@ -46,9 +46,7 @@ class KvService:
         }
 
     async def range(self, request: Any, peer: Peer) -> Any:
-        """Range, at the newest or at a past revision. Raises GrpcError as etcd does for what it
-        refuses.
-        """
+        """Handle Range, at the current or a past revision. Raises GrpcError where etcd does."""
         check_range(request)
         ranged = await self._visitors.ask(peer, range_of(request))
         answer = pb.RangeResponse()
@@ -56,9 +54,7 @@ class KvService:
         return await self._origin.fill(answer, ranged.revision)
 
     async def put(self, request: Any, peer: Peer) -> Any:
-        """Put, as a transaction of one operation. Raises GrpcError; an absent lease is named as
-        such.
-        """
+        """Handle Put as a transaction of one operation; a missing lease has its own error."""
         check_put(request)
         try:
             done = await self._visitors.ask(peer, Txn((), (put_of(request),)))
@@ -72,12 +68,12 @@ class KvService:
         return await self._origin.fill(answer, done.revision)
 
     async def _check_lease(self, lease: int, peer: Peer) -> None:
-        """Raise LeaseNotFound: of two faults etcd's Put names that of the lease."""
+        """Raise LeaseNotFound if the lease is missing; etcd's Put reports that error first."""
         if lease and (await self._visitors.ask(peer, LeaseTimeToLive(lease))).ttl_s < 0:
             raise LeaseNotFound(lease)
 
     async def delete_range(self, request: Any, peer: Peer) -> Any:
-        """DeleteRange, as a transaction of one operation; deleting nothing makes no revision."""
+        """Handle DeleteRange as a transaction; the revision grows only if a key is deleted."""
         check_delete(request)
         done = await self._visitors.ask(peer, Txn((), (delete_of(request),)))
         answer = pb.DeleteRangeResponse()
@@ -87,7 +83,7 @@ class KvService:
         return await self._origin.fill(answer, done.revision)
 
     async def txn(self, request: Any, peer: Peer) -> Any:
-        """Txn: comparisons, then one of two branches, in one revision."""
+        """Handle Txn: evaluate the comparisons, then run one of the two branches atomically."""
         check_txn(request)
         done = await self._visitors.ask(peer, txn_of(request))
         answer = pb.TxnResponse()
@@ -95,6 +91,6 @@ class KvService:
         return await self._origin.fill(answer, done.revision)
 
     async def compact(self, request: Any, peer: Peer) -> Any:
-        """Compact. Raises GrpcError for a revision that is compacted already or still to come."""
+        """Handle Compact. Raises GrpcError for an already compacted or a future revision."""
         await self._visitors.ask(peer, Compact(request.revision))
         return await self._origin.fill(pb.CompactionResponse())

@@ -17,11 +17,11 @@ from kube_actors.grpc import Code, GrpcError, Headers
 WANTED = (b"hasleader", b"true")
 POLL_S = 1.0
 MISSES_MAX = 3
-"""So often in a row a stream may find that there is none (etcd's number)."""
+"""A stream ends after this many consecutive checks without a leader (etcd's value)."""
 
 
 class LeaderGuard:
-    """Refuses calls that want a leader while there is none, and ends streams that lose it."""
+    """Rejects require-leader calls, and ends such streams, when there is no leader."""
 
     def __init__(self, origin: Origin) -> None:
         self._origin = origin
@@ -58,7 +58,7 @@ class LeaderGuard:
         scope.cancel()
 
     async def _has_leader(self) -> bool:
-        # Many streams ask at the same time: one question is enough for all of them.
+        # Many streams check at the same time; the lock lets them share one status request.
         async with self._asking:
             try:
                 return not (await self._origin.recent()).read_only

@@ -18,7 +18,7 @@ from kube_actors.store.messages import (
 )
 
 TTL_S_MIN = 2
-"""What an etcd with its default election timeout of a second makes of anything shorter."""
+"""Shorter TTLs are raised to this, as in etcd with its default election timeout of 1 s."""
 TTL_S_MAX = 9_000_000_000
 
 
@@ -45,29 +45,25 @@ class LeaseService:
         }
 
     async def grant(self, request: Any, peer: Peer) -> Any:
-        """LeaseGrant, TTL in seconds. Raises GrpcError (OUT_OF_RANGE) above etcd's limit of about
-        285 years.
-        """
+        """Handle LeaseGrant; a TTL above etcd's limit (about 285 years) is OUT_OF_RANGE."""
         if request.TTL > TTL_S_MAX:
             raise GrpcError(Code.OUT_OF_RANGE, LEASE_TTL_TOO_LARGE)
-        # The sign bit is no part of an id, there and here.
+        # As in etcd, the sign bit is not part of a lease ID.
         asked = LeaseGrant(max(TTL_S_MIN, request.TTL), request.ID & (1 << 63) - 1)
         state = await self._visitors.ask(peer, asked)
         return await self._origin.fill(pb.LeaseGrantResponse(ID=state.id, TTL=state.granted_ttl_s))
 
     async def revoke(self, request: Any, peer: Peer) -> Any:
-        """LeaseRevoke: its keys go in the same revision. Raises GrpcError for a lease that is not
-        there.
-        """
+        """Handle LeaseRevoke, deleting the lease's keys atomically. Fails for an unknown lease."""
         await self._visitors.ask(peer, LeaseRevoke(request.ID))
         return await self._origin.fill(pb.LeaseRevokeResponse())
 
     async def keep_alive(
         self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
     ) -> None:
-        """Answer each request; a lease that is gone has a TTL of 0."""
+        """Renew the lease of each request; respond with a TTL of 0 if it does not exist."""
         async for request in requests:
-            # Before the renewal: it must not look newer than the lease's end.
+            # Fill the header first, so that its revision cannot postdate the lease's expiry.
             answer = await self._origin.fill(pb.LeaseKeepAliveResponse(ID=request.ID))
             try:
                 state = await self._visitors.ask(peer, LeaseKeepAlive(request.ID))
@@ -77,7 +73,7 @@ class LeaseService:
             await answers.send(answer)
 
     async def time_to_live(self, request: Any, peer: Peer) -> Any:
-        """LeaseTimeToLive; a lease that is gone has a TTL of -1, which is no error."""
+        """Handle LeaseTimeToLive; a missing lease gives a TTL of -1 rather than an error."""
         try:
             state = await self._visitors.ask(peer, LeaseTimeToLive(request.ID, request.keys))
         except LeaseNotFound:
@@ -88,7 +84,7 @@ class LeaseService:
         return await self._origin.fill(answer)
 
     async def leases(self, request: Any, peer: Peer) -> Any:
-        """LeaseLeases: every lease there is, by id."""
+        """Handle LeaseLeases: list the IDs of all leases."""
         answer = pb.LeaseLeasesResponse()
         for lease in (await self._visitors.ask(peer, ListLeases())).ids:
             answer.leases.add().ID = lease

@@ -1,7 +1,7 @@
-"""etcd's Maintenance service, of the member that is asked.
+"""etcd's Maintenance service, for the member behind this endpoint.
 
-A snapshot is a file of our own format, with etcd's framing around it: pieces, then the SHA-256 of
-all of them. It is restored by our tools; etcd's cannot read it, nor ours a bbolt file.
+A snapshot is streamed like etcd's (chunks, then their SHA-256), but it is in this store's own
+format. etcd's tools cannot restore it, and ours cannot restore a bbolt file.
 """
 
 import hashlib
@@ -30,7 +30,7 @@ from kube_actors.store.saved import padding_of
 
 _BLOB_BYTES = 64 << 10
 VERSION = "3.5.1"
-"""The version of the API that is spoken; what clients compare."""
+"""The etcd version reported to clients, which compare it to decide what the API supports."""
 _GET, _ACTIVATE, _DEACTIVATE = 0, 1, 2
 _KINDS = {1: AlarmKind.NOSPACE, 2: AlarmKind.CORRUPT}
 _NUMBERS = {kind: number for number, kind in _KINDS.items()}
@@ -61,7 +61,7 @@ class MaintenanceService:
         }
 
     async def alarm(self, request: Any, peer: Peer) -> Any:
-        """Alarm: list, raise or disarm NOSPACE and CORRUPT; answered with those that were meant."""
+        """Handle Alarm: list, activate or disarm NOSPACE and CORRUPT alarms."""
         kind = _KINDS.get(request.alarm)
         if request.action == _GET:
             await self._visitors.check_known(peer)
@@ -80,7 +80,7 @@ class MaintenanceService:
         return await self._origin.fill(answer)
 
     async def status(self, request: Any, peer: Peer) -> Any:
-        """Status of the member that is asked, alarms and sizes in bytes included."""
+        """Handle Status: return this member's status, including alarms and sizes in bytes."""
         await self._visitors.check_known(peer)
         status = await self._own()
         answer = pb.StatusResponse(
@@ -103,19 +103,19 @@ class MaintenanceService:
         return answer
 
     async def defragment(self, request: Any, peer: Peer) -> Any:
-        """Defragment the member that is asked, and return when it is done."""
+        """Defragment this member, and return when it is done."""
         await self._visitors.check_administrator(peer)
         await self._administration.home(Defragment())
         return await self._origin.fill(pb.DefragmentResponse())
 
     async def hash(self, request: Any, peer: Peer) -> Any:
-        """Hash of everything the asked member holds, cut to 32 bits."""
+        """Handle Hash: return a hash of this member's data, truncated to 32 bits."""
         await self._visitors.check_administrator(peer)
         found = await self._administration.home(GetHash(0))
         return await self._origin.fill(pb.HashResponse(hash=found.hash & 0xFFFFFFFF))
 
     async def hash_kv(self, request: Any, peer: Peer) -> Any:
-        """HashKV at a revision, cut to 32 bits: equal at all members, or one is corrupt."""
+        """Handle HashKV: a 32-bit hash at a revision; members differ only if one is corrupt."""
         await self._visitors.check_administrator(peer)
         found = await self._administration.home(GetHash(request.revision))
         answer = pb.HashKVResponse(
@@ -148,7 +148,7 @@ class MaintenanceService:
         await answers.send(pb.SnapshotResponse(remaining_bytes=0, blob=digest.digest()))
 
     async def move_leader(self, request: Any, peer: Peer) -> Any:
-        """MoveLeader; raises GrpcError unless the leader itself is asked, about another voter."""
+        """Handle MoveLeader; this member must be the leader, and the target another voter."""
         await self._visitors.check_administrator(peer)
         status = await self._own()
         if status.leader != status.member:
@@ -160,13 +160,13 @@ class MaintenanceService:
         return await self._origin.fill(pb.MoveLeaderResponse())
 
     async def _own(self) -> MemberStatus:
-        """Ask the home member how it is: another's answer would hide that it is not there."""
+        """Get the home member's status, without failover, which would hide that it is down."""
         status = await self._administration.home(GetStatus())
         assert isinstance(status, MemberStatus)
         return status
 
     async def downgrade(self, request: Any, peer: Peer) -> Any:
-        """Downgrade: UNIMPLEMENTED, for there is one format."""
+        """Reject Downgrade as UNIMPLEMENTED, because the store has only one format."""
         raise GrpcError(
             Code.UNIMPLEMENTED, "Downgrade: this store keeps one format and has no versions"
         )

@@ -7,16 +7,16 @@ from kube_actors.store import StoreClient
 from kube_actors.store.messages import MemberStatus
 
 CLUSTER_ID = 0x6B7562652D616374
-"""The id of a group that nobody gave another: "kube-act" in ASCII."""
+"""The default cluster ID: "kube-act" in ASCII."""
 FRESH_S = 0.5
-"""How old the known member and term may be."""
+"""Maximum age of the cached member status, in seconds."""
 
 
 class Origin:
-    """Fills headers; asks the member for its number and term now and then.
+    """Fills response headers from the member's status, which it caches briefly.
 
-    A group that was restored from a snapshot is another than the one that was saved, and so is its
-    id, though all else that tells clusters apart may be the same.
+    The cluster ID includes the group's ID, so a group restored from a snapshot has a different
+    cluster ID than the original, even if it is configured identically.
     """
 
     def __init__(self, store: StoreClient, clock: Clock, cluster_id: int = CLUSTER_ID) -> None:
@@ -27,19 +27,19 @@ class Origin:
         self._asked_s = 0.0
 
     async def status(self) -> MemberStatus:
-        """Ask the member how it is."""
+        """Fetch and cache the member's current status."""
         self._status = await self._store.status()
         self._asked_s = self._clock.monotonic()
         return self._status
 
     async def recent(self) -> MemberStatus:
-        """Say how the member was within the last ``FRESH_S``."""
+        """Return the member's status, from the cache if it is at most ``FRESH_S`` old."""
         if self._status is None or self._clock.monotonic() - self._asked_s > FRESH_S:
             return await self.status()
         return self._status
 
     async def fill(self, answer: Any, revision: int | None = None) -> Any:
-        """Fill in the header; without ``revision`` the member's own. Returns the answer."""
+        """Fill in ``answer``'s header and return it; ``revision`` defaults to the current one."""
         status = self._status
         late = self._clock.monotonic() - self._asked_s > FRESH_S
         if status is None or revision is None or late:
@@ -56,6 +56,6 @@ class Origin:
 
     @property
     def known(self) -> MemberStatus:
-        """What was last heard; ``status`` must have been awaited before."""
+        """The cached status; ``status`` must have been awaited before."""
         assert self._status is not None
         return self._status

@@ -11,26 +11,26 @@ from kube_actors.actor import Overloaded
 from kube_actors.store.auth import SALT_BYTES, hash_password, is_password
 
 Entropy = Callable[[int], bytes]
-"""So many bytes that nobody can guess, as ``os.urandom`` gives."""
+"""Returns the given number of cryptographically random bytes, like ``os.urandom``."""
 T = TypeVar("T")
 
 WAITING_MAX = 100
-"""So many wait for their turn; to the next it is said that they are too many."""
+"""Maximum number of queued hashing requests; further ones raise ``Overloaded``."""
 
 
 class Passwords:
-    """One per door."""
+    """Hashes and verifies passwords in a worker thread, one at a time per etcd server."""
 
     def __init__(self, entropy: Entropy) -> None:
         self._entropy = entropy
         self._limiter: anyio.CapacityLimiter | None = None
 
     async def hashed(self, password: str) -> bytes:
-        """Return what to keep of a password."""
+        """Return the salted hash to store for a password."""
         return await self._aside(partial(hash_password, password, self._entropy(SALT_BYTES)))
 
     async def matches(self, password: str, kept: bytes) -> bool:
-        """Compare a password with what was kept of one."""
+        """Check a password against the stored hash ``kept``."""
         return await self._aside(partial(is_password, password, kept))
 
     async def _aside(self, work: Callable[[], T]) -> T:

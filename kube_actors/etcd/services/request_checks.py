@@ -14,14 +14,14 @@ _SORT_TARGETS = 5
 
 
 def check_range(request: Any) -> None:
-    """Raises GrpcError, as all of these do."""
+    """Validate a RangeRequest's key and sort options. Raises GrpcError."""
     _check_key(request)
     if request.sort_order >= _SORT_ORDERS or request.sort_target >= _SORT_TARGETS:
         raise _refusal(INVALID_SORT)
 
 
 def check_put(request: Any) -> None:
-    """Refuse what etcd's checkPutRequest refuses, with its texts. Raises GrpcError."""
+    """Validate a PutRequest like etcd's checkPutRequest. Raises GrpcError."""
     _check_key(request)
     if request.ignore_value and request.value:
         raise _refusal("etcdserver: value is provided")
@@ -30,12 +30,12 @@ def check_put(request: Any) -> None:
 
 
 def check_delete(request: Any) -> None:
-    """Refuse what etcd's checkDeleteRequest refuses, with its texts. Raises GrpcError."""
+    """Validate a DeleteRangeRequest like etcd's checkDeleteRequest. Raises GrpcError."""
     _check_key(request)
 
 
 def check_txn(request: Any, operations_max: int = TXN_OPERATIONS_MAX) -> None:
-    """A transaction inside another has only what that one leaves of the operations."""
+    """Validate a TxnRequest; nested ones get what remains of ``operations_max``."""
     largest = max(len(request.compare), len(request.success), len(request.failure))
     if largest > operations_max:
         raise _refusal("etcdserver: too many operations in txn request")

@@ -1,7 +1,7 @@
 """etcd's Watch service: each RPC is one watch session of the store.
 
-When the member that serves the session goes away the RPC ends with UNAVAILABLE, upon which etcd's
-clients open another one and go on after the last revision they saw.
+If the member that serves the session fails, the RPC ends with UNAVAILABLE. etcd's clients then open
+a new one and resume after the last revision they saw.
 """
 
 from collections.abc import AsyncIterator
@@ -32,7 +32,7 @@ EMPTY_RANGE = "mvcc: watcher range is empty"
 
 
 class WatchService:
-    """Many watches on one stream."""
+    """The etcdserverpb.Watch service, which multiplexes many watches on one stream."""
 
     def __init__(self, store: StoreClient, visitors: Authenticator, origin: Origin) -> None:
         self._store = store
@@ -52,7 +52,7 @@ class WatchService:
         async with self._store.watch_session() as session, anyio.create_task_group() as tasks:
             asking = partial(self._ask, session, requests, answers, peer)
             tasks.start_soon(asking, failures, tasks.cancel_scope)
-            # Caught inside: beside a cancellation a failure would come out as a group of both.
+            # Catch it here, or the task group would wrap it in an exception group.
             try:
                 await self._tell(session, answers)
             except (ActorError, GrpcError) as error:
@@ -94,7 +94,7 @@ class WatchService:
             case "progress_request":
                 await session.progress()
             case _:
-                # etcd passes over what it does not know.
+                # etcd ignores unknown request types.
                 return
 
     async def _create(
@@ -149,17 +149,17 @@ class WatchService:
 
 
 class Joining:
-    """Makes one answer of the fragments for a watch that did not ask for any.
+    """Joins fragments into one response, for watches that did not ask for fragmentation.
 
-    Messages of protobuf put one behind the other are one message with the repeated fields of all:
-    no step of the loop has to build a large one.
+    Concatenated protobuf messages parse as one message with all their repeated fields, so the event
+    loop never has to build a large message in one step.
     """
 
     def __init__(self) -> None:
         self._begun: dict[int, list[bytes]] = {}
 
     def take(self, item: SessionItem, answer: Any) -> list[bytes]:
-        """Return the pieces of what is to be sent now, none while there is more to come."""
+        """Return the serialized parts of the response to send, or [] if more fragments follow."""
         if item.kind is SessionKind.CREATED and not item.fragment:
             self._begun[item.watch_id] = []
         elif item.kind is SessionKind.CANCELED:
@@ -179,5 +179,5 @@ async def _cancel(session: WatchSessionClient, watch_id: int) -> None:
     try:
         await session.cancel(watch_id)
     except InvalidRequest:
-        # It is over already: nothing is said, as by etcd.
+        # The watch has already ended; like etcd, send no response.
         return

@@ -1,7 +1,7 @@
-"""The rules of figure 2 and of the thesis: functions of a member's state, a file a chapter.
+"""The rules of Raft (paper, figure 2, and the thesis) as functions over ``RaftState``.
 
-They are offered as files and called by their file's name, so that who experiments can put another
-in the place of one (``examples/raft/break_a_rule.py``).
+There is one module per topic. Rules are called through their module, so that an experiment can
+replace one (see ``examples/raft/break_a_rule.py``).
 """
 
 from kube_actors.raft.rules.membership import (

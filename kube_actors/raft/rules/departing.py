@@ -14,7 +14,7 @@ from kube_actors.raft.state import RaftState
 
 
 def note_leaving(state: RaftState, before: frozenset[int]) -> None:
-    """Remember who of the members ``before`` is none in the newest configuration."""
+    """Mark as departing the members of ``before`` that the newest configuration removed."""
     for member in state.members():
         state.departing.pop(member, None)
     for member in before - set(state.members()) - {state.id}:
@@ -22,11 +22,11 @@ def note_leaving(state: RaftState, before: frozenset[int]) -> None:
 
 
 def note_stranger(state: RaftState, message: Message) -> None:
-    """Remember who asks for votes and does not belong, if who belongs is decided."""
+    """Mark a non-member that requests votes as departing, if the configuration is committed."""
     if not isinstance(message, Vote | PreVote) or message.source in state.members():
         return
     if state.configs[-1][0] > state.log.committed or hears_a_leader(state):
-        # Check-quorum restrains it, and to be told by a leader of an older term deposes that one.
+        # Check-quorum already blocks it, and contacting it would depose a leader of an older term.
         return
     known = message.source in state.departing
     state.departing[message.source] = state.ticks
@@ -36,7 +36,7 @@ def note_stranger(state: RaftState, message: Message) -> None:
 
 
 def forget_departed(state: RaftState) -> None:
-    """Stop replicating to those that have had the time to hear that they were removed."""
+    """Stop replicating to removed members that have had time to learn of their removal."""
     undecided = state.configs[-1][0] > state.log.committed
     since = state.ticks - state.config.election_ticks
     gone = [one for one, tick in state.departing.items() if tick < since and not undecided]

@@ -1,8 +1,8 @@
 """Leader election (paper §5.2, §5.4.1), pre-vote and the leader lease (thesis 4.2.3, 9.6).
 
-Invariant kept here: one vote per term, given only to a candidate whose log is at least as up to
-date, and counted or told only after it is durable. A voter that heard from a leader within the
-election timeout answers no candidate at all, unless that leader asked for the election.
+Invariant: a member casts one vote per term, only for a candidate whose log is at least as up to
+date, and the vote is counted or sent only once it is durable. A voter that heard from a leader
+within the election timeout ignores candidates, except during a leadership transfer.
 """
 
 from kube_actors.raft.config import ReadOnly
@@ -19,24 +19,24 @@ from kube_actors.raft.state import RaftState
 
 
 def tick_election(state: RaftState) -> None:
-    """Let a tick pass without word of a leader; campaign after a random timeout (paper §5.2).
+    """Advance the election timer, and campaign when its random timeout expires (paper §5.2).
 
     A member that may not campaign forgets its leader instead, so that it can vote.
     """
     state.election_elapsed += 1
     if state.election_elapsed >= state.timeout_ticks:
         if not may_campaign(state):
-            # Its vote may be needed although it does not know that it has one: a leader that was
-            # silent for a whole timeout holds no lease on it any more.
+            # It may be a voter without knowing it, so it must be free to vote. A leader that was
+            # silent for a whole timeout has no lease any more.
             state.leader = 0
         campaign(state)
 
 
 def may_campaign(state: RaftState) -> bool:
-    """Say whether this member may try to lead.
+    """Check whether this member is allowed to start an election.
 
-    A voter that its newest configuration drops may still be needed to commit that very
-    configuration: it campaigns without counting itself (thesis 4.2.2).
+    A voter removed by an uncommitted configuration may still be needed to commit it, so it
+    campaigns without counting its own vote (thesis 4.2.2).
     """
     if state.log.pending_snapshot is not None:
         return False
@@ -78,8 +78,8 @@ def _ask_before(state: RaftState) -> None:
 def _ask(state: RaftState, *, force: bool) -> None:
     become_candidate(state)
     log = state.log
-    # After persisting: a candidate that forgot this campaign in a crash could otherwise be
-    # elected by its answers with a log that is shorter than the one it asked with.
+    # Send after persisting. Otherwise a candidate could crash, lose entries, campaign in the same
+    # term again, and be elected by the votes granted for its longer log.
     for voter in state.other_voters():
         state.after_persist.append(
             Vote(state.id, voter, state.term, log.last_index, log.last_term, force)
@@ -87,7 +87,7 @@ def _ask(state: RaftState, *, force: bool) -> None:
 
 
 def vote_became_durable(state: RaftState) -> None:
-    """Count the candidate's vote for itself, now that it cannot be forgotten."""
+    """Count the candidate's vote for itself, now that the vote is on disk."""
     if state.role is CANDIDATE and state.id not in state.votes:
         _conclude(state, state.id, granted=True)
 
@@ -109,7 +109,7 @@ def _conclude(state: RaftState, voter: int, *, granted: bool) -> None:
 
 
 def hears_a_leader(state: RaftState) -> bool:
-    """Say whether the leader's lease on this voter's vote still holds."""
+    """Check whether this voter heard from a leader recently enough to ignore candidates."""
     if not state.config.check_quorum:
         return False
     if _has_promised(state):
@@ -124,9 +124,9 @@ def _has_promised(state: RaftState) -> bool:
 
 
 def forget_leader(state: RaftState) -> bool:
-    """Take the leader for gone before the timeout says so; say whether there was one to forget.
+    """Forget the leader without waiting for the timeout; return True if one was forgotten.
 
-    Under lease reads nothing is forgotten: the leader may be counting on the promise.
+    Does nothing with lease reads, because the leader may rely on this voter's promise.
     """
     if state.role is not FOLLOWER or not state.leader or state.config.read_only is ReadOnly.LEASE:
         return False
@@ -135,13 +135,13 @@ def forget_leader(state: RaftState) -> bool:
 
 
 def on_pre_vote(state: RaftState, message: PreVote) -> None:
-    """Answer whether this member would vote for the candidate (thesis 9.6, with 4.2.3).
+    """Reply whether this member would vote for the candidate (thesis 9.6, with 4.2.3).
 
-    Under ``check_quorum`` a newer term gets no reply while a leader was heard from within the
-    election timeout. Granted if the term is newer and the candidate's log at least as up to date
-    (§5.4.1). Neither the term nor the vote changes and the timer runs on; a grant carries the
-    candidate's term, a refusal this member's. The answer leaves ``after_persist``: the term that
-    it tells may still be on its way to the disk.
+    With ``check_quorum``, a request for a newer term is ignored if a leader was heard from within
+    the election timeout. The pre-vote is granted if the term is newer and the candidate's log is at
+    least as up to date (§5.4.1). Term, vote and election timer do not change. A grant carries the
+    candidate's term, a rejection this member's. The reply goes into ``after_persist``, because that
+    term may not be durable yet.
     """
     if message.term > state.term and hears_a_leader(state):
         return
@@ -155,13 +155,13 @@ def on_pre_vote(state: RaftState, message: PreVote) -> None:
 def on_vote(state: RaftState, message: Vote) -> None:
     """Vote at most once a term, first come first served (RequestVote; paper §5.2, §5.4.1).
 
-    Granted to whom it was granted before, or to the first candidate that asks while no leader of
-    this term is known; in both cases only if the candidate's log is at least as up to date. A
-    promise to a leader under lease reads refuses all but a transfer (thesis 6.4.1, 4.2.3). Only a
-    grant begins a new wait for a leader. Term and vote must be durable before either answer
-    leaves: it goes out ``after_persist``.
+    The vote goes to the candidate that already has it, or to the first one that asks while no
+    leader of this term is known, provided that its log is at least as up to date. With lease reads,
+    a promise to a leader rejects all requests except a transfer's (thesis 6.4.1, 4.2.3). Only a
+    grant resets the election timer. The reply goes into ``after_persist``, because term and vote
+    must be durable first.
     """
-    # What it promised to the leader of an older term binds it in this one too.
+    # A lease promise to the leader of an older term still applies in this term.
     free = state.vote == 0 and state.leader == 0 and (message.force or not _has_promised(state))
     may_vote = state.vote == message.source or free
     granted = may_vote and state.log.is_up_to_date(message.last_index, message.last_term)
@@ -172,10 +172,10 @@ def on_vote(state: RaftState, message: Vote) -> None:
 
 
 def on_pre_vote_reply(state: RaftState, message: PreVoteReply) -> None:
-    """Count an answer to this pre-campaign (thesis 9.6); a majority begins the real one.
+    """Count a pre-vote reply (thesis 9.6); a majority of grants starts the real election.
 
-    A grant counts only for the term that would be campaigned in, a refusal always; nothing counts
-    in any other role. Persists nothing by itself.
+    A grant counts only if it is for the next term; a rejection always counts. Replies are ignored
+    unless this member is a pre-candidate. Counting persists nothing.
     """
     if state.role is not PRE_CANDIDATE:
         return
@@ -184,16 +184,16 @@ def on_pre_vote_reply(state: RaftState, message: PreVoteReply) -> None:
 
 
 def on_vote_reply(state: RaftState, message: VoteReply) -> None:
-    """Count a vote for this candidate (paper §5.2): lead on a majority, follow when it is lost.
+    """Count a vote (paper §5.2); become leader if the election is won, follower if it is lost.
 
-    The first answer of a voter stands. The candidate's own vote is counted only by
-    ``vote_became_durable``, so none leads on a vote that it could forget.
+    Only a voter's first reply counts. The candidate's own vote is counted by
+    ``vote_became_durable``, so that an election never depends on a vote that a crash could erase.
     """
     if state.role is CANDIDATE:
         _conclude(state, message.source, granted=message.granted)
 
 
 def on_timeout_now(state: RaftState, message: TimeoutNow) -> None:
-    """Campaign at once: the leader has made sure that this log is complete."""
+    """Campaign immediately for a leadership transfer; the leader has brought the log up to date."""
     if state.role is FOLLOWER and message.source == state.leader:
         campaign(state, force=True)

@@ -26,7 +26,7 @@ NORMAL: Final = EntryType.NORMAL
 
 
 def follow(state: RaftState, leader: int) -> None:
-    """Take note that ``leader`` leads the current term. Raises SafetyViolation if two do."""
+    """Accept ``leader`` as this term's leader. Raises SafetyViolation if there is another."""
     if state.role is not FOLLOWER or state.leader != leader:
         if state.role is LEADER or state.leader not in (0, leader):
             raise SafetyViolation(
@@ -41,19 +41,19 @@ def follow(state: RaftState, leader: int) -> None:
 
 
 def on_append(state: RaftState, message: Append) -> None:
-    """Store what the leader sends where the logs agree (AppendEntries; paper §5.3).
+    """Append the leader's entries if the logs match (AppendEntries; paper §5.3).
 
-    Entries that conflict are replaced together with all after them; what is there already stays, so
-    that an old append cuts nothing off. One that begins before the commit index stores nothing:
-    up to there all agree, and the reply says so. The commit index moves to the leader's, no further
-    than the last entry that this append vouches for, and the newest configuration is in force at
-    once (§6). The reply leaves ``after_persist``: it promises that the entries are on disk. One
-    that does not match names where the logs may first agree, so that the leader skips a term in one
-    step.
+    A conflicting entry and all after it are replaced. Matching entries are kept, so a delayed
+    append truncates nothing. An append that starts below the commit index stores nothing, and the
+    reply reports a match up to the commit index. The commit index advances to the leader's, but not
+    past the last entry of this append. A new configuration takes effect immediately (§6).
 
-    Raises UnknownMessage, storing nothing, for entries that are not consecutive, whose terms fall
-    or exceed the leader's, or that hold no readable configuration. Raises SafetyViolation for a
-    second leader of the term.
+    The reply goes into ``after_persist``, because it confirms that the entries are on disk. A
+    rejection includes a hint where the logs may match, so that the leader can skip a whole term.
+
+    Raises UnknownMessage, storing nothing, if the entries are not consecutive, their terms decrease
+    or exceed the leader's, or a configuration is invalid. Raises SafetyViolation if the term has
+    another leader.
     """
     if message.entries:
         _check_entries(message)
@@ -85,7 +85,7 @@ def on_append(state: RaftState, message: Append) -> None:
 
 
 def _check_entries(message: Append) -> None:
-    """Refuse what no leader sends before it is in the log. Raises UnknownMessage."""
+    """Validate an append's entries before they are stored. Raises UnknownMessage."""
     index, term = message.previous_index, message.previous_term
     for entry in message.entries:
         index += 1
@@ -111,28 +111,29 @@ def _check_config(data: bytes, source: int) -> None:
 
 
 def on_heartbeat(state: RaftState, message: Heartbeat) -> None:
-    """Note that the leader leads, and commit as far as it says (paper §5.2).
+    """Reset the election timer and advance to the leader's commit index (paper §5.2).
 
-    The leader sends no commit above what this member acknowledged. The reply echoes the read round
-    (thesis 6.4) and promises only that this member is in the term: it leaves at once if the term is
-    durable, else ``after_persist``. Raises SafetyViolation for a second leader of the term, or a
-    commit beyond this log: it has lost an entry that it acknowledged.
+    The leader never sends a commit index above what this member acknowledged. The reply echoes the
+    read round (thesis 6.4) and confirms only the term, so it is sent immediately if the term is
+    durable, and otherwise goes into ``after_persist``. Raises SafetyViolation if the term has
+    another leader, or if the commit index is beyond this log (an acknowledged entry was lost).
     """
     follow(state, message.source)
     commit_to(state.log, message.commit)
-    # It promises only that this member is in the term: no need to wait for a write of entries.
+    # The reply confirms only the term, so it need not wait for entries to be written.
     box = state.messages if state.durable_term == state.term else state.after_persist
     box.append(HeartbeatReply(state.id, message.source, state.term, message.round))
 
 
 def on_install_snapshot(state: RaftState, message: InstallSnapshot) -> None:
-    """Replace the log by the leader's snapshot, unless it holds as much (paper §7, figure 13).
+    """Replace the log with the leader's snapshot, if it is needed (paper §7, figure 13).
 
-    One that is not past the commit index changes nothing; one whose last entry this log holds only
-    commits up to it; any other becomes the whole log and the configuration, and is handed out to be
-    written and restored. The reply names the commit index and leaves ``after_persist``: the
-    snapshot must be durable first. Raises UnknownMessage for metadata of a newer term than the
-    leader's or without voters, SafetyViolation for a second leader of the term.
+    A snapshot at or below the commit index is ignored. If the log holds the snapshot's last entry,
+    only the commit index advances. Otherwise the snapshot replaces the log and the configuration,
+    and goes into the next ``Ready``. The reply carries the commit index and goes into
+    ``after_persist``, because the snapshot must be durable first. Raises UnknownMessage if the
+    snapshot has no voters or a term above the leader's, and SafetyViolation if the term has another
+    leader.
     """
     metadata = message.snapshot.metadata
     if metadata.term > message.term or (metadata.index > 0 and not metadata.config.voters):
@@ -151,9 +152,9 @@ def on_install_snapshot(state: RaftState, message: InstallSnapshot) -> None:
 
 
 def commit_to(log: MemoryLog, index: int) -> None:
-    """Move the commit index up to ``index``, never back.
+    """Advance the commit index to ``index``; it never decreases.
 
-    Raises SafetyViolation beyond the end of the log: what was acknowledged was lost.
+    Raises SafetyViolation if ``index`` is beyond the log: an acknowledged entry was lost.
     """
     if index <= log.committed:
         return

@@ -1,9 +1,9 @@
 """Membership changes, joint consensus and learners (paper §6, thesis chapter 4).
 
-A change of one voter at a time is simple: any two majorities around it overlap. Anything else
-goes through joint consensus, in which both the old and the new voters must agree, and which is
-left by itself (AUTO, IMPLICIT) or when the caller proposes ``LEAVE_JOINT`` (EXPLICIT). Learners
-receive the log and are never counted. At most one change is not yet committed at any time.
+Changing a single voter is safe, because old and new majorities overlap. Other changes go through
+joint consensus, which needs a majority of both the old and the new voters. The group leaves it
+automatically (AUTO, IMPLICIT) or when the caller proposes ``LEAVE_JOINT`` (EXPLICIT). Learners
+receive the log but count toward no quorum. At most one change is uncommitted at any time.
 """
 
 from collections.abc import Iterable, Sequence
@@ -25,7 +25,7 @@ _MEMBER_BYTES: Final = 8
 
 
 class ChangeType(IntEnum):
-    """ADD_VOTER also promotes a learner; ADD_LEARNER also demotes a voter."""
+    """Kind of membership change. ADD_VOTER also promotes a learner; ADD_LEARNER demotes a voter."""
 
     ADD_VOTER = 0
     REMOVE = 1
@@ -33,9 +33,10 @@ class ChangeType(IntEnum):
 
 
 class Transition(IntEnum):
-    """AUTO: simple if one change suffices, else joint and left by itself.
+    """How a membership change uses joint consensus.
 
-    IMPLICIT: joint, left by itself. EXPLICIT: joint, left when ``LEAVE_JOINT`` is proposed.
+    AUTO: like IMPLICIT, but a single change skips joint consensus. IMPLICIT: enter it and leave it
+    automatically. EXPLICIT: enter it and stay until ``LEAVE_JOINT`` is proposed.
     """
 
     AUTO = 0
@@ -45,7 +46,7 @@ class Transition(IntEnum):
 
 @frozen
 class MemberChange:
-    """What becomes of one member, named by its number (1 and up)."""
+    """A change to one member, identified by its ID (1 or higher)."""
 
     type: ChangeType
     member: int
@@ -53,9 +54,9 @@ class MemberChange:
 
 @frozen
 class ConfigChange:
-    """Changes that take effect together; none at all leaves the joint configuration.
+    """A set of membership changes that take effect together.
 
-    ``context`` is the caller's, carried along.
+    An empty set means "leave joint consensus". ``context`` is opaque data for the caller.
     """
 
     changes: tuple[MemberChange, ...] = ()
@@ -63,7 +64,7 @@ class ConfigChange:
     context: bytes = b""
 
     def to_bytes(self) -> bytes:
-        """Encode for the way to the leader. Raises InvalidChange for numbers that do not fit."""
+        """Encode as proposal data. Raises InvalidChange for too many changes or an invalid ID."""
         if len(self.changes) > 255:
             raise InvalidChange(f"{len(self.changes)} changes at once, at most 255")
         for change in self.changes:
@@ -78,7 +79,7 @@ class ConfigChange:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "ConfigChange":
-        """Decode what ``to_bytes`` made. Raises InvalidChange."""
+        """Decode the output of ``to_bytes``. Raises InvalidChange."""
         try:
             transition, count = Transition(data[0]), data[1]
             end = 2 + count * (1 + _MEMBER_BYTES)
@@ -99,7 +100,7 @@ LEAVE_JOINT: Final = ConfigChange()
 
 
 def changed(who: ConfigState, change: ConfigChange) -> ConfigState:
-    """Return the configuration after a change. Raises InvalidChange; changes nothing itself."""
+    """Return the configuration that results from applying ``change``. Raises InvalidChange."""
     if not change.changes:
         return _left_joint(who)
     if who.voters_outgoing:
@@ -148,9 +149,9 @@ def _sorted(members: Iterable[int]) -> tuple[int, ...]:
 
 
 def encode_config(who: ConfigState, context: bytes) -> bytes:
-    """Encode a whole configuration as the data of a CONFIG entry.
+    """Encode a complete configuration as the data of a CONFIG entry.
 
-    Not the change to it: a member that begins with an empty log must not need what came before.
+    The entry is not a delta, so a member that starts with an empty log needs no earlier state.
     """
     groups = (who.voters, who.voters_outgoing, who.learners, who.learners_next)
     counts = bytes([who.auto_leave, *map(len, groups)])
@@ -174,10 +175,10 @@ def decode_config(data: bytes) -> tuple[ConfigState, bytes]:
 
 
 def config_entry_data(state: RaftState, data: bytes) -> bytes:
-    """Turn an encoded change into what the leader appends. Raises ProposalDropped, InvalidChange.
+    """Validate an encoded ``ConfigChange`` and return the data of its CONFIG entry.
 
-    A leader must have committed in its own term first: changes of one voter at a time are unsafe
-    without that (Ongaro, raft-dev, July 2015).
+    The leader must have committed an entry of its own term first; single-voter changes are unsafe
+    otherwise (Ongaro, raft-dev, July 2015). Raises ProposalDropped or InvalidChange.
     """
     change = ConfigChange.from_bytes(data)
     who = state.config_state
@@ -195,10 +196,10 @@ def config_entry_data(state: RaftState, data: bytes) -> bytes:
 
 
 def follow_entries(state: RaftState, entries: Sequence[Entry]) -> None:
-    """Follow the configurations in entries that were just appended, committed or not.
+    """Adopt the configurations in newly appended entries, whether committed or not.
 
-    A member always uses the newest one in its log (§6): one that waited for the commit could
-    need the vote of a member that has left and will not give it.
+    A member always uses the newest configuration in its log (§6). If it waited for the commit, it
+    could depend on the vote of a member that has already left.
     """
     configs = state.configs
     before = configs[-1]
@@ -242,7 +243,7 @@ def forget_configs(state: RaftState, index: int) -> None:
 
 
 def leave_joint_if_due(state: RaftState) -> None:
-    """Leave a committed joint configuration that is to be left by itself."""
+    """Append the entry that leaves joint consensus, once an auto-leave configuration commits."""
     who = state.config_state
     if not who.auto_leave or state.configs[-1][0] > state.log.committed:
         return
@@ -256,7 +257,7 @@ def leave_joint_if_due(state: RaftState) -> None:
 
 
 def step_down_if_removed(state: RaftState) -> None:
-    """End the lead of a member that is no voter of the committed configuration any more."""
+    """Step down if this leader is no longer a voter in the committed configuration."""
     if state.configs[-1][0] > state.log.committed:
         return
     state.config_settled = True

@@ -50,9 +50,9 @@ def _forward(state: RaftState, data: Sequence[bytes], kind: EntryType) -> None:
 
 
 def on_propose(state: RaftState, message: Propose) -> None:
-    """Take in what a follower passed on; if it cannot be, it is lost, as messages may be.
+    """Handle a forwarded proposal; if it cannot be accepted, drop it like a lost message.
 
-    Raises UnknownMessage for what no follower passes on: nothing, or several changes at once.
+    Raises UnknownMessage if it has no entries, or more than one configuration change.
     """
     if not message.data or (message.type is EntryType.CONFIG and len(message.data) != 1):
         raise UnknownMessage(

@@ -1,10 +1,10 @@
-"""Linearizable reads without the log (thesis 6.4): ReadIndex, many reads per heartbeat round.
+"""Linearizable reads with ReadIndex (thesis 6.4), batched per heartbeat round.
 
-A read may be served at the leader's commit index once a quorum has answered a heartbeat that was
-sent after the read arrived: until then somebody else may lead. A leader that has not committed
-in its own term does not know the commit index yet and lets reads wait. One round is in flight;
-reads that come meanwhile share the next, and every periodic heartbeat opens one too, so that a
-lost round delays reads by one heartbeat. Under a lease that is certain there is no round.
+A read may be served at the leader's commit index once a quorum has acknowledged a heartbeat sent
+after the read arrived, which proves that there is no newer leader. Reads wait until the leader has
+committed in its own term, because it does not know the commit index before that. Reads that arrive
+during a round share the next one. Periodic heartbeats also start rounds, so a lost round delays
+reads by only one heartbeat interval. With a valid lease no round is needed.
 """
 
 from kube_actors.raft.config import ReadOnly
@@ -15,7 +15,7 @@ from kube_actors.raft.state import RaftState, ReadRequest, ReadRound
 
 
 def read_index(state: RaftState, context: bytes) -> None:
-    """Ask for a read state. Raises ReadDropped when no leader is known."""
+    """Queue a read index request. Raises ReadDropped when no leader is known."""
     if state.role is LEADER:
         state.reads.waiting.append(ReadRequest(0, 0, (context,)))
     elif state.leader:
@@ -37,17 +37,17 @@ def on_read_index(state: RaftState, message: ReadIndex) -> None:
 
 
 def on_read_index_reply(state: RaftState, message: ReadIndexReply) -> None:
-    """Hand out the follower's reads with the leader's index (thesis 6.4).
+    """Turn the leader's reply into a ``ReadState`` for each read (thesis 6.4).
 
-    Each is to be served once that index is applied here. A reply to an earlier incarnation of this
-    member is dropped: its contexts may be in use again.
+    A read may be served once its index is applied locally. A reply to a request from before a
+    restart is dropped, because its contexts may have been reused.
     """
     if message.incarnation == state.incarnation:
         state.read_states.extend([ReadState(message.index, c) for c in message.contexts])
 
 
 def flush_reads(state: RaftState) -> None:
-    """Forward what belongs to the leader, or begin the next round if none is in flight."""
+    """Forward queued reads to the leader; on the leader, serve them by lease or start a round."""
     reads = state.reads
     if reads.to_forward and state.leader:
         contexts = tuple(reads.to_forward)
@@ -69,20 +69,20 @@ def flush_reads(state: RaftState) -> None:
 
 
 def leads_by_lease(state: RaftState) -> bool:
-    """Say whether nobody else can lead now, whatever the network does (thesis 6.4.1)."""
+    """Check whether the lease guarantees that no other leader exists now (thesis 6.4.1)."""
     holders = state.lease.holders(state.ticks, state.config)
     return bool(holders) and state.quorum.is_met([state.id, *holders])
 
 
 def number_round(state: RaftState) -> None:
-    """Number the next heartbeats, so that their answers can be told from older ones."""
+    """Increment the heartbeat round number, to distinguish new replies from older ones."""
     state.reads.round += 1
     if state.config.read_only is ReadOnly.LEASE:
         state.lease.round_began(state.reads.round, state.ticks, state.config)
 
 
 def begin_round(state: RaftState) -> None:
-    """Number a new round for all waiting reads; the caller sends its heartbeats."""
+    """Start a heartbeat round for all waiting reads; the caller sends the heartbeats."""
     reads = state.reads
     number_round(state)
     reads.rounds.append(ReadRound(reads.round, state.log.committed, {state.id}, reads.waiting))
@@ -91,7 +91,7 @@ def begin_round(state: RaftState) -> None:
 
 
 def answered_round(state: RaftState, member: int, number: int) -> None:
-    """Take note that ``member`` still follows as of round ``number`` and all before it."""
+    """Count ``member``'s heartbeat reply toward round ``number`` and all earlier rounds."""
     rounds = state.reads.rounds
     if not rounds:
         return

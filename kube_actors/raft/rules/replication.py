@@ -1,8 +1,8 @@
 """Log replication and commitment at the leader (paper §5.3, §5.4.2, §7; thesis §10.2).
 
-Appends are made when the caller asks for a ``Ready``, not when a proposal comes, so everything
-that arrived in between shares one message. The leader's own disk is one voter among others: it
-counts when the caller says that the write is durable, in parallel with the followers'.
+Appends are built when the caller asks for a ``Ready``, so proposals that arrived in between are
+batched. The leader writes to its disk in parallel with the followers, and its own copy counts
+toward the quorum once the caller acknowledges the write.
 """
 
 from kube_actors.raft.config import ReadOnly
@@ -25,7 +25,7 @@ Slices = dict[int, tuple[tuple[Entry, ...], int]]
 
 
 def tick_leader(state: RaftState) -> None:
-    """Let time pass: check the quorum, give up a slow transfer, send heartbeats."""
+    """Run a leader's tick: check the quorum, time out transfers and snapshots, send heartbeats."""
     config = state.config
     if config.check_quorum and not state.quorum.is_met(state.answering()):
         become_follower(state, state.term, 0)
@@ -56,7 +56,7 @@ def broadcast_heartbeat(state: RaftState) -> None:
     lazy = not state.config.broadcast_commits
     for member, progress in state.progress.items():
         if member != me:
-            # Not beyond what is stored there: it may not have those entries yet.
+            # Cap at the match index: the follower may not have later entries yet.
             commit = min(progress.match_index, committed)
             state.messages.append(Heartbeat(me, member, term, commit, number))
             if lazy and commit > progress.sent_commit:
@@ -64,7 +64,7 @@ def broadcast_heartbeat(state: RaftState) -> None:
 
 
 def flush(state: RaftState) -> None:
-    """Make every append that is owed and may be sent now."""
+    """Queue all pending appends that flow control allows."""
     slices: Slices = {}
     log = state.log
     me, committed, last_index = state.id, log.committed, log.last_index
@@ -78,13 +78,13 @@ def flush(state: RaftState) -> None:
             and not progress.must_send
             and (told >= committed or told >= last_index or (lazy and not progress.tell_commit))
         ):
-            continue  # ``_send_append`` would find nothing owed.
+            continue  # ``_send_append`` would have nothing to send.
         while _send_append(state, member, progress, slices):
             pass
 
 
 def _send_append(state: RaftState, member: int, progress: Progress, slices: Slices) -> bool:
-    """Send one append if one is owed; say whether another may follow at once."""
+    """Send one append if one is due; return True if another may follow immediately."""
     log = state.log
     previous = progress.next_index - 1
     last_index = log.last_index
@@ -123,7 +123,7 @@ def _send_append(state: RaftState, member: int, progress: Progress, slices: Slic
 
 
 def tell_commit(state: RaftState, member: int) -> None:
-    """Owe a member, or everybody, the commit index if there is news."""
+    """Schedule sending the commit index to ``member`` (0: all members) if it is behind."""
     committed = state.log.committed
     for one, progress in state.progress.items():
         if member in (0, one) and one != state.id and progress.sent_commit < committed:
@@ -133,14 +133,14 @@ def tell_commit(state: RaftState, member: int) -> None:
 
 def _send_snapshot(state: RaftState, member: int, progress: Progress) -> None:
     if not state.heard_lately(member):
-        return  # A big message to a silent member: wait until it answers a heartbeat.
+        return  # Snapshots are large: wait until the member replies to a heartbeat.
     snapshot = state.log.snapshot
     state.messages.append(InstallSnapshot(state.id, member, state.term, snapshot))
     progress.become_snapshot(snapshot.metadata.index, state.ticks)
 
 
 def maybe_commit(state: RaftState) -> None:
-    """Commit what a quorum stores, if its last entry is of this term (§5.4.2, figure 8)."""
+    """Commit the highest entry stored on a quorum, if it is of this term (§5.4.2, figure 8)."""
     log = state.log
     index = state.quorum.committed_index(state.progress)
     if index > log.committed and log.term(index) == state.term:
@@ -150,21 +150,20 @@ def maybe_commit(state: RaftState) -> None:
 
 
 def own_log_became_durable(state: RaftState) -> None:
-    """Count the leader's own copy up to what the caller said is on disk."""
+    """Advance the leader's own match index to its persisted index, and commit if possible."""
     progress = state.progress.get(state.id)
     if progress is not None and progress.acknowledge(state.log.persisted):
         maybe_commit(state)
 
 
 def on_append_reply(state: RaftState, message: AppendReply) -> None:
-    """Learn how far a follower's log is durable, and commit by counting (paper §5.3, §5.4.2).
+    """Update a follower's progress and advance the commit index (paper §5.3, §5.4.2).
 
-    Acknowledged: its match index grows, and what a quorum holds is committed if that entry is of
-    this term; appends go on, and a caught-up transferee is told to campaign. Rejected, and not by
-    an old refusal: one that was pipelined is probed from what it surely stores, one that was probed
-    from where the hint says that the logs may agree. A member outside the configuration is not
-    listened to. Nothing need be persisted: the commit index is volatile (figure 2). Raises
-    SafetyViolation if a follower stored more than this log holds.
+    On success the match index grows, replication continues, and a transferee that has caught up is
+    sent TimeoutNow. On a rejection that is not stale, a pipelined follower is probed from its match
+    index, and an already probed one from its hint. Replies from untracked members are ignored.
+    Nothing has to be persisted, as the commit index is volatile (figure 2). Raises SafetyViolation
+    if the follower acknowledges an index beyond the leader's log.
     """
     progress = state.progress.get(message.source)
     if progress is None:
@@ -184,7 +183,7 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
         )
     news = progress.acknowledge(index)
     if progress.state is PROBE:
-        # Zero is also what an append of an older term is told, which says nothing of the log.
+        # Index 0 is also the reply to an append of an older term, which proves no match.
         if index == progress.match_index and (index or progress.next_index == 1):
             progress.become_replicate()
     elif progress.state is SNAPSHOT and progress.match_index >= log.offset:
@@ -201,17 +200,17 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
 
 
 def on_heartbeat_reply(state: RaftState, message: HeartbeatReply) -> None:
-    """Know that a member follows: lift its pause, extend its lease, count it for reads.
+    """Handle a heartbeat reply: unpause the follower, extend the lease, and count it for reads.
 
-    It says nothing of the log (paper §5.2; thesis 6.4, 6.4.1): if this log is ahead or the member
-    is probed, an append is owed that shows whether earlier ones were lost.
+    The reply carries no log position (paper §5.2; thesis 6.4, 6.4.1). So if the follower is behind
+    or being probed, an append is scheduled to find out whether earlier ones were lost.
     """
     progress = state.progress.get(message.source)
     if progress is None:
         return
     progress.paused = False
     if progress.match_index < state.log.last_index or progress.state is PROBE:
-        # Whatever was sent may have been lost: an append shows whether it was.
+        # Earlier appends may have been lost; the reply to a new one will show that.
         progress.must_send = True
         state.dirty = True
     if state.lease.sent:
@@ -221,7 +220,7 @@ def on_heartbeat_reply(state: RaftState, message: HeartbeatReply) -> None:
 
 
 def hand_over(state: RaftState) -> None:
-    """Tell the transferee to campaign, once its log is complete (thesis 3.10)."""
+    """Send TimeoutNow to the transferee if its log has caught up (thesis 3.10)."""
     progress = state.progress.get(state.transferee)
     if progress is not None and progress.match_index == state.log.last_index:
         state.messages.append(TimeoutNow(state.id, state.transferee, state.term))

@@ -1,7 +1,7 @@
 """Role transitions (paper, figure 4; thesis 9.6 for pre-candidates).
 
-Entering any role but pre-candidate forgets everything that belonged to the one before it.
-Leaving a term is the only way to get a new vote.
+Entering any role except pre-candidate resets all state of the previous role. The vote is reset only
+when the term changes.
 """
 
 from kube_actors.raft.log import ENTRY_OVERHEAD_BYTES
@@ -28,9 +28,9 @@ def _reset(state: RaftState, term: int) -> None:
 
 
 def become_follower(state: RaftState, term: int, leader: int) -> None:
-    """Follow ``leader`` (0: not known yet) in ``term``, forgetting any other role's state.
+    """Become a follower of ``leader`` (0: unknown) in ``term``, and reset the election timer.
 
-    A newer term has no vote yet; in the same term the vote stays. Begins a new wait.
+    The vote is cleared only if the term changes.
     """
     _reset(state, term)
     state.role = FOLLOWER
@@ -38,7 +38,7 @@ def become_follower(state: RaftState, term: int, leader: int) -> None:
 
 
 def become_pre_candidate(state: RaftState) -> None:
-    """Ask around without disturbing anyone: neither the term nor the vote changes."""
+    """Become a pre-candidate; neither the term nor the vote changes."""
     state.role = PRE_CANDIDATE
     state.leader = 0
     state.votes = {}
@@ -47,9 +47,9 @@ def become_pre_candidate(state: RaftState) -> None:
 
 
 def become_candidate(state: RaftState) -> None:
-    """Campaign in the next term with the own vote (paper §5.2).
+    """Become a candidate: increment the term and vote for this member (paper §5.2).
 
-    The caller asks for votes ``after_persist``: term and vote must be durable before.
+    The caller must put vote requests into ``after_persist``: term and vote must be durable first.
     """
     _reset(state, state.term + 1)
     state.role = CANDIDATE
@@ -57,7 +57,7 @@ def become_candidate(state: RaftState) -> None:
 
 
 def become_leader(state: RaftState) -> None:
-    """Lead the current term, beginning with an empty entry of it (§8)."""
+    """Become the leader of the current term and append an empty entry (§8)."""
     _reset(state, state.term)
     log = state.log
     state.role = LEADER
@@ -73,7 +73,7 @@ def become_leader(state: RaftState) -> None:
 
 
 def add_progress(state: RaftState) -> None:
-    """Match the leader's table of progress to the members of its configuration."""
+    """Rebuild the leader's progress table for the current and the departing members."""
     config = state.config
     who = state.config_state
     before = state.progress
@@ -86,7 +86,7 @@ def add_progress(state: RaftState) -> None:
                 config.inflight_messages_max,
                 config.inflight_bytes_max,
             )
-            # It has not been asked anything yet: as good as heard, or a change that brings in
+            # Count a new member as recently heard from. Otherwise a change that adds
             # half of the voters would make its leader step down at the next tick.
             state.heard[member] = state.ticks
             if member == state.id:

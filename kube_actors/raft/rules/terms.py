@@ -1,8 +1,8 @@
-"""Terms as a logical clock (paper §5.1): every message is first brought to one term with its
-receiver.
+"""Handling of messages whose term differs from the receiver's (paper §5.1).
 
-A newer term makes anyone a follower of it, except that a voter under a leader's lease ignores
-candidates and that pre-votes only ask. An older term is refused, and an old leader is told so.
+A newer term makes the receiver a follower in that term, except for pre-votes and for vote requests
+during a leader's lease. A message of an older term is rejected, and a stale leader is sent the
+current term.
 """
 
 from typing import Final
@@ -27,7 +27,7 @@ _FROM_LEADER: Final = (Append, Heartbeat, InstallSnapshot)
 
 
 def settle_term(state: RaftState, message: Message) -> bool:
-    """Bring two different terms together (§5.1); say whether to go on with the message."""
+    """Handle a message's differing term (§5.1); return True if the message is to be processed."""
     kind = type(message)
     if message.term > state.term:
         if message.term > TERM_MAX:
@@ -39,12 +39,12 @@ def settle_term(state: RaftState, message: Message) -> bool:
         waited, timeout, led = state.election_elapsed, state.timeout_ticks, state.is_leader
         become_follower(state, message.term, message.source if kind in _FROM_LEADER else 0)
         if kind is Vote and not led:
-            # Only a granted vote restarts the wait (§5.2): a candidate that cannot win must not
+            # Only a granted vote resets the timer (§5.2): a candidate that cannot win must not
             # keep the one that can from campaigning.
             state.election_elapsed, state.timeout_ticks = waited, timeout
         return True
     if kind in _FROM_LEADER:
-        # An old leader, or this member left its term unheard: the answer's term tells it.
+        # The sender leads an older term; the reply tells it the current one.
         state.after_persist.append(AppendReply(state.id, message.source, state.term, 0))
         return False
     return kind is PreVote

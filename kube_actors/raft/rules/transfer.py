@@ -1,5 +1,7 @@
-"""Leadership transfer (thesis 3.10): the leader stops taking proposals, completes the log of its
-successor and tells it to campaign at once; it gives up after an election timeout.
+"""Leadership transfer (thesis 3.10).
+
+The leader stops accepting proposals, brings the target's log up to date and sends it TimeoutNow. It
+gives up after an election timeout.
 """
 
 from kube_actors.raft.errors import TransferRejected
@@ -23,9 +25,9 @@ def transfer(state: RaftState, target: int) -> None:
 
 
 def on_transfer_leader(state: RaftState, message: TransferLeader) -> None:
-    """Hand leadership over as a follower asked (thesis 3.10).
+    """Start the leadership transfer that a follower requested (thesis 3.10).
 
-    A member that does not lead, or cannot hand over to that one, drops it: no reply is owed.
+    The request is dropped silently if this member is not the leader or the target is invalid.
     """
     if state.is_leader:
         try:

@@ -1,8 +1,8 @@
-"""Snapshots in chunks, beside the algorithm: resumed after a loss, within windows, verified.
+"""Chunked snapshot transfer with resumption, flow control and checksum verification.
 
-Not to send an ``InstallSnapshot`` whole, give it to a ``SnapshotSending`` and let a
-``SnapshotReceiving`` put it together at the other end. What it gives back is stepped into
-``Raft`` like the message it came from; a chunk that does not belong is refused.
+To avoid sending an ``InstallSnapshot`` as one message, pass it to a ``SnapshotSending`` and
+reassemble it with a ``SnapshotReceiving`` on the follower. Pass the reassembled message to
+``Raft.step``. Chunks that do not belong to the transfer are rejected.
 """
 
 from kube_actors.raft.snapshots.chunks import (

@@ -1,9 +1,9 @@
 """Chunked snapshot transfer: the chunk and reply messages, and snapshot sources.
 
-One ``InstallSnapshot`` with all of a state in it would hold up every heartbeat behind it and start
-from nothing after each loss. The thesis (§5.1, figure 5.3) therefore sends it in chunks by offset.
-These messages are not stepped into ``Raft``: ``SnapshotSending`` and ``SnapshotReceiving`` carry
-the data beside it, and only the whole, verified snapshot is stepped in, as an ``InstallSnapshot``.
+A single ``InstallSnapshot`` with the whole state would delay heartbeats and have to be resent in
+full after a loss, so the thesis (§5.1, figure 5.3) sends chunks by offset. ``SnapshotSending`` and
+``SnapshotReceiving`` handle these messages. ``Raft.step`` receives only the complete, verified
+snapshot, as an ``InstallSnapshot``.
 """
 
 import hashlib
@@ -21,10 +21,10 @@ CHECKSUM_BYTES: Final = 32
 
 
 class ChunkRejection(IntEnum):
-    """Why a receiver will take nothing more of a transfer.
+    """Reason why a receiver rejects a snapshot transfer.
 
-    SUPERSEDED: it knows a newer term or a newer attempt. DAMAGED: all bytes came and their
-    checksum was wrong. TOO_LARGE: more bytes are announced than it takes.
+    SUPERSEDED: it knows of a newer term or attempt. DAMAGED: the checksum of the complete data is
+    wrong. TOO_LARGE: the announced size exceeds its limit.
     """
 
     NO = 0
@@ -35,11 +35,10 @@ class ChunkRejection(IntEnum):
 
 @frozen
 class SnapshotChunk:
-    """``data`` belongs at ``offset`` of a snapshot of ``total_bytes`` with this SHA-256.
+    """One chunk of a snapshot: ``data`` at ``offset``, with the total size and SHA-256.
 
-    (``term``, ``attempt``) names one transfer and orders transfers: the leader of a term counts
-    its attempts up, so that a chunk of an older one, arriving late, is known for what it is.
-    ``data`` is empty only if the whole snapshot is.
+    (``term``, ``attempt``) identifies and orders transfers, so that a delayed chunk of an older one
+    is recognized. ``data`` is empty only if the whole snapshot is.
     """
 
     source: int
@@ -55,10 +54,10 @@ class SnapshotChunk:
 
 @frozen
 class SnapshotChunkReply:
-    """Everything before ``offset`` has arrived; ``window_bytes`` more may be sent from there on.
+    """Chunk acknowledgement: all bytes before ``offset`` arrived; ``window_bytes`` may follow.
 
-    ``attempt`` echoes the chunk's; ``term`` is the newest that the receiver knows. ``offset`` is
-    the total size only once the checksum has been found right.
+    ``attempt`` echoes the chunk's; ``term`` is the newest that the receiver knows. ``offset``
+    equals the total size only once the checksum has been verified.
     """
 
     source: int
@@ -71,11 +70,11 @@ class SnapshotChunkReply:
 
 
 class SnapshotSource(Protocol):
-    """An encoded state that does not change while it is sent: in memory, or a file."""
+    """The encoded snapshot to send, in memory or in a file; it must not change meanwhile."""
 
     @property
     def total_bytes(self) -> int:
-        """How many bytes there are; the same throughout."""
+        """The size of the snapshot in bytes."""
 
     @property
     def checksum(self) -> bytes:
@@ -86,7 +85,7 @@ class SnapshotSource(Protocol):
 
 
 class SnapshotBlocks:
-    """A source in memory: the encoded state in blocks of any size, never joined."""
+    """An in-memory ``SnapshotSource`` that reads from blocks without concatenating them all."""
 
     __slots__ = ("_blocks", "_ends", "checksum", "total_bytes")
 

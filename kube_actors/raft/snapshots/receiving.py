@@ -1,7 +1,7 @@
-"""The follower's side of snapshots in chunks: put together in order, verified, never trusted early.
+"""Receiving side of chunked snapshot transfer: in-order reassembly and checksum verification.
 
-One receiver serves a member for life. It follows the newest (term, attempt) it has heard of,
-answers every chunk, also the old and the repeated, and holds no more than its window of bytes
+A member uses one receiver for its lifetime. The receiver follows the newest (term, attempt),
+replies to every chunk, including stale and duplicate ones, and buffers at most one window of bytes
 that the caller has not taken yet.
 """
 
@@ -21,7 +21,7 @@ from kube_actors.raft.snapshots.chunks import (
 
 @frozen
 class ReceivedChunk:
-    """Bytes of a snapshot for its place: ``offset`` 0 begins anew, whatever came before."""
+    """Received snapshot bytes to store at ``offset``; offset 0 starts a new snapshot."""
 
     metadata: SnapshotMetadata
     offset: int
@@ -30,24 +30,24 @@ class ReceivedChunk:
 
 @define
 class _Transfer:
-    chunk: SnapshotChunk  # The first that was seen: who, what, how much.
+    chunk: SnapshotChunk  # The first chunk received; gives sender, metadata and size.
     arrived: int  # All bytes before it have arrived.
     taken: int
     pieces: list[ReceivedChunk]
-    early: dict[int, bytes]  # By offset, beyond a gap.
+    early: dict[int, bytes]  # Out-of-order chunks, by offset.
     digest: "hashlib._Hash"
     refused: ChunkRejection = ChunkRejection.NO
     installed: bool = False
 
 
 class SnapshotReceiving:
-    """Put snapshots together at one member.
+    """Reassembles snapshots from chunks on one member.
 
-    ``on_chunk`` for every chunk, and send its answer. ``take`` whenever there is room to keep
-    bytes (in memory, or appended to a file); send its answer too. When ``is_complete``, all is
-    taken and verified: step ``install(data)`` into ``Raft``. What was taken of a transfer is
-    worthless until then and superseded by a piece with offset 0. A snapshot that this member's
-    log is past is complete at its first chunk: Raft only tells the leader so.
+    Call ``on_chunk`` for every chunk, and ``take`` whenever you can store bytes (in memory or in a
+    file); send the replies that both return. Once ``is_complete``, pass ``install(data)`` to
+    ``Raft.step``. Until then the bytes taken are unverified, and a chunk with offset 0 supersedes
+    them. A snapshot at or below the commit index is complete after its first chunk, because Raft
+    only needs to acknowledge it.
     """
 
     __slots__ = ("_id", "_term", "_total_bytes_max", "_transfer", "_window_bytes")
@@ -55,7 +55,7 @@ class SnapshotReceiving:
     def __init__(
         self, member: int, *, window_bytes: int = 8 << 20, total_bytes_max: int = 64 << 30
     ) -> None:
-        """``window_bytes``: what it holds at most. Raises ValueError below 1."""
+        """Create a receiver that buffers up to ``window_bytes``. Raises ValueError if below 1."""
         if window_bytes < 1 or total_bytes_max < 0:
             raise ValueError(f"a window of {window_bytes} bytes, at most {total_bytes_max} bytes")
         self._id = member
@@ -66,7 +66,7 @@ class SnapshotReceiving:
 
     @property
     def is_complete(self) -> bool:
-        """Whether all bytes have arrived, are right and taken, and wait to be installed."""
+        """True if all bytes have been received, verified and taken, but not installed yet."""
         transfer = self._transfer
         return (
             transfer is not None
@@ -77,14 +77,13 @@ class SnapshotReceiving:
 
     @property
     def metadata(self) -> SnapshotMetadata | None:
-        """What the newest transfer is a snapshot of; None before the first."""
+        """The snapshot metadata of the newest transfer; None before the first."""
         return None if self._transfer is None else self._transfer.chunk.metadata
 
     def on_chunk(self, chunk: SnapshotChunk, term: int, commit_index: int) -> SnapshotChunkReply:
-        """Take in a chunk at a member whose Raft is in ``term`` and has committed so far.
+        """Process a chunk, given this member's term and commit index, and return the reply.
 
-        Returns the answer. Raises BadChunk, changing nothing, for a chunk that contradicts
-        itself or its transfer.
+        Raises BadChunk, changing nothing, if the chunk is malformed or does not match its transfer.
         """
         self._check(chunk)
         self._term = max(self._term, term)
@@ -127,7 +126,7 @@ class SnapshotReceiving:
         self._term = max(self._term, chunk.term)
         before = self._transfer
         if before is not None and _resumes(chunk, before):
-            # The same bytes from a new attempt or leader: what has arrived stays good.
+            # The same bytes from a new attempt or leader: keep what has already arrived.
             before.chunk = chunk
             return before
         transfer = self._transfer = _Transfer(chunk, 0, 0, [], {}, hashlib.sha256())
@@ -138,9 +137,9 @@ class SnapshotReceiving:
         return transfer
 
     def take(self) -> tuple[list[ReceivedChunk], SnapshotChunkReply | None]:
-        """Take what has arrived in order, and the answer that tells the sender of the room made.
+        """Return the chunks received in order so far, and a reply that reopens the window.
 
-        The answer is None if nothing was taken.
+        The reply is None if there was nothing to take.
         """
         transfer = self._transfer
         if transfer is None or not transfer.pieces:
@@ -150,8 +149,10 @@ class SnapshotReceiving:
         return pieces, self._reply(transfer)
 
     def install(self, data: bytes) -> InstallSnapshot:
-        """Make the message for ``Raft.step`` once ``is_complete``; ``data`` may be b"" if the
-        caller keeps the state itself."""
+        """Build the ``InstallSnapshot`` for ``Raft.step``, once ``is_complete``.
+
+        ``data`` may be empty if the caller keeps the state itself.
+        """
         transfer = self._transfer
         assert self.is_complete, "the snapshot is not complete"
         assert transfer is not None
@@ -189,7 +190,7 @@ def _resumes(chunk: SnapshotChunk, before: _Transfer) -> bool:
 
 
 def _place(transfer: _Transfer, chunk: SnapshotChunk, limit: int) -> None:
-    """Keep the part of a chunk that is before ``limit``; the rest will come again."""
+    """Store the part of a chunk before offset ``limit``; the sender will resend the rest."""
     data = chunk.data[: max(limit - chunk.offset, 0)]
     early = transfer.early
     if chunk.offset > transfer.arrived:

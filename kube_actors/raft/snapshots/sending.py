@@ -1,8 +1,8 @@
-"""The leader's side of one snapshot in chunks: what to send now, and again after a loss.
+"""Sending side of chunked snapshot transfer: flow control and retransmission.
 
-Chunks flow within a window of bytes that both sides limit. Silence makes the sender go back to
-what was acknowledged and knock with one chunk at a time until it is answered, so a receiver that
-was away, restarted, or short of room is neither flooded nor forgotten.
+Both sides limit the window of unacknowledged bytes. If the transfer stalls, the sender goes back to
+the acknowledged offset and probes with one chunk at a time until it gets a reply. So a receiver
+that was unreachable, restarted or out of buffer space catches up without being flooded.
 """
 
 from enum import Enum
@@ -18,7 +18,7 @@ from kube_actors.raft.snapshots.chunks import (
 
 
 class SendingState(Enum):
-    """SENDING goes to DONE or FAILED once and stays there."""
+    """State of a snapshot transfer; DONE and FAILED are final."""
 
     SENDING = "sending"
     DONE = "done"
@@ -26,13 +26,13 @@ class SendingState(Enum):
 
 
 class SnapshotSending:
-    """Send one snapshot to one member.
+    """Sends one snapshot to one member in chunks.
 
-    Make one when a Ready holds an ``InstallSnapshot``; call ``chunks`` and send what it returns
-    after making it, after each ``on_reply`` and after each ``tick``. Tell ``Raft`` what it says:
-    ``report_snapshot_progress(target)`` when ``on_reply`` returns True, and
-    ``report_snapshot_failed(target)`` when ``state`` becomes FAILED. Drop it when this member
-    leads no more, or when ``Raft`` asks for another snapshot to the same target.
+    Create one when a Ready contains an ``InstallSnapshot``. Send the result of ``chunks`` right
+    away and after each ``on_reply`` and ``tick``. Call ``Raft.report_snapshot_progress(target)``
+    when ``on_reply`` returns True, and ``Raft.report_snapshot_failed(target)`` when ``state``
+    becomes FAILED. Discard it when this member loses leadership, or when ``Raft`` emits another
+    snapshot for the same target.
     """
 
     __slots__ = (
@@ -64,10 +64,20 @@ class SnapshotSending:
         resend_ticks: int = 5,
         give_up_ticks: int = 100,
     ) -> None:
-        """``install`` says from whom, to whom, in which term and of which metadata; its data is
-        not looked at. ``attempt`` must be higher than that of every earlier transfer to the same
-        member in this term. ``resend_ticks``: without progress for so long, send again;
-        ``give_up_ticks``: without any answer for so long, fail. Raises ValueError."""
+        """Prepare a transfer.
+
+        Args:
+            install: Supplies sender, receiver, term and metadata; its data is ignored.
+            source: The bytes to send.
+            attempt: Must exceed that of every earlier transfer to this member in this term.
+            chunk_bytes: Maximum size of a chunk.
+            window_bytes: Limit on unacknowledged bytes.
+            resend_ticks: Retransmit after this many ticks without progress.
+            give_up_ticks: Fail after this many ticks without a reply.
+
+        Raises:
+            ValueError: One of the numbers is below 1.
+        """
         limits = (attempt, chunk_bytes, window_bytes, resend_ticks, give_up_ticks)
         if min(limits) < 1:
             raise ValueError(f"attempt, sizes and ticks must be at least 1: {limits}")
@@ -76,7 +86,7 @@ class SnapshotSending:
         self._attempt = attempt
         self._chunk_bytes = chunk_bytes
         self._window_bytes = window_bytes
-        self._their_window = chunk_bytes  # Until the receiver has said more.
+        self._their_window = chunk_bytes  # Until the receiver reports its window.
         self._resend_ticks = resend_ticks
         self._give_up_ticks = give_up_ticks
         self._acknowledged = 0
@@ -94,33 +104,33 @@ class SnapshotSending:
 
     @property
     def term(self) -> Term:
-        """The term in which the sender leads; an answer of a newer one ends the transfer."""
+        """The sending leader's term; a reply with a newer term ends the transfer."""
         return Term(self._install.term)
 
     @property
     def metadata(self) -> SnapshotMetadata:
-        """What the snapshot replaces: its last entry's index and term, and the group."""
+        """The snapshot's metadata: last index, last term and membership."""
         return self._install.snapshot.metadata
 
     @property
     def acknowledged_bytes(self) -> int:
-        """How many bytes, from the start, the receiver has.
+        """The number of leading bytes that the receiver has acknowledged.
 
-        Falls back when a receiver has lost what it had, with a restart, say.
+        It decreases if the receiver loses its data, for example in a restart.
         """
         return self._acknowledged
 
     @property
     def total_bytes(self) -> int:
-        """How many bytes the encoded snapshot has."""
+        """The size of the encoded snapshot in bytes."""
         return self._source.total_bytes
 
     def chunks(self) -> list[SnapshotChunk]:
-        """Return what may be sent now, in order; nothing once it is done or has failed."""
+        """Return the chunks to send now, in order; none once the transfer has ended."""
         if self.state is not SendingState.SENDING:
             return []
         if self._knocking:
-            # One chunk whatever the window: its answer tells offset and room.
+            # Probe with one chunk regardless of the window; the reply gives offset and window.
             self._knocking = False
             self._next = self._acknowledged
             return [self._take(self._chunk_bytes)]
@@ -148,10 +158,10 @@ class SnapshotSending:
         )
 
     def on_reply(self, reply: SnapshotChunkReply) -> bool:
-        """Take in an answer; say whether it brought the transfer on.
+        """Process a reply; return True if the transfer made progress.
 
-        Answers to other attempts and answers that arrive late change nothing. Raises BadChunk
-        for an answer that no receiver of this snapshot can have given.
+        Stale replies and replies to other attempts are ignored. Raises BadChunk for a reply that is
+        invalid for this snapshot.
         """
         install = self._install
         if (reply.source, reply.target) != (install.target, install.source):
@@ -178,9 +188,9 @@ class SnapshotSending:
             self.state = SendingState.DONE
             return True
         if offset < self._acknowledged and self._stalled_ticks < self._resend_ticks:
-            return False  # Late. When all is stalled it is a receiver that lost what it had.
+            return False  # Stale reply. During a stall it means that the receiver lost data.
         self._their_window = window_bytes
-        # What was sent beyond their room was not kept.
+        # The receiver dropped whatever was sent beyond its window.
         self._next = min(max(self._next, offset), offset + window_bytes)
         if offset == self._acknowledged:
             return False
@@ -189,7 +199,7 @@ class SnapshotSending:
         return True
 
     def tick(self) -> None:
-        """Let one unit of time pass."""
+        """Advance the retransmission and give-up timers by one tick."""
         if self.state is not SendingState.SENDING:
             return
         self._silent_ticks += 1
