@@ -31,7 +31,10 @@ def cluster_role(obj: Tree) -> Causes:
 
 
 def policy_rule(rule: Tree, path: str, *, namespaced: bool) -> Causes:
-    """Validate an RBAC rule: it needs verbs, and either URLs or API groups with resources."""
+    """Validate an RBAC rule: it needs verbs, and either URLs or API groups with resources.
+
+    Source: Kubernetes' ``ValidatePolicyRule``.
+    """
     if not rule.get("verbs"):
         yield Cause.required(f"{path}.verbs", "verbs must contain at least one value")
     urls = rule.get("nonResourceURLs") or []
@@ -57,7 +60,10 @@ def role_binding(obj: Tree) -> Causes:
 
 
 def cluster_role_binding(obj: Tree) -> Causes:
-    """Validate a ClusterRoleBinding; ServiceAccount subjects must have a namespace."""
+    """Validate a ClusterRoleBinding; ServiceAccount subjects must have a namespace.
+
+    Source: Kubernetes' ``ValidateClusterRoleBinding``.
+    """
     yield from _binding(obj, ("ClusterRole",))
 
 

@@ -49,7 +49,10 @@ def node(obj: Tree) -> Causes:
 
 
 def node_update(new: Tree, old: Tree) -> Causes:
-    """Validate a Node update: pod CIDRs and the provider ID cannot change once set."""
+    """Validate a Node update: pod CIDRs and the provider ID cannot change once set.
+
+    Source: Kubernetes' ``ValidateNodeUpdate``.
+    """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     was, now = before.get("podCIDRs") or [], spec.get("podCIDRs") or []
     if was and was != now:
@@ -63,7 +66,10 @@ def node_update(new: Tree, old: Tree) -> Causes:
 
 
 def priority_class(obj: Tree) -> Causes:
-    """Validate a PriorityClass; ``system-`` names and very high values are reserved."""
+    """Validate a PriorityClass; ``system-`` names and very high values are reserved.
+
+    Source: Kubernetes' ``ValidatePriorityClass``.
+    """
     name = (obj.get("metadata") or {}).get("name") or ""
     value = obj.get("value", 0)
     if name.startswith("system-"):
@@ -88,7 +94,10 @@ def priority_class(obj: Tree) -> Causes:
 
 
 def priority_class_update(new: Tree, old: Tree) -> Causes:
-    """Validate a PriorityClass update: the value and preemption policy are immutable."""
+    """Validate a PriorityClass update: the value and preemption policy are immutable.
+
+    Source: Kubernetes' ``ValidatePriorityClassUpdate``.
+    """
     if new.get("value", 0) != old.get("value", 0):
         yield Cause.forbidden("value", "may not be changed in an update.")
     policy = new.get("preemptionPolicy")
@@ -96,7 +105,10 @@ def priority_class_update(new: Tree, old: Tree) -> Causes:
 
 
 def lease(obj: Tree) -> Causes:
-    """Validate a Lease: the duration must be positive; an empty holder is allowed."""
+    """Validate a Lease: the duration must be positive; an empty holder is allowed.
+
+    Source: Kubernetes' ``ValidateLease``.
+    """
     spec = obj.get("spec") or {}
     duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
     if duration is not None and duration <= 0:
@@ -106,7 +118,10 @@ def lease(obj: Tree) -> Causes:
 
 
 def event(obj: Tree) -> Causes:
-    """Validate a core/v1 Event: its namespace must match that of its involved object."""
+    """Validate a core/v1 Event: its namespace must match that of its involved object.
+
+    Source: Kubernetes' ``ValidateEvent``.
+    """
     involved = obj.get("involvedObject") or {}
     space, own = involved.get("namespace") or "", obj["metadata"].get("namespace") or ""
     # Events about cluster-scoped objects belong in "default" or "kube-system".
@@ -117,7 +132,10 @@ def event(obj: Tree) -> Causes:
 
 
 def runtime_class(obj: Tree) -> Causes:
-    """Validate a RuntimeClass: its handler (a DNS label), overhead and scheduling."""
+    """Validate a RuntimeClass: its handler (a DNS label), overhead and scheduling.
+
+    Source: Kubernetes' ``ValidateRuntimeClass``.
+    """
     handler = obj.get("handler") or ""
     for fault in names.dns1123_label(handler):
         yield Cause.invalid("handler", handler, fault)
@@ -131,7 +149,10 @@ def runtime_class(obj: Tree) -> Causes:
 
 
 def runtime_class_update(new: Tree, old: Tree) -> Causes:
-    """Validate a RuntimeClass update: the handler is immutable."""
+    """Validate a RuntimeClass update: the handler is immutable.
+
+    Source: Kubernetes' ``ValidateRuntimeClassUpdate``.
+    """
     yield from unchanged(new.get("handler"), old.get("handler"), "handler")
 
 

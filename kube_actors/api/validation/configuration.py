@@ -27,7 +27,10 @@ def _decoded_size(text: str) -> int:
 
 
 def config_map(obj: Tree) -> Causes:
-    """Validate a ConfigMap: keys are valid and unique, and the data totals at most 1 MiB."""
+    """Validate a ConfigMap: keys are valid and unique, and the data totals at most 1 MiB.
+
+    Source: Kubernetes' ``ValidateConfigMap``.
+    """
     data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
     total = 0
     for key, value in data.items():
@@ -47,7 +50,10 @@ def config_map(obj: Tree) -> Causes:
 
 
 def config_map_update(new: Tree, old: Tree) -> Causes:
-    """Validate a ConfigMap update: an immutable one cannot change its data or become mutable."""
+    """Validate a ConfigMap update: an immutable one cannot change its data or become mutable.
+
+    Source: Kubernetes' ``ValidateConfigMapUpdate``.
+    """
     if not old.get("immutable"):
         return
     if not new.get("immutable"):
@@ -58,7 +64,10 @@ def config_map_update(new: Tree, old: Tree) -> Causes:
 
 
 def secret(obj: Tree) -> Causes:
-    """Validate a Secret: at most 1 MiB of data, with the keys that its type requires."""
+    """Validate a Secret: at most 1 MiB of data, with the keys that its type requires.
+
+    Source: Kubernetes' ``ValidateSecret``.
+    """
     data, kind = obj.get("data") or {}, obj.get("type") or ""
     for key in data:
         for fault in names.config_key(key):
@@ -88,7 +97,10 @@ def _is_json(encoded: str) -> bool:
 
 
 def secret_update(new: Tree, old: Tree) -> Causes:
-    """Validate a Secret update: the type cannot change, nor can an immutable Secret's data."""
+    """Validate a Secret update: the type cannot change, nor can an immutable Secret's data.
+
+    Source: Kubernetes' ``ValidateSecretUpdate``.
+    """
     yield from unchanged(new.get("type"), old.get("type"), "type")
     if not old.get("immutable"):
         return

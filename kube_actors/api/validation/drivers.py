@@ -24,7 +24,7 @@ def _spec(obj: Tree) -> Tree:
 
 
 def csi_driver(obj: Tree) -> Causes:
-    """Apply ``ValidateCSIDriver``: what defaulting fills in must be there."""
+    """Validate a CSIDriver (``ValidateCSIDriver``); defaulted fields must be set."""
     spec, name = _spec(obj), obj["metadata"].get("name") or ""
     if len(name) > _DRIVER_NAME_MAX:
         yield Cause.too_long("metadata.name", _DRIVER_NAME_MAX)
@@ -46,13 +46,16 @@ def csi_driver(obj: Tree) -> Causes:
 
 
 def csi_driver_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateCSIDriverUpdate`` to attachRequired and the lifecycle modes."""
+    """Validate a CSIDriver update: attachRequired and volumeLifecycleModes are immutable.
+
+    Source: Kubernetes' ``ValidateCSIDriverUpdate``.
+    """
     for key in ("attachRequired", "volumeLifecycleModes"):
         yield from unchanged(_spec(new).get(key), _spec(old).get(key), f"spec.{key}")
 
 
 def csi_node(obj: Tree) -> Causes:
-    """Apply ``ValidateCSINode``: drivers have a node id and are named once."""
+    """Validate a CSINode (``ValidateCSINode``): each driver needs a node ID and a unique name."""
     seen: set[str] = set()
     for index, driver in enumerate(_spec(obj).get("drivers") or ()):
         here, name = f"spec.drivers[{index}]", driver.get("name") or ""
@@ -70,7 +73,10 @@ def csi_node(obj: Tree) -> Causes:
 
 
 def csi_node_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateCSINodeUpdate``: of a driver that stays only what it can take changes."""
+    """Validate a CSINode update: an existing driver's node ID and topology keys are immutable.
+
+    Source: Kubernetes' ``ValidateCSINodeUpdate``.
+    """
     before = {each["name"]: each for each in _spec(old).get("drivers") or ()}
     for index, driver in enumerate(_spec(new).get("drivers") or ()):
         for key in ("nodeID", "topologyKeys") if driver["name"] in before else ():
@@ -80,7 +86,10 @@ def csi_node_update(new: Tree, old: Tree) -> Causes:
 
 
 def storage_capacity(obj: Tree) -> Causes:
-    """Apply ``ValidateCSIStorageCapacity``: a class name and amounts that are not negative."""
+    """Validate a CSIStorageCapacity: a valid class name and non-negative quantities.
+
+    Source: Kubernetes' ``ValidateCSIStorageCapacity``.
+    """
     for fault in names.dns1123_subdomain(obj.get("storageClassName") or ""):
         yield Cause.invalid("storageClassName", obj.get("storageClassName") or "", fault)
     for key in ("capacity", "maximumVolumeSize"):
@@ -89,13 +98,19 @@ def storage_capacity(obj: Tree) -> Causes:
 
 
 def storage_capacity_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateCSIStorageCapacityUpdate``: topology and class stay."""
+    """Validate a CSIStorageCapacity update: the topology and storage class are immutable.
+
+    Source: Kubernetes' ``ValidateCSIStorageCapacityUpdate``.
+    """
     for key in ("nodeTopology", "storageClassName"):
         yield from unchanged(new.get(key), old.get(key), key)
 
 
 def attachment(obj: Tree) -> Causes:
-    """Apply ``ValidateVolumeAttachment``: exactly one source, by name or inline."""
+    """Validate a VolumeAttachment: it needs exactly one source, a PV name or an inline spec.
+
+    Source: Kubernetes' ``ValidateVolumeAttachment``.
+    """
     spec = _spec(obj)
     yield from driver_name(spec.get("attacher") or "", "spec.attacher")
     source = spec.get("source") or {}
@@ -112,12 +127,15 @@ def attachment(obj: Tree) -> Causes:
 
 
 def attributes_class(obj: Tree) -> Causes:
-    """Apply ``ValidateVolumeAttributesClass`` to the driver's name."""
+    """Validate a VolumeAttributesClass's driver name (``ValidateVolumeAttributesClass``)."""
     yield from driver_name(obj.get("driverName") or "", "driverName")
 
 
 def attributes_class_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateVolumeAttributesClassUpdate``: driver and parameters stay."""
+    """Validate a VolumeAttributesClass update: the driver and parameters are immutable.
+
+    Source: Kubernetes' ``ValidateVolumeAttributesClassUpdate``.
+    """
     for key in ("driverName", "parameters"):
         if new.get(key) != old.get(key):
             yield Cause.forbidden(key, f"updates to {key} are forbidden.")

@@ -34,7 +34,7 @@ def _fixed(obj: Tree) -> Causes:
 
 
 def flow_schema(obj: Tree) -> Causes:
-    """Apply ``ValidateFlowSchema``."""
+    """Validate a FlowSchema (``ValidateFlowSchema``)."""
     yield from _fixed(obj)
     spec = obj.get("spec") or {}
     precedence, path = spec.get("matchingPrecedence") or 0, "spec.matchingPrecedence"
@@ -160,7 +160,7 @@ def _url_rule(rule: Tree, path: str) -> Causes:
 
 
 def _url_faults(url: str) -> Iterator[str]:
-    """Return the first thing that is wrong with a path that may end in a wildcard."""
+    """Yield the first error in a non-resource URL, which may end in a wildcard."""
     if url == "/":
         return
     stars = url.count("*")
@@ -177,7 +177,7 @@ def _url_faults(url: str) -> Iterator[str]:
 
 
 def priority_level(obj: Tree) -> Causes:
-    """Apply ``ValidatePriorityLevelConfiguration``."""
+    """Validate a PriorityLevelConfiguration (``ValidatePriorityLevelConfiguration``)."""
     yield from _fixed(obj)
     spec = obj.get("spec") or {}
     kind, limited = spec.get("type") or "", spec.get("limited")

@@ -24,7 +24,7 @@ _IMMUTABLE = (
     "deletionGracePeriodSeconds",
 )
 
-# A rule for names and one for generateName, which is only the beginning of a name.
+# A pair of rules: one for names, and one for generateName prefixes.
 NameRules = tuple[Callable[[str], list[str]], Callable[[str], list[str]]]
 SET_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
 
@@ -54,7 +54,7 @@ _RULES: dict[tuple[str, str], NameRules] = {
 
 
 def metadata_on_create(kind: Kind, metadata: Tree) -> Causes:
-    """Check the metadata of an object whose name has been generated already."""
+    """Validate a new object's metadata, after any name has been generated."""
     rule, prefix_rule = _RULES.get((kind.group, kind.kind), _SUBDOMAIN)
     prefix, name = metadata.get("generateName"), metadata.get("name")
     if prefix:
@@ -93,9 +93,9 @@ def _content(metadata: Tree, before: Tree) -> Causes:
 
 
 def metadata_on_update(metadata: Tree, before: Tree) -> Causes:
-    """Check metadata against what is stored.
+    """Validate updated metadata against the stored metadata.
 
-    Whether an update must name a resourceVersion is the caller's to know.
+    The caller checks whether the update needs a resourceVersion.
     """
     if before.get("deletionTimestamp"):
         old = before.get("finalizers") or []
@@ -117,7 +117,7 @@ def metadata_on_update(metadata: Tree, before: Tree) -> Causes:
 
 
 def labels(found: dict[str, str], path: str) -> Causes:
-    """Apply ``ValidateLabels`` of apimachinery to keys and values; ``path`` is the map's."""
+    """Validate label keys and values (``ValidateLabels``); ``path`` is the map's field path."""
     for key, value in found.items():
         for fault in names.qualified_name(key):
             yield Cause.invalid(path, key, fault)
@@ -126,7 +126,7 @@ def labels(found: dict[str, str], path: str) -> Causes:
 
 
 def annotations(found: dict[str, str], path: str) -> Causes:
-    """Apply ``ValidateAnnotations``: qualified keys in any case, at most 256 KiB in all."""
+    """Validate annotations (``ValidateAnnotations``): qualified keys, 256 KiB at most."""
     total = 0
     for key, value in found.items():
         total += len(key) + (len(value) if value.isascii() else len(value.encode()))
@@ -155,7 +155,7 @@ def _owners(references: list[Tree]) -> Causes:
 
 
 def _owner(reference: Tree, path: str) -> Causes:
-    """Apply ``validateOwnerReference``, which does not say which of them it is about."""
+    """Validate one owner reference; like ``validateOwnerReference``, errors omit its index."""
     version = reference.get("apiVersion") or ""
     if not version or version.count("/") > 1 or version.endswith("/"):
         yield Cause.invalid(f"{path}.apiVersion", version, "version must not be empty")
@@ -190,14 +190,14 @@ def known_finalizer(finalizer: str, path: str) -> Causes:
 
 
 def label_selector(selector: Tree, path: str) -> Causes:
-    """Apply ``ValidateLabelSelector``; a selector without requirements is valid here."""
+    """Validate a label selector (``ValidateLabelSelector``); an empty one is valid."""
     yield from labels(selector.get("matchLabels") or {}, f"{path}.matchLabels")
     for index, expression in enumerate(selector.get("matchExpressions") or ()):
         yield from _requirement(expression, f"{path}.matchExpressions[{index}]")
 
 
 def set_operator(operator: str, values: list[str], path: str) -> Causes:
-    """Check that the values are as many as one of the four set operators takes."""
+    """Check that In and NotIn have values, and that Exists and DoesNotExist have none."""
     if operator in {"In", "NotIn"}:
         if not values:
             detail = "must be specified when `operator` is 'In' or 'NotIn'"
@@ -227,7 +227,7 @@ def is_empty_selector(selector: Tree) -> bool:
 
 
 def selects(selector: Tree, found: dict[str, str]) -> bool:
-    """Whether a label selector matches these labels; one that is itself invalid matches all."""
+    """Check whether a label selector matches the labels; an invalid selector matches all."""
     try:
         return from_label_selector(selector).matches(found)
     except StatusError:

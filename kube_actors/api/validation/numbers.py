@@ -12,27 +12,27 @@ POSITIVE = "must be greater than zero"
 
 
 def not_negative(tree: Tree, key: str, path: str) -> Causes:
-    """Check ``tree[key]``, if it is there; ``path`` is the tree's."""
+    """Check that ``tree[key]``, if set, is not negative; ``path`` is the path of ``tree``."""
     value = tree.get(key)
     if value is not None and value < 0:
         yield Cause.invalid(f"{path}.{key}", value, NOT_NEGATIVE)
 
 
 def none_negative(tree: Tree, keys: tuple[str, ...], path: str) -> Causes:
-    """Check each of ``keys`` that is there; ``path`` is the tree's."""
+    """Check that none of the fields ``keys`` is negative; ``path`` is the path of ``tree``."""
     for key in keys:
         yield from not_negative(tree, key, path)
 
 
 def within(tree: Tree, key: str, path: str, low: int, high: int) -> Causes:
-    """Check that ``tree[key]``, if it is there, is from ``low`` to ``high``, both included."""
+    """Check that ``tree[key]``, if set, is between ``low`` and ``high`` inclusive."""
     value = tree.get(key)
     if value is not None and not low <= value <= high:
         yield Cause.invalid(f"{path}.{key}", value, names.out_of_range(low, high))
 
 
 def named(value: str | None, path: str, rule: names.NameRule, *, required: bool = False) -> Causes:
-    """Check a name, if it is there; an empty one that is ``required`` is missing, not wrong."""
+    """Validate an optional name with ``rule``; if ``required``, report an empty one as missing."""
     if required and not value:
         yield Cause.required(path)
     elif value is not None:
@@ -41,7 +41,7 @@ def named(value: str | None, path: str, rule: names.NameRule, *, required: bool 
 
 
 def each_at(tree: Tree, key: str, path: str) -> Iterator[tuple[Any, str]]:
-    """Return the items of a list, if it is there, with their paths; ``path`` is the tree's."""
+    """Yield (item, field path) for each item of the optional list ``tree[key]``."""
     for index, item in enumerate(tree.get(key) or ()):
         yield item, f"{path}.{key}[{index}]"
 
@@ -56,14 +56,14 @@ def repeated(values: Iterable[Hashable]) -> Iterator[int]:
 
 
 def once(items: list[Any] | None, path: str, key: str = "") -> Causes:
-    """Check that no item of a list comes twice, or no value of their field ``key``."""
+    """Check that a list has no duplicate items, or no duplicate values of the field ``key``."""
     values = [each.get(key) if key else each for each in items or ()]
     for index in repeated(values):
         yield Cause.duplicate(f"{path}[{index}]{key and '.'}{key}", values[index])
 
 
 def at_most(tree: Tree, key: str, path: str, most: int) -> Causes:
-    """Check the length of a list; ``path`` is the tree's."""
+    """Check that the list ``tree[key]`` has at most ``most`` items."""
     if len(tree.get(key) or ()) > most:
         yield Cause.too_many(f"{path}.{key}", len(tree[key]), most)
 
@@ -75,7 +75,7 @@ def port(value: Any, path: str) -> Causes:
 
 
 def port_or_name(value: Any, path: str) -> Causes:
-    """Check a port that is given by number, or by the name that a container gave it."""
+    """Validate a port given as a number or as a container port name."""
     if isinstance(value, str):
         for fault in names.port_name(value):
             yield Cause.invalid(path, value, fault)
@@ -84,7 +84,7 @@ def port_or_name(value: Any, path: str) -> Causes:
 
 
 def count_or_percent(value: Any, path: str) -> Causes:
-    """Check a number that may also be a percentage."""
+    """Check that a value is a non-negative integer or a percentage."""
     if isinstance(value, str):
         for fault in names.percent(value):
             yield Cause.invalid(path, value, fault)
@@ -93,7 +93,7 @@ def count_or_percent(value: Any, path: str) -> Causes:
 
 
 def percent_of(value: Any) -> int | None:
-    """Return a percentage's number, None if it is none."""
+    """Return the number in a percentage such as "25%"; None for any other value."""
     if isinstance(value, str) and not names.percent(value):
         # A number too long to parse is certainly above 100%.
         return int(value[:-1].lstrip("0")[:19] or 0)
@@ -108,7 +108,7 @@ def no_more_than_all(value: Any, path: str) -> Causes:
 
 
 def quantity(value: Any, path: str) -> Causes:
-    """Check that an amount is not negative."""
+    """Check that a value is a valid, non-negative quantity."""
     amount = amount_of(value)
     if isinstance(amount, MalformedQuantity):
         yield Cause.invalid(path, value, str(amount))
@@ -117,14 +117,14 @@ def quantity(value: Any, path: str) -> Causes:
 
 
 def positive(value: Any, path: str, detail: str = POSITIVE) -> Causes:
-    """Check that an amount, if it is there, is more than nothing."""
+    """Check that a quantity, if set, is greater than zero."""
     amount = None if value is None else amount_of(value)
     if isinstance(amount, Quantity) and amount.nano <= 0:
         yield Cause.invalid(path, value, detail)
 
 
 def driver_name(name: str, path: str) -> Causes:
-    """Check the name of a driver of storage or of devices."""
+    """Validate the name of a CSI or DRA driver."""
     if not name:
         yield Cause.required(path)
     if len(name) > names.LABEL_MAX:
@@ -136,7 +136,7 @@ def driver_name(name: str, path: str) -> Causes:
 def one_of(
     tree: Tree, key: str, path: str, allowed: tuple[str, ...], *, required: bool = False
 ) -> Causes:
-    """Check an enumeration; ``allowed`` is in the order that the message lists."""
+    """Check that ``tree[key]`` is one of ``allowed``, which the error lists in order."""
     value = tree.get(key)
     if required and not value:
         yield Cause.required(f"{path}.{key}")
@@ -152,6 +152,6 @@ def required(tree: Tree, keys: tuple[str, ...], path: str, detail: str = "") -> 
 
 
 def unchanged(new: Any, old: Any, path: str, detail: str = "field is immutable") -> Causes:
-    """Apply ``ValidateImmutableField``: any difference is refused, and the new value shown."""
+    """Reject a changed immutable field, showing its new value (``ValidateImmutableField``)."""
     if new != old:
         yield Cause.invalid(path, new, detail)

@@ -112,7 +112,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("storagemigration.k8s.io", "StorageVersionMigration"): registrations.migration,
 }
 
-# What must not change. Kinds whose update needs only the check above are not here.
+# Update checks, mainly for immutable fields. Kinds that need only ``_CHECKS`` are omitted.
 _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("", "ConfigMap"): configuration.config_map_update,
     ("", "Node"): cluster.node_update,
@@ -150,15 +150,15 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("storagemigration.k8s.io", "StorageVersionMigration"): registrations.migration_update,
 }
 _ONLY_NEW: dict[tuple[str, str], _Check] = {("networking.k8s.io", "Ingress"): ingresses.new_ingress}
-# A stored pod is checked again only where an update touches it: it may have been valid by an older
-# rule. A definition's update checks all of it by itself.
+# Kinds that skip ``_CHECKS`` on update. A stored pod may be valid only under an older rule, so only
+# changed parts are checked. A CRD's update check already covers the whole object.
 _NOT_RECHECKED = {
     ("", "Pod"),
     ("", "Event"),
     ("events.k8s.io", "Event"),
     ("apiextensions.k8s.io", "CustomResourceDefinition"),
 }
-# Groups whose metadata is checked by apimachinery alone, which knows no finalizers of the core.
+# Groups that use only apimachinery's metadata checks, which allow unqualified finalizer names.
 _ANY_FINALIZER = {"apiextensions.k8s.io", "apiregistration.k8s.io", "coordination.k8s.io"}
 _ANY_FINALIZER |= {_ADMISSION, "node.k8s.io", "policy"}
 _SUBRESOURCES: dict[tuple[str, str, str], _UpdateCheck] = {
@@ -186,10 +186,10 @@ _SUBRESOURCES: dict[tuple[str, str, str], _UpdateCheck] = {
 
 
 def validate_create(kind: Kind, obj: Object) -> list[Cause]:
-    """Return what is wrong with a new object, nothing if it is valid.
+    """Validate a new object and return its field errors; an empty list means valid.
 
-    The object is defaulted and prepared, its name generated. Kinds that are only asked, never
-    stored (reviews), may lack a name.
+    The object must be defaulted and prepared, with its name generated. Kinds that are never stored
+    (reviews) may lack a name.
     """
     metadata = obj.get("metadata") or {}
     causes = list(metadata_on_create(kind, metadata)) if "get" in kind.verbs else []
@@ -210,9 +210,9 @@ def _known_finalizers(kind: Kind, metadata: Tree) -> Causes:
 def validate_update(
     kind: Kind, new: Object, old: Object, subresource: str = "", warnings: list[str] | None = None
 ) -> list[Cause]:
-    """Return what is wrong with replacing ``old`` by ``new``, nothing if it may be done.
+    """Validate an update from ``old`` to ``new`` and return its field errors.
 
-    What is let pass only because it was so before is added to ``warnings``.
+    Violations tolerated only because ``old`` already had them are appended to ``warnings``.
     """
     key = (kind.group, kind.kind)
     causes = list(metadata_on_update(new.get("metadata") or {}, old.get("metadata") or {}))

@@ -11,7 +11,7 @@ def _spec(obj: Tree) -> Tree:
 
 
 def api_service(obj: Tree) -> Causes:
-    """Apply ``ValidateAPIService``: it is named after its version and group."""
+    """Validate an APIService (``ValidateAPIService``): its name must be ``<version>.<group>``."""
     spec, name = _spec(obj), obj["metadata"].get("name", "")
     expected = f"{spec.get('version', '')}.{spec.get('group', '')}"
     if name != expected:
@@ -24,7 +24,7 @@ def api_service(obj: Tree) -> Causes:
 
 
 def migration(obj: Tree) -> Causes:
-    """Apply ``ValidateStorageVersionMigration``."""
+    """Validate a StorageVersionMigration (``ValidateStorageVersionMigration``)."""
     resource = _spec(obj).get("resource") or {}
     yield from required(resource, ("resource",), "spec.resource", "resource is required")
 
@@ -35,7 +35,7 @@ def migration_update(new: Tree, old: Tree) -> Causes:
 
 
 def event(obj: Tree) -> Causes:
-    """Check an event of events.k8s.io when it is created; core's are older and looser."""
+    """Validate a new events.k8s.io Event; the rules are stricter than for core/v1 Events."""
     regarding = (obj.get("regarding") or {}).get("namespace") or ""
     own = obj["metadata"].get("namespace") or ""
     if (regarding or "default") != own and (regarding or own != "kube-system"):

@@ -43,7 +43,7 @@ _PERIOD_MAX_S, _WINDOW_MAX_S = 1800, 3600
 
 
 def autoscaler(obj: Tree) -> Causes:
-    """Apply ``ValidateHorizontalPodAutoscaler``: 1 ≤ min ≤ max, v2's metrics and behavior."""
+    """Validate an HPA (``ValidateHorizontalPodAutoscaler``): bounds, metrics and behavior."""
     spec = obj.get("spec") or {}
     least, most = spec.get("minReplicas"), spec.get("maxReplicas", 0)
     if least is not None and least < 1:
@@ -156,7 +156,10 @@ def _rules(rules: Tree, path: str) -> Causes:
 
 
 def disruption_budget(obj: Tree) -> Causes:
-    """Apply ``ValidatePodDisruptionBudget``: one bound at most, up to 100%."""
+    """Validate a PodDisruptionBudget: minAvailable or maxUnavailable, not both, up to 100%.
+
+    Source: Kubernetes' ``ValidatePodDisruptionBudget``.
+    """
     spec = obj.get("spec") or {}
     if "minAvailable" in spec and "maxUnavailable" in spec:
         detail = "minAvailable and maxUnavailable cannot be both set"

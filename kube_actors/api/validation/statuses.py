@@ -25,7 +25,7 @@ _OF_ALL_REPLICAS = (
 
 
 def counts(new: Tree, old: Tree) -> Causes:
-    """Check a status whose numbers all count something."""
+    """Check that status counters are not negative and that collisionCount never decreases."""
     status = new["status"]
     yield from none_negative(
         status, tuple(key for key in status if type(status[key]) is int), "status"
@@ -54,12 +54,18 @@ def replicas(new: Tree, old: Tree) -> Causes:
 
 
 def autoscaler(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateHorizontalPodAutoscalerStatusUpdate``."""
+    """Check that an HPA's status replica counts are not negative.
+
+    Source: Kubernetes' ``ValidateHorizontalPodAutoscalerStatusUpdate``.
+    """
     return none_negative(new["status"], ("currentReplicas", "desiredReplicas"), "status")
 
 
 def disruption_budget(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidatePodDisruptionBudgetStatusUpdate``."""
+    """Validate a PodDisruptionBudget's status conditions and counters.
+
+    Source: Kubernetes' ``ValidatePodDisruptionBudgetStatusUpdate``.
+    """
     status = new["status"]
     yield from _conditions(status)
     counted = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
@@ -75,7 +81,10 @@ def _conditions(status: Tree) -> Causes:
 
 
 def migration(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateStorageVersionMigrationStatusUpdate``: it ends once, and in one way."""
+    """Validate a StorageVersionMigration status; Succeeded and Failed are exclusive and final.
+
+    Source: Kubernetes' ``ValidateStorageVersionMigrationStatusUpdate``.
+    """
     status, before = new.get("status") or {}, old.get("status") or {}
     yield from _conditions(status)
     if began := before.get("resourceVersion"):
@@ -117,7 +126,10 @@ def load_balancer(new: Tree, old: Tree) -> Causes:
 
 
 def namespace(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateNamespaceStatusUpdate``: the phase says whether it was deleted."""
+    """Check that a Namespace's phase is Terminating if it is being deleted, else Active.
+
+    Source: Kubernetes' ``ValidateNamespaceStatusUpdate``.
+    """
     deleted = "deletionTimestamp" in new["metadata"]
     wanted, why = ("Terminating", "not empty") if deleted else ("Active", "empty")
     if new["status"]["phase"] != wanted:
@@ -126,7 +138,7 @@ def namespace(new: Tree, old: Tree) -> Causes:
 
 
 def machine(new: Tree, old: Tree) -> Causes:
-    """Check a Node's amounts, and that no address is named twice."""
+    """Validate a Node's status: non-negative resources and no duplicate addresses."""
     yield from node({"status": new["status"]})
     addresses = new["status"].get("addresses") or []
     for index in repeated((each["type"], each["address"]) for each in addresses):
@@ -134,7 +146,7 @@ def machine(new: Tree, old: Tree) -> Causes:
 
 
 def claim(new: Tree, old: Tree) -> Causes:
-    """Check the amounts that a PersistentVolumeClaim has got."""
+    """Check that the quantities in a PersistentVolumeClaim's status are not negative."""
     for key in ("capacity", "allocatedResources"):
         for name, amount in (new["status"].get(key) or {}).items():
             yield from quantity(amount, f"status.{key}[{name}]")

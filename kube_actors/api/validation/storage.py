@@ -46,7 +46,10 @@ def _sources(spec: Tree) -> Tree:
 
 
 def persistent_volume(obj: Tree) -> Causes:
-    """Apply ``ValidatePersistentVolume``: one source, a capacity of storage alone."""
+    """Validate a PersistentVolume: it needs exactly one source and only a storage capacity.
+
+    Source: Kubernetes' ``ValidatePersistentVolume``.
+    """
     spec = obj.get("spec") or {}
     yield from access_modes(spec, "spec", "")
     capacity = spec.get("capacity") or {}
@@ -81,7 +84,10 @@ def persistent_volume(obj: Tree) -> Causes:
 
 
 def persistent_volume_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidatePersistentVolumeUpdate``: source, volume mode and place stay."""
+    """Validate a PersistentVolume update: source, volume mode and node affinity are immutable.
+
+    Source: Kubernetes' ``ValidatePersistentVolumeUpdate``.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     if _sources(after) != _sources(before):
         detail = "spec.persistentvolumesource is immutable after creation"
@@ -96,15 +102,18 @@ def persistent_volume_update(new: Tree, old: Tree) -> Causes:
 
 
 def claim(obj: Tree) -> Causes:
-    """Apply ``ValidatePersistentVolumeClaim``."""
+    """Validate a PersistentVolumeClaim (``ValidatePersistentVolumeClaim``)."""
     return claim_spec(obj["spec"], "spec")
 
 
 def claim_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidatePersistentVolumeClaimUpdate``: a bound claim never asks for less."""
+    """Validate a PVC update: the spec is mostly immutable, and cannot shrink below capacity.
+
+    Source: Kubernetes' ``ValidatePersistentVolumeClaimUpdate``.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     free = set()
-    # The controller binds a claim by giving it a volume; a bound one may ask for more.
+    # The controller sets volumeName once to bind a claim; a bound claim may be resized.
     if not before.get("volumeName"):
         free.add("volumeName")
     bound = (old.get("status") or {}).get("phase") == "Bound"
@@ -139,7 +148,7 @@ def _storage(amounts: Tree | None) -> int:
 
 
 def storage_class(obj: Tree) -> Causes:
-    """Apply ``ValidateStorageClass``: provisioner, and both policies after defaulting."""
+    """Validate a defaulted StorageClass (``ValidateStorageClass``)."""
     yield from named(obj["provisioner"].lower(), "provisioner", names.qualified_name, required=True)
     if obj["reclaimPolicy"] not in ("", "Delete", "Retain"):
         yield Cause.not_supported("reclaimPolicy", obj["reclaimPolicy"], ("Delete", "Retain"))
@@ -158,7 +167,10 @@ def storage_class(obj: Tree) -> Causes:
 
 
 def storage_class_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateStorageClassUpdate``: only whether volumes may grow is free."""
+    """Validate a StorageClass update: parameters, provisioner and both policies are immutable.
+
+    Source: Kubernetes' ``ValidateStorageClassUpdate``.
+    """
     for key in ("parameters", "provisioner", "reclaimPolicy"):
         if new.get(key) != old.get(key):
             yield Cause.forbidden(key, f"updates to {key} are forbidden.")

@@ -60,7 +60,7 @@ def _selector(spec: Tree, empty: str, invalid: str | None = None) -> Causes:
 
 
 def _matching(spec: Tree) -> Causes:
-    """Check a template's labels; a selector that is not there selects nothing."""
+    """Check that the selector matches the template's labels; a missing one matches nothing."""
     selector = spec.get("selector")
     if spec.get("template") is None or (selector is not None and is_empty_selector(selector)):
         return
@@ -70,7 +70,7 @@ def _matching(spec: Tree) -> Causes:
 
 
 def _endless_template(spec: Tree, owner: str) -> Causes:
-    """Check a template whose pods are meant to run for ever."""
+    """Validate the pod template of a long-running workload, which must always restart."""
     yield from _matching(spec)
     yield from template(spec.get("template"), "spec.template")
     inner = (spec.get("template") or {}).get("spec") or {}
@@ -91,7 +91,7 @@ def _numeric(value: Any) -> int:
 
 
 def deployment(obj: Tree) -> Causes:
-    """Apply ``ValidateDeployment``: the deadline is longer than the time to be available."""
+    """Validate a Deployment (``ValidateDeployment``): selector, template, strategy, deadline."""
     spec = obj.get("spec") or {}
     yield from not_negative(spec, "replicas", "spec")
     yield from _selector(spec, "empty selector is invalid for deployment", "invalid label selector")
@@ -126,13 +126,13 @@ def _deployment_strategy(strategy: Tree, path: str) -> Causes:
 
 
 def same_selector(new: Tree, old: Tree) -> Causes:
-    """Check that a selector, once chosen, stays."""
+    """Check that a workload's selector is unchanged."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
     yield from unchanged(after.get("selector"), before.get("selector"), "spec.selector")
 
 
 def replica_set(obj: Tree) -> Causes:
-    """Apply ``ValidateReplicaSet``; upstream's message speaks of a deployment, so this one does."""
+    """Validate a ReplicaSet; as in ``ValidateReplicaSet``, one message says "deployment"."""
     spec = obj.get("spec") or {}
     yield from none_negative(spec, ("replicas", "minReadySeconds"), "spec")
     yield from _selector(spec, "empty selector is invalid for deployment", "invalid label selector")
@@ -140,7 +140,10 @@ def replica_set(obj: Tree) -> Causes:
 
 
 def replication_controller(obj: Tree) -> Causes:
-    """Apply ``ValidateReplicationController``: its selector is a plain map."""
+    """Validate a ReplicationController, whose selector is a plain label map.
+
+    Source: Kubernetes' ``ValidateReplicationController``.
+    """
     spec = obj.get("spec") or {}
     yield from none_negative(spec, ("replicas", "minReadySeconds"), "spec")
     selector = spec.get("selector") or {}
@@ -154,7 +157,10 @@ def replication_controller(obj: Tree) -> Causes:
 
 
 def daemon_set(obj: Tree) -> Causes:
-    """Apply ``ValidateDaemonSet``: a rolling update is unavailable or surges, one of the two."""
+    """Validate a DaemonSet; exactly one of maxUnavailable and maxSurge must be non-zero.
+
+    Source: Kubernetes' ``ValidateDaemonSet``.
+    """
     spec = obj.get("spec") or {}
     yield from _selector(spec, "empty selector is invalid for daemonset")
     yield from _endless_template(spec, "DaemonSet")
@@ -186,7 +192,7 @@ def _daemon_rolling(rolling: Tree, path: str) -> Causes:
 
 
 def stateful_set(obj: Tree) -> Causes:
-    """Apply ``ValidateStatefulSet``: mounts may name claim templates as if they were volumes."""
+    """Validate a StatefulSet (``ValidateStatefulSet``); mounts may name volume claim templates."""
     spec = obj.get("spec") or {}
     policies = ("OrderedReady", "Parallel")
     policy = spec.get("podManagementPolicy")
@@ -248,7 +254,10 @@ def _stateful_strategy(strategy: Tree) -> Causes:
 
 
 def stateful_set_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateStatefulSetUpdate``: what is not in the list must not change."""
+    """Validate a StatefulSet update: only the fields in ``_STATEFUL_MUTABLE`` may change.
+
+    Source: Kubernetes' ``ValidateStatefulSetUpdate``.
+    """
 
     def fixed(obj: Tree) -> Tree:
         spec = obj.get("spec") or {}
@@ -259,7 +268,10 @@ def stateful_set_update(new: Tree, old: Tree) -> Causes:
 
 
 def controller_revision(obj: Tree) -> Causes:
-    """Apply ``ValidateControllerRevisionCreate``: data, and a revision from 0 on."""
+    """Validate a ControllerRevision: it needs data and a non-negative revision.
+
+    Source: Kubernetes' ``ValidateControllerRevisionCreate``.
+    """
     if obj.get("data") is None:
         yield Cause.required("data", "data is mandatory")
     if obj.get("revision", 0) < 0:
@@ -267,7 +279,10 @@ def controller_revision(obj: Tree) -> Causes:
 
 
 def controller_revision_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateControllerRevisionUpdate``: the data stays, it is history."""
+    """Validate a ControllerRevision update: the data is immutable.
+
+    Source: Kubernetes' ``ValidateControllerRevisionUpdate``.
+    """
     yield from unchanged(new.get("data"), old.get("data"), "data")
 
 

@@ -235,7 +235,10 @@ def _param_ref(ref: Tree) -> Causes:
 
 
 def validating_policy_binding(obj: Tree) -> Causes:
-    """Validate a ValidatingAdmissionPolicyBinding, including its ``validationActions``."""
+    """Validate a ValidatingAdmissionPolicyBinding, including its ``validationActions``.
+
+    Source: Kubernetes' ``ValidateValidatingAdmissionPolicyBinding``.
+    """
     yield from policy_binding(obj)
     path, actions = "spec.validationActions", (obj.get("spec") or {}).get("validationActions") or []
     for index, action in enumerate(actions):

@@ -142,6 +142,7 @@ def job_update(new: Tree, old: Tree) -> Causes:
 
     The template may change only while the Job is suspended, and only in its labels, annotations,
     scheduling directives and container resources (KEP-5440, enabled since 1.36).
+    Source: Kubernetes' ``ValidateJobUpdate``.
     """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     elastic, completions = spec.get("completionMode") == "Indexed", spec.get("completions")
@@ -161,7 +162,7 @@ def job_update(new: Tree, old: Tree) -> Causes:
 
 
 def _rests(obj: Tree) -> bool:
-    """Check whether a Job is fully suspended: no active pods, and never started or stopped."""
+    """Check whether a Job is suspended without active pods, before or after it started."""
     status = obj.get("status") or {}
     held = {each.get("type"): each.get("status") for each in status.get("conditions") or ()}
     stopped = not status.get("startTime") or held.get("Suspended") == "True"

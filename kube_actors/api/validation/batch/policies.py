@@ -130,7 +130,10 @@ def _success_rule(rule: Tree, completions: int, path: str) -> Causes:
 
 
 def count_indexes(text: str, completions: int) -> tuple[int, str]:
-    """Return the number of indexes in a list such as ``1,3-5``, and an error message or ""."""
+    """Return the number of indexes in a list such as ``1,3-5``, and an error message or "".
+
+    Source: Kubernetes' ``validateIndexesFormat``.
+    """
     total, before = 0, -1
     for part in text.split(",") if text else ():
         ends = part.split("-")

@@ -19,6 +19,7 @@ def job_status(new: Tree, old: Tree) -> Causes:
     """Validate a Job status update: counters never decrease, and a Job finishes only once.
 
     Existing errors are tolerated: an earlier version may have written them.
+    Source: Kubernetes' ``ValidateJobStatusUpdate``.
     """
     spec, status, before = new["spec"], new["status"], old.get("status") or {}
     if faults := list(_whole(spec, status)):

@@ -10,7 +10,10 @@ _PEM = b"-----BEGIN CERTIFICATE REQUEST-----"
 
 
 def signing_request(obj: Tree) -> Causes:
-    """Validate a CertificateSigningRequest; its PEM block must be present but is not parsed."""
+    """Validate a CertificateSigningRequest; its PEM block must be present but is not parsed.
+
+    Source: Kubernetes' ``ValidateCertificateSigningRequestCreate``.
+    """
     spec = obj.get("spec") or {}
     if not spec.get("usages"):
         yield Cause.required("spec.usages")

@@ -40,7 +40,10 @@ def _approval(state: str, reason: str, metadata: Tree) -> Causes:
 
 
 def definition_update(new: Tree, old: Tree) -> Causes:
-    """Validate a CRD update; group and plural are immutable, as are established scope and kind."""
+    """Validate a CRD update: group and plural never change, nor scope and kind once established.
+
+    Source: Kubernetes' ``ValidateCustomResourceDefinitionUpdate``.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     established = is_true(old.get("status"), "Established")
     yield from _spec(after, established=established)
@@ -60,7 +63,10 @@ def definition_update(new: Tree, old: Tree) -> Causes:
 
 
 def definition_status(new: Tree, _old: Tree) -> Causes:
-    """Validate the accepted names in a CRD status update."""
+    """Validate the accepted names in a CRD status update.
+
+    Source: Kubernetes' ``ValidateUpdateCustomResourceDefinitionStatus``.
+    """
     accepted = (new.get("status") or {}).get("acceptedNames") or {}
     yield from _names(accepted, "status.acceptedNames")
 

@@ -20,7 +20,10 @@ _MAP, _EMBEDDED = "x-kubernetes-map-type", "x-kubernetes-embedded-resource"
 
 @frozen
 class _SchemaContext:
-    """Position in a schema; ``no_defaults`` is why defaults are forbidden, ``own`` in metadata."""
+    """A position in a schema; ``own`` means inside metadata, kind or apiVersion.
+
+    ``no_defaults`` is the reason that defaults are forbidden here, or "".
+    """
 
     path: str
     no_defaults: str = ""
@@ -32,7 +35,7 @@ class _SchemaContext:
 
 
 def schema_faults(schema: Schema, path: str) -> Causes:
-    """Check a whole schema that lies at ``path``."""
+    """Validate a whole OpenAPI schema, reporting errors under ``path``."""
     yield from _schema(schema, _SchemaContext(path, root=True))
 
 
@@ -161,7 +164,7 @@ def _keyed(schema: Schema, items: Any, path: str) -> Causes:
 
 
 def _present(schema: Schema, items: Schema, kind: str, path: str) -> Causes:
-    """Check that items of a set or map are there, and keys too."""
+    """Check that set and map items are not nullable, and that map keys are always present."""
     if items.get("nullable"):
         detail = f"cannot be nullable when {_LIST} is {kind}"
         yield Cause.forbidden(f"{path}.items.nullable", detail)

@@ -1,7 +1,7 @@
-"""The rules that make a schema structural: every field has a type outside of any combination.
+"""Structural schema rules for CRDs: every field has a type outside allOf, anyOf, oneOf and not.
 
-Source: apiextensions-apiserver's ``pkg/apiserver/schema/validation.go``. Causes come sorted by
-their text, as there.
+Source: apiextensions-apiserver's ``pkg/apiserver/schema/validation.go``. As there, errors are
+sorted by their message.
 """
 
 from collections.abc import Iterator, Mapping
@@ -21,7 +21,7 @@ _EMPTY = {
 _INT_OR_STRING = "x-kubernetes-int-or-string"
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
 _EMBEDDED = "x-kubernetes-embedded-resource"
-# What may not stand within a combination, and what it must be there.
+# Keywords forbidden inside allOf, anyOf, oneOf and not, each with its word for the error message.
 _FORBIDDEN = {
     "type": "empty",
     "default": "undefined",
@@ -39,7 +39,7 @@ _FORBIDDEN = {
 
 
 def structural_faults(schema: Schema, path: str) -> list[Cause]:
-    """Return why a schema at ``path`` is not structural, nothing if it is."""
+    """Return the errors that make a schema non-structural; empty if it is structural."""
     found = [*_invariants(schema, _ROOT, path), *_complete(schema, schema, path, path)]
     return sorted(found, key=str)
 

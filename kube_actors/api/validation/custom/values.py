@@ -40,7 +40,7 @@ class Result:
 
 
 def check(schema: Schema, value: Any, old: Any = NOTHING, *, prefix: str = "") -> list[Cause]:
-    """Return what is wrong with a value; ``prefix`` leads to it in fields, not in messages."""
+    """Validate a value against a schema; ``prefix`` is added to field paths, not to messages."""
     found = _Checker(prefix).value(schema, value, "", old)
     return found.causes
 
@@ -55,7 +55,7 @@ def type_of(value: Any) -> str:
 
 
 def _is_whole(value: float) -> bool:
-    """Beyond 53 bits a float stands for several integers."""
+    """Check whether a float is an exact integer; from 2**53 on it is ambiguous."""
     return value.is_integer() and abs(value) < 2**53
 
 
@@ -77,7 +77,7 @@ class _Checker:
         return _child(self._prefix, path) if path else self._prefix or _NO_PLACE
 
     def value(self, schema: Schema, value: Any, path: str, old: Any) -> Result:
-        """Check one value and all that is in it."""
+        """Validate one value and everything nested in it."""
         result = Result(matches=1)
         self._type(schema, value, path, result)
         if value is not None:
@@ -258,7 +258,7 @@ class _Checker:
 
 
 def _best(tried: list[Result]) -> Result:
-    """Return the failure of the alternative that came nearest, the first of equals."""
+    """Return the result of the alternative that passed the most checks; the first on a tie."""
     return max(tried, key=lambda each: each.matches)
 
 
@@ -277,7 +277,7 @@ def _go(value: float, bound: float) -> str:
 
 
 def _correlated(schema: Schema, value: list[Any], old: Any) -> list[Any]:
-    """Return each item's old value: only those of a list with keys can be found again."""
+    """Return each item's old value for ratcheting; only map-type lists can be correlated."""
     keys = schema.get("x-kubernetes-list-map-keys") or ()
     if schema.get("x-kubernetes-list-type") != "map" or not isinstance(old, list):
         return [NOTHING] * len(value)

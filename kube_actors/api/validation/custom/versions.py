@@ -14,7 +14,7 @@ _PARTS = ("schema", "subresources", "additionalPrinterColumns", "selectableField
 _COLUMNS = ("boolean", "date", "integer", "number", "string")
 _FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int64", "password")
 _SELECTABLE_MAX = 8
-# What else than properties the root may say when the status has a schema of its own.
+# The keywords allowed at the schema root when the status subresource is enabled.
 _AT_ROOT = (
     "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength "
     "MinLength Pattern MaxItems MinItems UniqueItems MultipleOf Required Items Properties "
@@ -26,7 +26,7 @@ _ROOT_KEYS = frozenset(
 
 
 def parts_of(versions: list[Tree]) -> frozenset[str]:
-    """Return the parts that all versions have alike."""
+    """Return the names of the parts (schema, columns, ...) that are equal in all versions."""
     if not versions:
         return frozenset()
     first, *others = versions
@@ -55,7 +55,7 @@ def _all(schema: Schema) -> Iterator[Schema]:
 def version_faults(
     version: Tree, path: str, elsewhere: frozenset[str], *, only: frozenset[str] | None = None
 ) -> Causes:
-    """Check a version at ``path``, except parts reported ``elsewhere``, or ``only`` some parts."""
+    """Validate one CRD version, skipping the parts in ``elsewhere`` or checking ``only`` some."""
     told = frozenset(_PARTS) - elsewhere if only is None else only
     if only is None:
         yield from _deprecation(version, f"{path}.deprecationWarning")
@@ -189,7 +189,7 @@ def _selectable(fields: list[Tree], schema: Schema, path: str) -> Causes:
 
 
 def _found(text: str, schema: Schema) -> Schema | str:
-    """Return the schema that a path leads to, or why it leads nowhere."""
+    """Return the schema at a JSON path, or an error message if the path is invalid."""
     if "[" in text:
         return "array notation is not allowed"
     if not text.startswith("."):

@@ -13,7 +13,7 @@ _STANDARD = ("foregroundDeletion", "kubernetes", "orphan")
 
 
 def custom_warnings(kind: Kind, new: Object, old: Object | None = None) -> list[str]:
-    """Return the warnings for what ``new`` brings that was not in ``old``."""
+    """Return the warnings for a CRD or custom resource, except those that ``old`` already had."""
     if kind.custom is not None:
         given = set((old or {}).get("metadata", {}).get("finalizers") or ())
         added = sorted(set(new["metadata"].get("finalizers") or ()) - given)

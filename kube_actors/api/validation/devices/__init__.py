@@ -1,7 +1,7 @@
 """Validation of resource.k8s.io (Dynamic Resource Allocation): slices, classes and claims.
 
-Features that this scheduler does not implement are rejected by their Kubernetes feature name:
-devices that are partitions of others, shared by capacity, tainted, or ready only later.
+Features that the scheduler does not implement are rejected by their Kubernetes feature name:
+partitionable devices, consumable capacity, device taints and binding conditions.
 """
 
 from kube_actors.api.validation.devices.claims import (

@@ -27,14 +27,14 @@ _NO_REQUEST = (
 
 
 def device_class(obj: Tree) -> Causes:
-    """Apply ``ValidateDeviceClass``."""
+    """Validate a DeviceClass (``ValidateDeviceClass``)."""
     yield from _selectors(obj["spec"], "spec")
     yield from _configuration(obj["spec"], "spec", set())
     yield from unsupported_features(obj["spec"], "spec")
 
 
 def claim(obj: Tree, path: str = "spec.devices") -> Causes:
-    """Apply ``ValidateResourceClaim``."""
+    """Validate a ResourceClaim (``ValidateResourceClaim``)."""
     devices = obj["spec"]["devices"]
     for key in ("requests", "constraints", "config"):
         yield from at_most(devices, key, path, _ITEMS_MAX)
@@ -56,7 +56,7 @@ def claim(obj: Tree, path: str = "spec.devices") -> Causes:
 
 
 def claim_template(obj: Tree) -> Causes:
-    """Apply ``ValidateResourceClaimTemplate``."""
+    """Validate a ResourceClaimTemplate (``ValidateResourceClaimTemplate``)."""
     metadata = obj["spec"]["metadata"]
     yield from labels(metadata.get("labels") or {}, "spec.metadata.labels")
     yield from annotations(metadata.get("annotations") or {}, "spec.metadata.annotations")
@@ -136,7 +136,10 @@ def _about(tree: Tree, path: str, known: set[str]) -> Causes:
 
 
 def claim_status(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateResourceClaimStatusUpdate``: devices are given and taken, not exchanged."""
+    """Validate a ResourceClaim status update; an allocation can be set or cleared, not changed.
+
+    Source: Kubernetes' ``ValidateResourceClaimStatusUpdate``.
+    """
     status, before = new["status"], old.get("status") or {}
     allocation, consumers = status.get("allocation"), status.get("reservedFor") or []
     yield from at_most(status, "reservedFor", "status", _CONSUMERS_MAX)

@@ -1,4 +1,4 @@
-"""Validation of ResourceSlices: a driver's pool, where it can be reached, and its devices."""
+"""Validation of ResourceSlices: the driver's pool, its node selection and its devices."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
@@ -32,9 +32,7 @@ _FEATURES = {
 
 
 def unsupported_features(tree: Tree, path: str, *served: str) -> Causes:
-    """Reject fields of unsupported features; ``served`` lists same-named fields that are
-    allowed.
-    """
+    """Reject the fields of unsupported DRA features, except those listed in ``served``."""
     for key, value in tree.items():
         if key in _FEATURES and key not in served and value is not False:
             yield Cause.forbidden(
@@ -43,7 +41,7 @@ def unsupported_features(tree: Tree, path: str, *served: str) -> Causes:
 
 
 def resource_slice(obj: Tree) -> Causes:
-    """Apply ``ValidateResourceSlice``."""
+    """Validate a ResourceSlice (``ValidateResourceSlice``)."""
     spec, pool = obj["spec"], obj["spec"]["pool"]
     yield from driver_name(spec["driver"], "spec.driver")
     yield from pool_name(pool["name"], "spec.pool.name")
@@ -61,7 +59,7 @@ def resource_slice(obj: Tree) -> Causes:
 
 
 def pool_name(name: str, path: str) -> Causes:
-    """Check a pool's name: subdomains with slashes between them."""
+    """Validate a device pool name: DNS subdomains separated by slashes."""
     for part in name.split("/"):
         yield from named(part, path, names.dns1123_subdomain, required=not name)
 
@@ -125,7 +123,7 @@ def _version(text: str) -> list[str]:
 
 
 def property_name(name: str, path: str) -> Causes:
-    """Check the name of an attribute or a capacity: an identifier, perhaps behind a domain."""
+    """Validate a device attribute or capacity name: a C identifier with an optional domain."""
     *domains, own = name.split("/")
     if not name:
         yield Cause.required(path, "name required")
@@ -138,7 +136,10 @@ def property_name(name: str, path: str) -> Causes:
 
 
 def resource_slice_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateResourceSliceUpdate``: pool, driver and node stay."""
+    """Validate a ResourceSlice update: the pool name, driver and node name are immutable.
+
+    Source: Kubernetes' ``ValidateResourceSliceUpdate``.
+    """
     spec, before = new["spec"], old["spec"]
     pools = ((spec.get("pool") or {}).get("name"), (before.get("pool") or {}).get("name"))
     yield from unchanged(*pools, "spec.pool.name")

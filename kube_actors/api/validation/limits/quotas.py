@@ -27,7 +27,7 @@ _CONFLICTING = ({"BestEffort", "NotBestEffort"}, {"Terminating", "NotTerminating
 
 
 def resource_quota(obj: Tree) -> Causes:
-    """Apply ``ValidateResourceQuotaSpec``."""
+    """Validate a ResourceQuota's limits and scopes (``ValidateResourceQuotaSpec``)."""
     spec = obj.get("spec") or {}
     hard = spec.get("hard") or {}
     yield from _amounts(hard, "spec.hard")
@@ -101,13 +101,13 @@ def _operator(operator: str, values: list[str], path: str) -> Causes:
 
 
 def resource_quota_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateResourceQuotaUpdate``: scopes stay, in whatever order."""
+    """Validate a ResourceQuota update (``ValidateResourceQuotaUpdate``): scopes are immutable."""
     after, before = ((each.get("spec") or {}).get("scopes") or [] for each in (new, old))
     if set(after) != set(before):
         yield Cause.invalid("spec.scopes", after, "field is immutable")
 
 
 def resource_quota_status_update(new: Tree, _old: Tree) -> Causes:
-    """Apply ``ValidateResourceQuotaStatusUpdate``."""
+    """Validate the quantities in a ResourceQuota status (``ValidateResourceQuotaStatusUpdate``)."""
     for side in ("hard", "used"):
         yield from _amounts((new.get("status") or {}).get(side) or {}, f"status.{side}")

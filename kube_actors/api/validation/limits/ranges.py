@@ -13,7 +13,7 @@ from kube_actors.api.validation.limits.resource_names import (
 
 _TYPES = ("Container", "Pod", "PersistentVolumeClaim")
 _SIDES = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
-# What must not be greater than what, whose fault it is, which value is shown, how both are called.
+# Ordering rules: (lower field, higher field, field to report, value to show, names in the message).
 _ORDER = (
     ("min", "max", "min", "min", ("min", "max")),
     ("min", "defaultRequest", "defaultRequest", "defaultRequest", ("min", "default request")),
@@ -32,7 +32,7 @@ _Amounts = dict[str, Quantity]
 
 
 def limit_range(obj: Tree) -> Causes:
-    """Apply ``ValidateLimitRange``."""
+    """Validate a LimitRange (``ValidateLimitRange``)."""
     seen: set[str] = set()
     for index, limit in enumerate((obj.get("spec") or {}).get("limits") or ()):
         here, kind = f"spec.limits[{index}]", limit.get("type", "")

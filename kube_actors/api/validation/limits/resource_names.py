@@ -62,7 +62,7 @@ def known_to_quotas(name: str) -> bool:
 
 
 def any_name(name: str, path: str) -> Causes:
-    """Check the name of any resource."""
+    """Check that a resource name is either standard or domain-qualified."""
     faults = names.qualified_name(name)
     for fault in faults:
         yield Cause.invalid(path, name, fault)
@@ -71,7 +71,7 @@ def any_name(name: str, path: str) -> Causes:
 
 
 def quota_name(name: str, path: str) -> Causes:
-    """Check the name of what a quota limits."""
+    """Validate the name of a resource that a ResourceQuota limits."""
     yield from any_name(name, path)
     if "/" not in name and not known_to_quotas(name):
         yield Cause.invalid(path, name, "must be a standard resource for quota")

@@ -11,7 +11,7 @@ def _spec(obj: Tree) -> Tree:
 
 
 def ip_address(obj: Tree) -> Causes:
-    """Apply ``ValidateIPAddress``: it says whose address it is; the name is checked elsewhere."""
+    """Validate an IPAddress's ``parentRef`` (``ValidateIPAddress``); metadata checks the name."""
     parent = _spec(obj).get("parentRef")
     if not parent:
         yield Cause.required("spec.parentRef")
@@ -20,13 +20,13 @@ def ip_address(obj: Tree) -> Causes:
 
 
 def ip_address_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateIPAddressUpdate``: an address keeps its parent."""
+    """Validate an IPAddress update (``ValidateIPAddressUpdate``): ``parentRef`` is immutable."""
     parents = (_spec(new).get("parentRef"), _spec(old).get("parentRef"))
     yield from unchanged(*parents, "spec.parentRef")
 
 
 def service_cidr(obj: Tree) -> Causes:
-    """Apply ``ValidateServiceCIDR``: one or two blocks."""
+    """Validate a ServiceCIDR (``ValidateServiceCIDR``): it needs one or two valid CIDRs."""
     blocks = _spec(obj).get("cidrs") or []
     if not blocks:
         yield Cause.required("spec.cidrs", "at least one CIDR required")

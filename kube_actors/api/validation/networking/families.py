@@ -19,7 +19,7 @@ def headless(spec: Tree) -> bool:
 
 
 def families(spec: Tree) -> Causes:
-    """Check a defaulted Service's addresses, their families and how many it wants."""
+    """Validate a defaulted Service's cluster IPs, IP families and IP family policy."""
     if spec.get("type") == "ExternalName":
         return
     found = list(_related(spec))

@@ -11,7 +11,7 @@ _NOT_AT_END = ("/..", "/.")
 
 
 def ingress(obj: Tree) -> Causes:
-    """Apply ``ValidateIngressCreate``: rules or a default backend, paths by their type."""
+    """Validate an Ingress (``ValidateIngressCreate``): it needs rules or a default backend."""
     spec = obj.get("spec") or {}
     rules = spec.get("rules") or []
     if not rules and spec.get("defaultBackend") is None:
@@ -135,7 +135,7 @@ def _backend_service(service: Tree, path: str) -> Causes:
 
 
 def ingress_class(obj: Tree) -> Causes:
-    """Apply ``ValidateIngressClass``: the controller is a path below a domain."""
+    """Validate an IngressClass (``ValidateIngressClass``): the controller is ``domain/path``."""
     controller = (obj.get("spec") or {}).get("controller") or ""
     if "parameters" in obj["spec"]:
         yield from _parameters(obj["spec"]["parameters"], "spec.parameters")
@@ -151,7 +151,10 @@ def ingress_class(obj: Tree) -> Causes:
 
 
 def ingress_class_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateIngressClassUpdate``: the controller stays."""
+    """Validate an IngressClass update: the controller is immutable.
+
+    Source: Kubernetes' ``ValidateIngressClassUpdate``.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     yield from unchanged(
         after.get("controller", ""), before.get("controller", ""), "spec.controller"

@@ -1,4 +1,4 @@
-"""Validation of NetworkPolicies: who may talk to whom, on which ports."""
+"""Validation of NetworkPolicies: selectors, peers and ports."""
 
 import ipaddress
 from typing import Any
@@ -10,7 +10,7 @@ from kube_actors.api.validation.numbers import each_at, named, one_of, port, por
 
 
 def network_policy(obj: Tree) -> Causes:
-    """Apply ``ValidateNetworkPolicy``: selectors, ports and peers of both directions."""
+    """Validate a NetworkPolicy's selectors, ports and peers (``ValidateNetworkPolicy``)."""
     spec = obj.get("spec") or {}
     yield from label_selector(spec.get("podSelector") or {}, "spec.podSelector")
     for key, side in (("ingress", "from"), ("egress", "to")):

@@ -30,7 +30,7 @@ _DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 
 def service(obj: Tree) -> Causes:
-    """Apply ``ValidateService``, after the IP allocator's checks."""
+    """Validate a Service (``ValidateService``), starting with its cluster IPs and IP families."""
     spec = obj.get("spec") or {}
     refused = list(families(spec))
     yield from refused
@@ -127,7 +127,7 @@ def _repeated_ports(ports: list[Tree], kind: Any) -> Causes:
 
 
 def _load_balancer(spec: Tree, notes: Tree) -> Causes:
-    """Check what only a LoadBalancer may have, and what it must be there."""
+    """Validate the Service fields that only the LoadBalancer type may set."""
     balances, only = (
         spec.get("type") == "LoadBalancer",
         "may only be used when `type` is 'LoadBalancer'",
@@ -180,7 +180,10 @@ def _traffic(spec: Tree) -> Causes:
 
 
 def service_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateServiceUpdate``: a cluster IP stays unless ExternalName is involved."""
+    """Validate a Service update: cluster IPs are immutable, except to or from ExternalName.
+
+    Source: Kubernetes' ``ValidateServiceUpdate``.
+    """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     # A service may gain or lose its address only by changing from or to ExternalName.
     if "ExternalName" in {spec.get("type"), before.get("type")}:
@@ -200,7 +203,7 @@ def service_update(new: Tree, old: Tree) -> Causes:
 
 
 def endpoints(obj: Tree) -> Causes:
-    """Apply ``ValidateEndpoints``, but take loopback addresses: this cluster's pods have them."""
+    """Validate Endpoints; unlike ``ValidateEndpoints``, allow loopback, which pods here use."""
     for index, subset in enumerate(obj.get("subsets") or ()):
         here = f"subsets[{index}]"
         ready, not_ready = subset.get("addresses") or [], subset.get("notReadyAddresses") or []
@@ -227,8 +230,8 @@ def _place(endpoint: Tree, path: str) -> Causes:
 
 
 def _special_ip(address: str) -> list[str]:
-    # Kubernetes also refuses loopback addresses here. This cluster's pods live on them: without
-    # root they are the addresses that can be bound.
+    # Kubernetes also rejects loopback addresses. They are allowed here because pods use them: they
+    # can be bound without root.
     faults = names.ip_address(address)
     if faults:
         return faults
@@ -243,7 +246,7 @@ def _special_ip(address: str) -> list[str]:
 
 
 def endpoint_slice(obj: Tree) -> Causes:
-    """Apply ``ValidateEndpointSlice``; beyond the limits on counts nothing more is said."""
+    """Validate an EndpointSlice (``ValidateEndpointSlice``); stop early at an oversized list."""
     kind = obj.get("addressType")
     if not kind:
         yield Cause.required("addressType")
@@ -293,5 +296,8 @@ def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
 
 
 def endpoint_slice_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateEndpointSliceUpdate``: the address type stays."""
+    """Validate an EndpointSlice update: the address type is immutable.
+
+    Source: Kubernetes' ``ValidateEndpointSliceUpdate``.
+    """
     yield from unchanged(new.get("addressType"), old.get("addressType"), "addressType")

@@ -1,7 +1,7 @@
-"""Validation of pods and of everything inside them, in the words of ``pkg/apis/core/validation``.
+"""Validation of pods and their parts, with the messages of ``pkg/apis/core/validation``.
 
-Containers, volumes, references and scheduling each have a file; ``updates`` says what may change
-in a pod that exists. Workloads check their templates by the same functions.
+Containers, volumes, references and scheduling each have a module; ``updates`` defines what may
+change in an existing pod. Workloads validate their templates with the same functions.
 """
 
 from kube_actors.api.validation.pods import pods, updates

@@ -1,4 +1,4 @@
-"""Checks of the annotations that mean something on a pod (``ValidatePodSpecificAnnotations``)."""
+"""Validation of well-known pod annotations (``ValidatePodSpecificAnnotations``)."""
 
 import re
 
@@ -21,14 +21,14 @@ _TYPES = {
 
 
 def profile_of(note: str) -> Tree | None:
-    """Return the seccomp or AppArmor profile that an annotation names, as its field would."""
+    """Convert a seccomp or AppArmor annotation to its profile field value; None if unknown."""
     if note.startswith(_OWN):
         return {"type": "Localhost", "localhostProfile": note.removeprefix(_OWN)}
     return {"type": _TYPES[note]} if note in _TYPES else None
 
 
 def as_their_fields(notes: Tree, spec: Tree, path: str) -> Causes:
-    """Check that annotation and field name one profile, where both do; ``path`` is the spec's."""
+    """Check that seccomp and AppArmor annotations match their securityContext fields."""
     shared = spec.get("securityContext") or {}
     pairs = [(SECCOMP_OF_POD, shared, path, "seccompProfile")]
     for container, here in containers_at(spec, path):
@@ -45,7 +45,7 @@ def as_their_fields(notes: Tree, spec: Tree, path: str) -> Causes:
 
 
 def pod_annotations(notes: Tree, spec: Tree, path: str) -> Causes:
-    """Check the annotations, at ``path``, of a pod or a template."""
+    """Validate the mirror, deletion cost, seccomp and AppArmor annotations of a pod or template."""
     if MIRROR in notes and not spec.get("nodeName"):
         detail = "must set spec.nodeName if mirror pod annotation is set"
         yield Cause.invalid(f"{path}[{MIRROR}]", notes[MIRROR], detail)

@@ -10,7 +10,10 @@ VOLUME_MODES = ("Block", "Filesystem")
 
 
 def claim_spec(spec: Tree, path: str) -> Causes:
-    """Apply ``ValidatePersistentVolumeClaimSpec``: access modes and a request above zero."""
+    """Validate a PVC spec: it needs access modes and a positive storage request.
+
+    Source: Kubernetes' ``ValidatePersistentVolumeClaimSpec``.
+    """
     yield from access_modes(spec, path, "at least 1 access mode is required")
     if "selector" in spec:
         yield from label_selector(spec["selector"], f"{path}.selector")
@@ -35,7 +38,7 @@ def claim_spec(spec: Tree, path: str) -> Causes:
 
 
 def access_modes(spec: Tree, path: str, detail: str) -> Causes:
-    """Check those of a claim or a volume; ``detail`` is said when there are none."""
+    """Validate a PVC's or PV's access modes; ``detail`` is the message if there are none."""
     modes = spec.get("accessModes") or []
     if not modes:
         yield Cause.required(f"{path}.accessModes", detail)

@@ -32,7 +32,7 @@ _PROBE_NUMBERS = (
 
 
 def container(tree: Tree, path: str, spec: Tree, volumes: Volumes) -> Causes:
-    """Check one container, of any sort, of the pod with this ``spec``."""
+    """Validate one regular, init or ephemeral container of the pod with this ``spec``."""
     name = tree.get("name")
     if not name:
         yield Cause.required(f"{path}.name")

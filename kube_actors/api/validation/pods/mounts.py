@@ -12,7 +12,7 @@ _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 
 
 def mounts(container: Tree, path: str, volumes: Volumes) -> Causes:
-    """Apply ``ValidateVolumeMounts``; ``path`` is that of the list."""
+    """Validate a container's volume mounts (``ValidateVolumeMounts``); ``path`` is the list's."""
     privileged = (container.get("securityContext") or {}).get("privileged")
     paths: set[str] = set()
     for index, mount in enumerate(container["volumeMounts"]):
@@ -30,7 +30,7 @@ def mounts(container: Tree, path: str, volumes: Volumes) -> Causes:
         if mount.get("subPath") and mount.get("subPathExpr"):
             detail = "subPathExpr and subPath are mutually exclusive"
             yield Cause.invalid(f"{here}.subPathExpr", mount["subPathExpr"], detail)
-        # Of these Kubernetes does not say in which mount they are.
+        # Kubernetes reports the following errors without the mount's index.
         for key in ("subPath", "subPathExpr"):
             if mount.get(key):
                 yield from relative_path(mount[key], f"{path}.{key}")
@@ -53,7 +53,7 @@ def _recursive(mount: Tree, path: str) -> Causes:
 
 
 def block_devices(container: Tree, path: str, volumes: Volumes) -> Causes:
-    """Apply ``ValidateVolumeDevices``; ``path`` is the container's."""
+    """Validate the block devices of the container at ``path`` (``ValidateVolumeDevices``)."""
     devices = container["volumeDevices"]
     mounted = {each["name"] for each in container.get("volumeMounts") or ()}
     for device, here in each_at(container, "volumeDevices", path):
@@ -75,7 +75,7 @@ def block_devices(container: Tree, path: str, volumes: Volumes) -> Causes:
 
 
 def relative_path(text: str, path: str) -> Causes:
-    """Apply ``validateLocalDescendingPath``: not absolute, and no way up by ``..``."""
+    """Check that a path is relative and has no ``..`` (``validateLocalDescendingPath``)."""
     if text.startswith("/"):
         yield Cause.invalid(path, text, "must be a relative path")
     if ".." in text.split("/"):
@@ -83,7 +83,10 @@ def relative_path(text: str, path: str) -> Causes:
 
 
 def local_path(text: str, path: str) -> Causes:
-    """Apply ``validateLocalNonReservedPath``: names with two dots first are the volume's own."""
+    """Check that a path is relative and does not start with the reserved prefix ``..``.
+
+    Source: Kubernetes' ``validateLocalNonReservedPath``.
+    """
     yield from relative_path(text, path)
     if text.startswith("..") and not text.startswith("../"):
         yield Cause.invalid(path, text, "must not start with '..'")

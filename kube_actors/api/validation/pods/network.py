@@ -9,7 +9,7 @@ _HOSTNAME_MAX = 64
 
 
 def name_service(spec: Tree, path: str) -> Causes:
-    """Apply ``validatePodDNSConfig``."""
+    """Validate a pod's ``dnsConfig`` (``validatePodDNSConfig``)."""
     config, path = spec.get("dnsConfig"), f"{path}.dnsConfig"
     servers = (config or {}).get("nameservers") or []
     if spec.get("dnsPolicy") == "None" and not servers:
@@ -34,7 +34,7 @@ def name_service(spec: Tree, path: str) -> Causes:
         )
         yield Cause.invalid(f"{path}.searches", searches, detail)
     for domain, here in each_at(config or {}, "searches", path):
-        # Names of services have underscores; the root is a dot alone.
+        # Allow underscores (as in SRV names) and "." for the root domain.
         for fault in (
             names.dns1123_subdomain(domain.removesuffix(".").replace("_", "a"))
             if domain != "."
@@ -47,7 +47,7 @@ def name_service(spec: Tree, path: str) -> Causes:
 
 
 def host_alias(alias: Tree, path: str) -> Causes:
-    """Apply ``ValidateHostAliases`` to one."""
+    """Validate the IP and hostnames of one host alias (``ValidateHostAliases``)."""
     for fault in names.ip_address(alias.get("ip", "")):
         yield Cause.invalid(f"{path}.ip", alias.get("ip", ""), fault)
     for index, name in enumerate(alias.get("hostnames") or ()):
@@ -56,7 +56,7 @@ def host_alias(alias: Tree, path: str) -> Causes:
 
 
 def host_ports(found: list[Tree], path: str) -> Causes:
-    """Apply ``AccumulateUniqueHostPorts`` to the containers of a pod."""
+    """Check that a pod's containers use each host port once (``AccumulateUniqueHostPorts``)."""
     taken: set[str] = set()
     for index, each in enumerate(found):
         for place, port in enumerate(each.get("ports") or ()):
@@ -70,7 +70,7 @@ def host_ports(found: list[Tree], path: str) -> Causes:
 
 
 def host_network(found: list[Tree], path: str, *, of_pod: bool) -> Causes:
-    """Check that ports are the node's; a template's pods get theirs when they are made."""
+    """Check that hostPort equals containerPort under hostNetwork; templates may omit it."""
     for index, each in enumerate(found):
         for place, port in enumerate(each.get("ports") or ()):
             number = port.get("hostPort") or 0
@@ -80,7 +80,7 @@ def host_network(found: list[Tree], path: str, *, of_pod: bool) -> Causes:
 
 
 def hostname_override(spec: Tree, path: str) -> Causes:
-    """Apply ``validatePodHostName``; ``path`` is the field's."""
+    """Validate a pod's ``hostnameOverride`` field at ``path`` (``validatePodHostName``)."""
     for key in ("setHostnameAsFQDN", "hostNetwork"):
         if spec.get(key):
             yield Cause.forbidden(path, f"may not be specified when {key} is true")

@@ -1,4 +1,4 @@
-"""Validation of pods and pod templates, in the words of ``pkg/apis/core/validation``."""
+"""Validation of pods and pod templates, with the messages of ``pkg/apis/core/validation``."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, Causes, Tree
@@ -47,7 +47,7 @@ _NAMED = (
 
 
 def pod(obj: Tree) -> Causes:
-    """Apply ``ValidatePodCreate``, metadata aside."""
+    """Validate a new pod (``ValidatePodCreate``), except for the generic metadata checks."""
     spec = obj.get("spec") or {}
     if notes := (obj.get("metadata") or {}).get("annotations"):
         yield from pod_annotations(notes, spec, "metadata.annotations")
@@ -176,7 +176,7 @@ def _unseen(each: Tree, path: str, seen: set[str]) -> Causes:
 
 
 def _ephemeral(each: Tree, path: str, lasting: frozenset[str]) -> Causes:
-    """Check what only ephemeral containers have, and may not; ``lasting`` are the others' names."""
+    """Validate an ephemeral container; ``lasting`` names the regular and init containers."""
     target = each.get("targetContainerName")
     if target and target not in lasting:
         yield Cause.not_found(f"{path}.targetContainerName", target)

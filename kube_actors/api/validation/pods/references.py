@@ -44,7 +44,7 @@ _RESOURCES = tuple(
 _HUGE_PAGES = ("limits.hugepages-", "requests.hugepages-")
 _SIZES = ("1", *(f"1{unit}" for unit in ("k", "M", "G", "T", "P", "E")))
 _SIZES += tuple(f"1{unit}i" for unit in "KMGTPE")
-# The words for each resource, and what it may be divided by.
+# Per resource: its name in the error message, and its allowed divisors.
 _DIVISORS = {
     "cpu": ("the cpu", ("1m", "1")),
     "memory": ("the memory", _SIZES),
@@ -55,7 +55,7 @@ _DIVISORS = {
 def environment_source(
     source: Tree, path: str, volumes: Volumes, *, has_value: bool = False
 ) -> Causes:
-    """Apply ``validateEnvVarValueFrom``."""
+    """Validate an environment variable's ``valueFrom`` (``validateEnvVarValueFrom``)."""
     found = [name for name in _SOURCES if name in source]
     if has_value and found:
         yield Cause.invalid(path, "", "may not be specified when `value` is not empty")
@@ -91,7 +91,7 @@ def _file_ref(ref: Tree, path: str, volumes: Volumes) -> Causes:
 
 
 def resource_ref(ref: Tree, path: str) -> Causes:
-    """Apply ``validateContainerResourceFieldSelector``."""
+    """Validate a ``resourceFieldRef`` (``validateContainerResourceFieldSelector``)."""
     resource = ref.get("resource") or ""
     if not resource:
         yield Cause.required(f"{path}.resource")
@@ -105,7 +105,7 @@ def resource_ref(ref: Tree, path: str) -> Causes:
 
 
 def environment_sources(sources: list[Tree], path: str) -> Causes:
-    """Apply ``ValidateEnvFrom``."""
+    """Validate a container's ``envFrom`` sources (``ValidateEnvFrom``)."""
     for index, source in enumerate(sources):
         here = f"{path}[{index}]"
         if source.get("prefix"):
@@ -137,7 +137,7 @@ def _key_ref(ref: Tree, path: str) -> Causes:
 
 
 def field_ref(ref: Tree, path: str, allowed: tuple[str, ...] = _VOLUME_FIELDS) -> Causes:
-    """Check a reference to a field of the pod itself; ``allowed`` are the whole fields."""
+    """Validate a downward API ``fieldRef``; ``allowed`` lists the paths without a subscript."""
     field = ref.get("fieldPath")
     if not ref.get("apiVersion"):
         yield Cause.required(f"{path}.apiVersion")

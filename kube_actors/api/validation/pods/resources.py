@@ -55,7 +55,7 @@ def _within_limit(name: str, amount: str, limit: str, path: str) -> Causes:
 
 
 def whole_resources(spec: Tree, path: str) -> Causes:
-    """Apply ``validatePodResources``: a pod has no less than its containers."""
+    """Validate pod-level resources (``validatePodResources``): they must cover the containers'."""
     whole, here = spec["resources"], f"{path}.resources"
     if "claims" in whole:
         yield Cause.forbidden(f"{here}.claims", "claims may not be set for Resources at pod-level")
@@ -82,7 +82,10 @@ def whole_resources(spec: Tree, path: str) -> Causes:
 
 
 def resize_policies(policies: list[Tree], path: str, pod_policy: str) -> Causes:
-    """Apply ``validateResizePolicy``: a pod that never restarts cannot restart to resize."""
+    """Validate ``resizePolicy``; a pod that never restarts cannot restart to resize.
+
+    Source: Kubernetes' ``validateResizePolicy``.
+    """
     yield from once([each["resourceName"] for each in policies], path)
     for policy in policies:
         for key, allowed in (("resourceName", _RESIZED), ("restartPolicy", _RESIZE_POLICIES)):
@@ -127,7 +130,7 @@ def device_claims(spec: Tree, path: str) -> Causes:
 
 
 def resized(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidatePodResize``: amounts of cpu and memory change, the pod's class does not."""
+    """Validate a pod resize (``ValidatePodResize``): only CPU and memory change, not QoS class."""
     if MIRROR in (old["metadata"].get("annotations") or {}):
         yield Cause.forbidden("[]", "static pods cannot be resized")
         return

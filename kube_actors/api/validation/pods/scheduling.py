@@ -16,7 +16,7 @@ _EMPTY_KEY = (
 
 
 def tolerations(found: list[Tree], path: str) -> Causes:
-    """Apply ``ValidateTolerations``: only Exists goes without a key."""
+    """Validate tolerations (``ValidateTolerations``); an empty key requires operator Exists."""
     for index, each in enumerate(found):
         here = f"{path}[{index}]"
         key, operator = each.get("key"), each.get("operator") or ""
@@ -43,7 +43,7 @@ def tolerations(found: list[Tree], path: str) -> Causes:
 
 
 def taints(found: list[Tree], path: str) -> Causes:
-    """Apply ``validateNodeTaints``: an effect each, and no key and effect twice."""
+    """Validate taints (``validateNodeTaints``): each needs an effect; (key, effect) is unique."""
     seen: set[tuple[str, str]] = set()
     for index, taint in enumerate(found):
         here = f"{path}[{index}]"
@@ -61,7 +61,7 @@ def taints(found: list[Tree], path: str) -> Causes:
 
 
 def affinity(tree: Tree, path: str) -> Causes:
-    """Apply ``validateAffinity``: to nodes, to pods and away from pods."""
+    """Validate node affinity, pod affinity and pod anti-affinity (``validateAffinity``)."""
     if "nodeAffinity" in tree:
         yield from _node_affinity(tree["nodeAffinity"], f"{path}.nodeAffinity")
     for key in ("podAffinity", "podAntiAffinity"):
@@ -126,7 +126,10 @@ def _node_affinity(tree: Tree, path: str) -> Causes:
 
 
 def node_selector(tree: Tree, path: str) -> Causes:
-    """Apply ``ValidateNodeSelector``: at least one term; by field only a node's name."""
+    """Validate a node selector: it needs a term, and matchFields supports only the node name.
+
+    Source: Kubernetes' ``ValidateNodeSelector``.
+    """
     terms = tree.get("nodeSelectorTerms") or []
     if not terms:
         detail = "must have at least one node selector term"
@@ -175,7 +178,10 @@ def _node_requirement(expression: Tree, path: str) -> Causes:
 
 
 def spread_constraints(found: list[Tree], path: str) -> Causes:
-    """Apply ``validateTopologySpreadConstraints``: each topology and reaction once."""
+    """Validate topology spread constraints; (topologyKey, whenUnsatisfiable) must be unique.
+
+    Source: Kubernetes' ``validateTopologySpreadConstraints``.
+    """
     last = {(each["topologyKey"], each["whenUnsatisfiable"]): at for at, each in enumerate(found)}
     for index, each in enumerate(found):
         here = f"{path}[{index}]"

@@ -1,4 +1,4 @@
-"""Validation of security contexts: of a pod, of a container, and what both may say."""
+"""Validation of pod and container security contexts."""
 
 import re
 
@@ -19,7 +19,7 @@ _NAMESPACED = {
 
 
 def pod_security(spec: Tree, path: str) -> Causes:
-    """Apply ``validatePodSpecSecurityContext``; ``path`` is the context's."""
+    """Validate a pod's security context at ``path`` (``validatePodSpecSecurityContext``)."""
     context = spec.get("securityContext")
     if spec.get("shareProcessNamespace") and spec.get("hostPID"):
         detail = "ShareProcessNamespace and HostPID cannot both be enabled"
@@ -52,7 +52,7 @@ def _sysctl_name(name: str) -> list[str]:
 
 
 def container_security(context: Tree, path: str, spec: Tree) -> Causes:
-    """Apply ``ValidateSecurityContext`` for a container of the pod with this ``spec``."""
+    """Validate a container's security context (``ValidateSecurityContext``) in pod ``spec``."""
     yield from _either(context, path, spec)
     yield from one_of(context, "procMount", path, ("Default", "Unmasked"))
     if context.get("procMount") == "Unmasked" and spec.get("hostUsers") is not False:

@@ -24,7 +24,7 @@ _DIFFERENCES_MAX = 20
 
 
 def pod_update(new: Tree, old: Tree) -> Causes:
-    """Check an update through the main resource."""
+    """Validate a pod update made through the main resource, not a subresource."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     yield from annotations_update(new, old)
     if spec == before:
@@ -46,7 +46,7 @@ def pod_update(new: Tree, old: Tree) -> Causes:
 
 
 def _munged(spec: Tree, before: Tree) -> Tree:
-    # The fields that may change, put back as they were: what differs still is forbidden.
+    # Reset the mutable fields to their old values; any remaining difference is forbidden.
     munged = dict(spec)
     for name in _LISTS:
         if before.get(name):
@@ -82,7 +82,7 @@ def _narrowed(spec: Tree, before: Tree) -> Causes:
         return
     for index, (term, was) in enumerate(zip(now, were, strict=False)):
         kept = all(term.get(key, [])[: len(asked)] == asked for key, asked in was.items())
-        # An empty term allows no node: whatever is added to it allows more.
+        # An empty term matches no node, so adding to it would widen the selection.
         if not kept or (term and not was):
             yield Cause.invalid(f"{path}[{index}]", term, only.format(""))
 
@@ -123,7 +123,7 @@ def _gates(spec: Tree, before: Tree) -> Causes:
 
 
 def differences(old: Any, new: Any, path: str) -> list[str]:
-    """List what differs, one ``- path: value`` or ``+ path: value`` a line, at most 40."""
+    """Return a diff of two values as at most 40 ``- path: value`` and ``+ path: value`` lines."""
     if isinstance(old, dict) and isinstance(new, dict):
         found = []
         for key in [*old, *(key for key in new if key not in old)]:
@@ -145,7 +145,7 @@ def _shown(value: Any) -> str:
 
 
 def pod_status_update(new: Tree, old: Tree) -> Causes:
-    """Check an update through the status subresource."""
+    """Validate a pod update made through the status subresource."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     yield from annotations_update(new, old)
     if spec.get("nodeName") != before.get("nodeName"):
@@ -189,7 +189,7 @@ def _addresses(status: Tree, key: str) -> Causes:
 
 
 def resize_update(new: Tree, old: Tree) -> Causes:
-    """Check an update that may only change amounts."""
+    """Validate a pod update made through the resize subresource."""
     yield from annotations_update(new, old)
     yield from pod_spec(new["spec"], "spec")
     yield from resized(new, old)

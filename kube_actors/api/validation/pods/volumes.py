@@ -24,7 +24,7 @@ _HOST_PATH_TYPES = (
     "Socket",
 )
 _OFF = "{} are not served here, nor by Kubernetes 1.36 unless their feature gate is set"
-# What each source cannot do without. Of two sources the one that is first here counts.
+# The required fields of each volume source. If several are set, the first listed is validated.
 _REQUIRED: dict[str, tuple[str, ...]] = {
     "emptyDir": (),
     "hostPath": ("path",),
@@ -51,7 +51,7 @@ _RANKS = {kind: rank for rank, kind in enumerate(_REQUIRED)}
 
 
 def volumes(spec: Tree, path: str, valid: dict[str, Tree], *, of_pod: bool) -> Causes:
-    """Apply ``ValidateVolumes``, and put those without a fault into ``valid`` by their names."""
+    """Validate a pod's volumes (``ValidateVolumes``) and add the valid ones to ``valid``."""
     for volume, here in each_at(spec, "volumes", path):
         name = volume["name"]
         causes = list(one_source(volume, volume.keys() - {"name"}, here))
@@ -129,7 +129,10 @@ def _csi(source: Tree, path: str) -> Causes:
 
 
 def _host_path(source: Tree, path: str) -> Causes:
-    """Apply ``validateHostPathVolumeSource`` to path and type; that it is given is not asked."""
+    """Validate a hostPath source's path and type; the caller checks that the path is set.
+
+    Source: Kubernetes' ``validateHostPathVolumeSource``.
+    """
     if ".." in source.get("path", "").split("/"):
         yield Cause.invalid(f"{path}.path", source["path"], "must not contain '..'")
     if source.get("type"):
@@ -151,7 +154,7 @@ def _items(items: list[Tree], path: str) -> Causes:
 
 
 def _downward_items(source: Tree, path: str) -> Causes:
-    """Check the files of a pod's own fields; Kubernetes does not say which of them is wrong."""
+    """Validate downward API volume items; as in Kubernetes, errors omit the item's index."""
     for item in source.get("items") or ():
         yield from required(item, ("path",), path)
         yield from local_path(item["path"], f"{path}.path")

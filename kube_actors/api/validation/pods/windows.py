@@ -34,7 +34,7 @@ _CONTROL = re.compile(r"[\x00-\x1f\x7f]")
 
 
 def on_windows(spec: Tree, path: str) -> Causes:
-    """Apply ``validateWindows``: nothing of Linux is asked for."""
+    """Reject Linux-only fields in a Windows pod (``validateWindows``)."""
     places: list[tuple[Tree, str, tuple[str, ...]]] = [(spec, path, _OF_SPEC)]
     places += [(spec.get("securityContext") or {}, f"{path}.securityContext", _OF_POD)]
     for container, here in containers_at(spec, path):
@@ -50,7 +50,7 @@ def on_windows(spec: Tree, path: str) -> Causes:
 
 
 def windows_options(options: Tree, path: str) -> Causes:
-    """Apply ``validateWindowsSecurityContextOptions``; ``path`` is theirs."""
+    """Validate the ``windowsOptions`` at ``path`` (``validateWindowsSecurityContextOptions``)."""
     for key, rule in (
         ("gmsaCredentialSpecName", names.dns1123_subdomain),
         ("gmsaCredentialSpec", _credentials),
@@ -94,7 +94,10 @@ def _parts(domain: str, backslash: str, user: str) -> Iterator[str]:
 
 
 def host_processes(spec: Tree, path: str) -> Causes:
-    """Apply ``validateWindowsHostProcessPod``: all containers are such, or none."""
+    """Check that all or none of the containers are HostProcess, which requires hostNetwork.
+
+    Source: Kubernetes' ``validateWindowsHostProcessPod``.
+    """
     shared, each_is = _host_process(spec), []
     for container, here in containers_at(spec, path):
         own = _host_process(container)

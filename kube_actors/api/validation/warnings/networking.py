@@ -14,7 +14,7 @@ _ZEROS = re.compile(r"\b0+(?=\d)")
 
 
 def address(text: str, path: str) -> Iterator[str]:
-    """Warn of an address or a block that is not written as RFC 5952 writes it."""
+    """Warn about an IP address or CIDR that is not in canonical form (RFC 5952)."""
     own, slash, length = text.partition("/")
     try:
         found = ipaddress.ip_address(own if ":" in own else _ZEROS.sub("", own))
@@ -35,13 +35,13 @@ def address(text: str, path: str) -> Iterator[str]:
 
 
 def addresses(tree: Tree, key: str, path: str) -> Iterator[str]:
-    """Warn of each in a list."""
+    """Warn about each non-canonical IP address or CIDR in the list ``tree[key]``."""
     for text, here in each_at(tree, key, path):
         yield from address(text.strip(), here)
 
 
 def service(obj: Object) -> Iterator[str]:
-    """Warn of Service settings that have no effect."""
+    """Warn about Service settings that are ignored, deprecated or non-canonical."""
     spec = obj["spec"]
     if _HINTS in (obj["metadata"].get("annotations") or {}):
         yield f"annotation {_HINTS} is deprecated, please use {_MODE} instead"
@@ -61,7 +61,7 @@ def service(obj: Object) -> Iterator[str]:
 
 
 def endpoints(obj: Object) -> Iterator[str]:
-    """Warn of the kind itself, and of addresses that no controller wrote."""
+    """Warn that Endpoints is deprecated, and about non-canonical IPs in user-written ones."""
     yield "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
     if "endpoints.kubernetes.io/managed-by" in (obj["metadata"].get("labels") or {}):
         return
@@ -72,13 +72,13 @@ def endpoints(obj: Object) -> Iterator[str]:
 
 
 def endpoint_slice(obj: Object) -> Iterator[str]:
-    """Warn of names in place of addresses."""
+    """Warn that the FQDN address type of an EndpointSlice is deprecated."""
     if obj["addressType"] == "FQDN":
         yield "spec.addressType: FQDN endpoints are deprecated"
 
 
 def ingress(obj: Object) -> Iterator[str]:
-    """Warn of a class that is named by the annotation alone."""
+    """Warn about an Ingress that sets its class only through the deprecated annotation."""
     noted = _CLASS in (obj["metadata"].get("annotations") or {})
     if noted and "ingressClassName" not in obj["spec"]:
         instead = "please use 'spec.ingressClassName' instead"
@@ -86,7 +86,7 @@ def ingress(obj: Object) -> Iterator[str]:
 
 
 def policy(obj: Object) -> Iterator[str]:
-    """Warn of a NetworkPolicy's blocks."""
+    """Warn about non-canonical CIDRs in a NetworkPolicy's ``ipBlock`` peers."""
     for side, key in (("ingress", "from"), ("egress", "to")):
         for rule, path in each_at(obj["spec"], side, "spec"):
             for peer, here in each_at(rule, key, path):

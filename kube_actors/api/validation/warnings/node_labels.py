@@ -19,12 +19,12 @@ _ADVICE = {
 
 
 def label(key: str, path: str, *, named: bool = False) -> Iterator[str]:
-    """Warn of the label at ``path``; it is ``named`` where the path does not show it."""
+    """Warn if ``key`` is a deprecated node label; ``named`` puts the key in the message."""
     if key in _ADVICE:
         yield f"{path}: {key} is {_ADVICE[key]}" if named else f"{path}: {_ADVICE[key]}"
 
 
 def term(tree: Tree, path: str) -> Iterator[str]:
-    """Warn of the labels in a NodeSelectorTerm."""
+    """Warn about deprecated node labels in a NodeSelectorTerm."""
     for requirement, here in each_at(tree, "matchExpressions", path):
         yield from label(requirement["key"], f"{here}.key", named=True)

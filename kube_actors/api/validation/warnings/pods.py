@@ -26,7 +26,7 @@ _COMPARED_MAX = 16
 
 
 def pod(tree: Tree, prefix: str) -> Iterator[str]:
-    """Warn of a pod, or of the template whose fields' paths begin with ``prefix``."""
+    """Yield the warnings for a pod, or for a template whose field paths start with ``prefix``."""
     spec, path = tree["spec"], f"{prefix}spec"
     yield from _placement(spec, path)
     if notes := (tree.get("metadata") or {}).get("annotations"):

@@ -14,7 +14,7 @@ _BYTES = ("memory", "storage", "ephemeral-storage")
 
 
 def fractions(resources: Tree, path: str) -> Iterator[str]:
-    """``100m`` of memory is a tenth of a byte, and was meant to be ``100M``."""
+    """Warn about fractional byte quantities, such as ``100m`` of memory instead of ``100M``."""
     for side in ("limits", "requests"):
         for name, amount in read_amounts(resources.get(side)).items():
             if name in _BYTES and amount.milli() % 1000:
@@ -25,7 +25,7 @@ def fractions(resources: Tree, path: str) -> Iterator[str]:
 
 
 def claim_spec(spec: Tree, path: str) -> Iterator[str]:
-    """Warn of a claim or a template of one."""
+    """Warn about fractional byte quantities in a PVC spec."""
     return fractions(spec["resources"], f"{path}.resources")
 
 
@@ -38,13 +38,13 @@ def _class_by_annotation(obj: Object) -> Iterator[str]:
 
 
 def claim(obj: Object) -> Iterator[str]:
-    """Warn of a PersistentVolumeClaim."""
+    """Warn about a PVC's deprecated class annotation and fractional byte quantities."""
     yield from _class_by_annotation(obj)
     yield from claim_spec(obj["spec"], "spec")
 
 
 def volume(obj: Object) -> Iterator[str]:
-    """Warn of a PersistentVolume."""
+    """Warn about a PersistentVolume's deprecated annotation, reclaim policy and node labels."""
     yield from _class_by_annotation(obj)
     if obj["spec"].get("persistentVolumeReclaimPolicy") == "Recycle":
         yield (
@@ -57,14 +57,14 @@ def volume(obj: Object) -> Iterator[str]:
 
 
 def storage_class(obj: Object) -> Iterator[str]:
-    """Warn of the labels that a StorageClass is confined by."""
+    """Warn about deprecated node labels in a StorageClass's ``allowedTopologies``."""
     for index, term in enumerate(obj.get("allowedTopologies") or ()):
         for each, here in each_at(term, "matchLabelExpressions", f"allowedTopologies[{index}]"):
             yield from node_labels.label(each["key"], f"{here}.key")
 
 
 def secret(obj: Object) -> Iterator[str]:
-    """Warn of a TLS Secret that holds something else; certificate and key are not compared."""
+    """Warn about a TLS Secret without PEM data; the certificate and key are not compared."""
     if obj.get("type") == "kubernetes.io/tls":
         for key, noun in (("tls.crt", "certificate"), ("tls.key", "key")):
             if b"-----BEGIN " not in base64.b64decode(obj["data"][key] or ""):

@@ -17,7 +17,7 @@ _COMPARED_MAX = 64
 
 
 def volume(tree: Tree, path: str) -> Iterator[str]:
-    """Warn of one volume."""
+    """Warn about a pod volume's overlapping paths, empty projections and claim template."""
     name = quote(tree["name"])
     if template := (tree.get("ephemeral") or {}).get("volumeClaimTemplate"):
         yield from storage.claim_spec(
@@ -34,7 +34,7 @@ def volume(tree: Tree, path: str) -> Iterator[str]:
 
 
 def _files(holder: Tree) -> Iterator[tuple[str, str]]:
-    """Return the paths that a volume or a projection names, each with where it is from."""
+    """Yield (file path, source description) for each file of a volume or projection."""
     for key, source in holder.items():
         if key in _NOUNS:
             name = source.get("name") or source.get("secretName")

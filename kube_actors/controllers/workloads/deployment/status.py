@@ -36,7 +36,10 @@ def condition(type_: str, status: str, reason: str, message: str, round_: Round)
 
 
 def put_condition(conditions: Sequence[Condition], new: Condition) -> list[Condition]:
-    """Set a condition unless status and reason are unchanged; a new reason keeps its time."""
+    """Set a condition, keeping its transition time unless the status changes.
+
+    Nothing changes if the status and reason are the same as before.
+    """
     old = find_condition(conditions, new["type"])
     if old is not None and old["status"] == new["status"]:
         if old.get("reason") == new["reason"]:
