@@ -27,9 +27,9 @@ def account_groups(namespace: str) -> tuple[str, ...]:
 
 
 def user_of_claims(claims: dict[str, Any], cache: WatchCache, now_s: float) -> User | None:
-    """Return the account's user, None if it or what its token is bound to is gone.
+    """Return the service account's user, or None if the account or a bound object is gone.
 
-    Raises ``KeyError``, ``TypeError`` or ``AttributeError`` for claims of another shape.
+    Raises ``KeyError``, ``TypeError`` or ``AttributeError`` for malformed claims.
     """
     bound = claims["kubernetes.io"]
     namespace, account = bound["namespace"], bound["serviceaccount"]
@@ -37,7 +37,7 @@ def user_of_claims(claims: dict[str, Any], cache: WatchCache, now_s: float) -> U
         return None
     for claim, plural in _BOUND:
         reference = bound.get(claim)
-        # The node of a bound pod is only told: the token goes with the pod.
+        # In a pod-bound token the node is informational: validity depends on the pod.
         told = claim == "node" and bound.get("pod") is not None
         where = "" if claim == "node" else namespace
         if reference and not told and not _lives(cache, plural, where, reference, now_s):
@@ -50,9 +50,9 @@ def user_of_claims(claims: dict[str, Any], cache: WatchCache, now_s: float) -> U
 def user_of_token(
     claims: dict[str, Any], token: str, cache: WatchCache, now_s: float
 ) -> User | None:
-    """Return the account's user for any verified token; see ``user_of_claims``.
+    """Return the user of a verified bound or legacy token; see ``user_of_claims``.
 
-    One of a Secret counts only while it is the one that lies there.
+    A legacy token is valid only while its Secret still contains it.
     """
     if claims["iss"] != SECRET_ISSUER:
         return user_of_claims(claims, cache, now_s)

@@ -38,9 +38,7 @@ class Verified:
 
 @attrs.frozen
 class Tokens:
-    """The bearer token authenticator; it uses the keys in ``config`` and the objects in
-    ``cache``.
-    """
+    """Bearer token authenticator, using the keys in ``config`` and the objects in ``cache``."""
 
     config: ApiServerConfig
     signer: Signer | None
@@ -63,7 +61,7 @@ class Tokens:
         own = audiences(self.config)
         claims = self._claims(token, now_s, wanted or own)
         if claims is None:
-            # Such a token says nothing of the audiences that are known here: it is for the API.
+            # Other token types are valid only for the API server's own audiences.
             meant = _common(wanted or own, own)
             owner = await self._owner(token, now_s) if meant else None
             return Verified(_authenticated(owner), meant) if owner is not None else None
@@ -77,7 +75,7 @@ class Tokens:
         return Verified(_authenticated(account), meant)
 
     def fault(self, token: str, now_s: float, wanted: tuple[str, ...]) -> str:
-        """Say why ``verify`` has refused a token, in the words of a TokenReview."""
+        """Return the TokenReview error message for a token that ``verify`` rejected."""
         said = ["invalid bearer token"]
         if self.signer is not None and token.count(".") == 2:
             try:
@@ -88,7 +86,7 @@ class Tokens:
         return aggregate(said)
 
     async def _owner(self, token: str, now_s: float) -> User | None:
-        """Return whose token it is if it is no service account's."""
+        """Return the user of a static, bootstrap or OIDC token, or None."""
         owner = self._static_owner(token) or bootstrap_user(token, self.cache, now_s)
         for issuer in () if owner is not None else self.others:
             found = await issuer.owner_of(token, now_s)

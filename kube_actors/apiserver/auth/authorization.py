@@ -39,13 +39,13 @@ class Attributes:
 
     @property
     def qualified(self) -> str:
-        """The resource as rules name it: ``pods``, ``pods/log``."""
+        """The resource as written in RBAC rules, such as ``pods`` or ``pods/log``."""
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
 
 @attrs.frozen
 class Rule:
-    """One PolicyRule; ``namespace`` "" means everywhere."""
+    """One RBAC PolicyRule; ``namespace`` is "" if it applies cluster-wide."""
 
     namespace: str
     verbs: frozenset[str]
@@ -56,9 +56,7 @@ class Rule:
     source: Object = attrs.field(eq=False, repr=False)
 
     def allows(self, asked: Attributes) -> bool:
-        """Say whether one RBAC rule covers what is asked: each of its dimensions must, "*" covers
-        all.
-        """
+        """Check whether this rule matches every attribute of a request; "*" matches anything."""
         if "*" not in self.verbs and asked.verb not in self.verbs:
             return False
         if asked.path:
@@ -78,7 +76,7 @@ class Rule:
 
 @attrs.frozen
 class _Bound:
-    """One user's rules with a reason each; which bound roles are ``absent``, and where."""
+    """A user's rules, a reason for each, and missing roles as (namespace, message) pairs."""
 
     rules: tuple[Rule, ...]
     reasons: tuple[str, ...]
@@ -98,9 +96,7 @@ class Authorizer:
         self._compiled: dict[tuple[str, str, str], tuple[Rule, ...]] = {}
 
     def allows(self, user: User, asked: Attributes) -> bool:
-        """Say whether any role of the user allows it; ``system:masters`` may do everything (RBAC is
-        additive).
-        """
+        """Check whether any of the user's roles allows a request; ``system:masters`` always may."""
         if "system:masters" in user.groups:
             return True
         for rule in self.rules_of(user):
@@ -114,7 +110,7 @@ class Authorizer:
             raise forbidden(user, asked)
 
     def reason(self, user: User, asked: Attributes) -> str:
-        """Say which binding allows it, in Kubernetes' words; "" for ``system:masters``."""
+        """Return Kubernetes' message naming the allowing binding; "" for ``system:masters``."""
         if "system:masters" in user.groups:
             return ""
         bound = self._bound_to(user)
@@ -141,11 +137,11 @@ class Authorizer:
         return self._known(user)
 
     def rules_held(self, user: User, namespace: str) -> list[Object]:
-        """Return the PolicyRules that hold for ``user`` in a namespace; "" is the whole cluster."""
+        """Return the PolicyRules that apply to ``user`` in a namespace, or cluster-wide for ""."""
         return [rule.source for rule in self.rules_of(user) if rule.namespace in ("", namespace)]
 
     def role_rules(self, reference: Object, namespace: str) -> list[Object] | None:
-        """Return the rules of what a binding in ``namespace`` refers to, None if it is absent."""
+        """Return the rules of a binding's ``roleRef``, or None if the role does not exist."""
         cluster_roles, _, roles, _ = self._sources
         if reference.get("kind") == "Role":
             entry = roles.get(namespace, reference["name"])
@@ -173,7 +169,7 @@ class Authorizer:
         return _Bound(tuple(rules), tuple(reasons), tuple(absent))
 
     def _compiled_role(self, reference: Object, namespace: str) -> tuple[Rule, ...]:
-        """Return a role's rules as all who are bound to it in one namespace share them."""
+        """Return a role's compiled rules, cached per role and namespace."""
         key = (reference.get("kind", ""), reference["name"], namespace)
         found = self._compiled.get(key)
         if found is None:
@@ -216,7 +212,7 @@ def _compile(rule: Object, namespace: str) -> Rule:
 
 
 def forbidden(user: User, asked: Attributes) -> errors.StatusError:
-    """Return the 403 that kube-apiserver gives for this."""
+    """Return kube-apiserver's 403 error for a denied request."""
     if asked.path:
         detail = f'User "{user.name}" cannot {asked.verb} path "{asked.path}"'
         return errors.StatusError(403, "Forbidden", f"forbidden: {detail}", {})

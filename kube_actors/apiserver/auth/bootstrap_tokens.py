@@ -49,7 +49,7 @@ def _has_ended(secret: Object, now_s: float) -> bool:
     try:
         return bool(until) and datetime.fromisoformat(until).timestamp() <= now_s
     except ValueError:
-        # Nobody knows until when it was meant to be good.
+        # Treat an unparsable expiration as expired.
         return True
 
 

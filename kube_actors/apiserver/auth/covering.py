@@ -17,7 +17,7 @@ _DESCRIBED_CHARS_MAX = 128 * 1024
 
 
 class _Held:
-    """Rules as bits of a number: for each word of a field, which rules allow it."""
+    """Index of RBAC rules: maps each value of each field to a bitmask of the rules allowing it."""
 
     def __init__(self, rules: Iterable[Object]) -> None:
         self._bits: dict[str, dict[str, int]] = {field: {} for _, field in _SHOWN}
@@ -32,7 +32,7 @@ class _Held:
         self._known: dict[tuple[str, str], int] = {}
 
     def _allowing(self, field: str, word: str) -> int:
-        """``pods/log`` is meant by itself, by ``*/log`` and by ``*``."""
+        """Return the bitmask of rules that allow a value, directly or by wildcard (``*/log``)."""
         bits = self._bits[field]
         if field == "resourceNames":
             return self._nameless | bits.get(word, 0)
@@ -43,7 +43,7 @@ class _Held:
         return found | bits.get(f"*/{subresource}", 0) if slash and field == "resources" else found
 
     def covers(self, atom: Object) -> bool:
-        """Say whether one rule allows all fields of an atom."""
+        """Check whether a single rule allows all fields of an atom."""
         found = -1
         for field, (word,) in atom.items():
             if (bits := self._known.get((field, word))) is None:
@@ -55,16 +55,16 @@ class _Held:
 
 
 def uncovered(held: Iterable[Object], wanted: Iterable[Object]) -> list[Object]:
-    """Return the atoms of ``wanted`` PolicyRules that no ``held`` one allows, in their order.
+    """Return the atoms (single permissions) of ``wanted`` that no ``held`` rule allows, in order.
 
-    It takes as long as there are atoms: ask ``count_atoms`` first about a stranger's rules.
+    The cost is linear in the number of atoms, so check untrusted rules with ``count_atoms`` first.
     """
     owned = _Held(held)
     return [atom for rule in wanted for atom in atoms(rule) if not owned.covers(atom)]
 
 
 def count_atoms(rules: Iterable[Object]) -> int:
-    """Return how many atoms rules have, without making them: a kilobyte can have millions."""
+    """Count the rules' atoms without building them; a kilobyte of rules can expand to millions."""
     count = 0
     for rule in rules:
         groups, resources, urls, names, verbs = (len(rule.get(field) or ()) for _, field in _SHOWN)
@@ -73,7 +73,7 @@ def count_atoms(rules: Iterable[Object]) -> int:
 
 
 def atoms(rule: Object) -> Iterator[Object]:
-    """Yield the atoms of a PolicyRule, each a PolicyRule of its own."""
+    """Split a PolicyRule into atoms: PolicyRules that each grant a single permission."""
     names = rule.get("resourceNames") or ()
     verbs = rule.get("verbs") or ()
     for group, resource, verb in product(
@@ -90,15 +90,15 @@ def atoms(rule: Object) -> Iterator[Object]:
 
 
 def url_matches(pattern: str, url: str) -> bool:
-    """Say whether a URL, or a pattern that ends in ``*``, lies within ``pattern``."""
+    """Check whether ``pattern`` covers ``url``, which may itself be a pattern ending in ``*``."""
     return url == pattern or (pattern.endswith(ANY) and url.startswith(pattern.rstrip(ANY)))
 
 
 def described(missing: Iterable[Object]) -> str:
-    """Return atoms as Kubernetes names those that are missing: a line each, in order.
+    """Format missing permissions as in Kubernetes' escalation error: sorted, one per line.
 
-    Atoms of one group, resource and name become one line with all their verbs. Of very many the
-    first are named.
+    Atoms with the same group, resource and name share a line that lists all their verbs. A very
+    long list is truncated.
     """
     verbs: dict[tuple[str, ...], list[str]] = {}
     lines = set()
@@ -133,5 +133,5 @@ def _line(rule: Object) -> str:
 
 
 def listed(texts: Iterable[str]) -> str:
-    """Return texts as Go prints a slice of them with ``%q``."""
+    """Format strings as Go's ``%q`` prints a string slice."""
     return "[" + " ".join(quote(text) for text in texts) + "]"

@@ -17,12 +17,15 @@ from kube_actors.apiserver.request import User
 _ROLES = frozenset(("clusterroles", "roles"))
 _BINDINGS = frozenset(("clusterrolebindings", "rolebindings"))
 _ATOMS_MAX = 20_000
-"""Up to 4 µs each, in one piece; the role ``admin`` has 430, and eight more with each kind."""
+"""Limit on the permissions compared per write; each blocks the event loop for up to 4 µs.
+
+The role ``admin`` has 430, plus eight for each added kind.
+"""
 _EVERYTHING = (
     {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]},
     {"nonResourceURLs": ["*"], "verbs": ["*"]},
 )
-# What the garbage collector may change, and what the server itself writes.
+# Metadata fields that the garbage collector or the server itself may change.
 _COLLECTORS = frozenset(
     ("finalizers", "generation", "managedFields", "ownerReferences", "resourceVersion")
 )
@@ -30,9 +33,9 @@ _COLLECTORS = frozenset(
 
 @attrs.frozen
 class Grant:
-    """A role or binding on its way into the store.
+    """A role or binding that is about to be written.
 
-    ``name`` is the one in the path, "" for a create; ``old`` what is stored, None if nothing is.
+    ``name`` comes from the URL and is "" for a create; ``old`` is the stored object, if any.
     """
 
     kind: Kind
@@ -43,15 +46,15 @@ class Grant:
 
 
 def may_escalate(kind: Kind, user: User) -> bool:
-    """Say whether writing this kind as this user has to be looked at at all."""
+    """Check whether this user's write of this kind needs a privilege escalation check."""
     grants = kind.group == GROUP and (kind.plural in _ROLES or kind.plural in _BINDINGS)
     return grants and "system:masters" not in user.groups
 
 
 def check_grant(authorizer: Authorizer, user: User, grant: Grant) -> None:
-    """Raise ``StatusError`` 403 if ``user`` would give away what they do not hold.
+    """Raise ``StatusError`` 403 if ``user`` would grant permissions that they do not hold.
 
-    404 for a binding to a role that is not there. Call it only if ``may_escalate``.
+    Raises 404 for a binding to a missing role. Call it only if ``may_escalate`` returns true.
     """
     if grant.kind.plural in _ROLES:
         _check_role(authorizer, user, grant)
@@ -66,7 +69,7 @@ def _check_role(authorizer: Authorizer, user: User, grant: Grant) -> None:
         return
     _confirm(authorizer, user, grant, grant.new.get("rules") or ())
     if _aggregates(grant.new) or _aggregates(grant.old):
-        # It can gather anything, and would undo what somebody takes away.
+        # An aggregated role can collect any rule, and would restore rules removed from it.
         held = authorizer.rules_held(user, grant.namespace)
         if uncovered(held, _EVERYTHING):
             detail = "must have cluster-admin privileges to use the aggregationRule"
@@ -113,7 +116,7 @@ def _aggregates(role: Object | None) -> bool:
 
 
 def _only_collected(grant: Grant) -> bool:
-    """Say whether nothing changes but what the garbage collector changes."""
+    """Check whether an update changes only metadata that the garbage collector may change."""
     return grant.old is not None and _rest(grant.new) == _rest(grant.old)
 
 

@@ -21,9 +21,9 @@ _UNAUTHENTICATED = ANONYMOUS.groups[0]
 
 
 def impersonate(check: Callable[[Attributes], None], wanted: User) -> User:
-    """Return ``wanted`` with the groups that it is in by being it.
+    """Authorize impersonating ``wanted``, and return that user with its implied groups added.
 
-    ``check`` raises for what the requestor may not do; raises what it raises.
+    ``check`` is called for each part of the identity and must raise to deny it.
     """
     for asked in _asked(wanted):
         check(asked)

@@ -1,4 +1,4 @@
-"""The kubeconfig that lets any Kubernetes client in: cluster, user and context in one dict."""
+"""Build a kubeconfig with one cluster, user and context, for any Kubernetes client."""
 
 import base64
 from typing import Any

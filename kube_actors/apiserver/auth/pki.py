@@ -65,7 +65,7 @@ def load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
 
 
 def encode_key(key: ec.EllipticCurvePrivateKey) -> bytes:
-    """Encode a private key as unencrypted SEC 1 PEM: fabric8 takes any of PKCS #8 for RSA's."""
+    """Encode a private key as unencrypted SEC 1 PEM; fabric8 assumes any PKCS #8 key is RSA."""
     return key.private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.TraditionalOpenSSL,
@@ -113,7 +113,7 @@ def issue_process(
     entropy: Entropy,
     valid_s: float = YEAR_S,
 ) -> KeyPair:
-    """Return the certificate of one process: it serves, and it dials others, as ``name``."""
+    """Return a process's certificate for ``name``, valid for both server and client auth."""
     names = [_general_name(host) for host in dict.fromkeys((name, *hosts))]
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     usage = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
@@ -147,10 +147,10 @@ def issue_client(
 def sign_request(
     authority: KeyPair, request: bytes, usages: Sequence[str], *, now_s: float, valid_s: float
 ) -> bytes:
-    """Return the certificate that a PKCS #10 request asks for, both PEM; raises ``ValueError``.
+    """Sign a PEM PKCS #10 request (CSR) and return the PEM certificate; raises ``ValueError``.
 
-    It has the request's subject, key and alternative names, and ends with the authority at the
-    latest. ``usages`` are the API's words; whoever may have them was decided before.
+    The certificate has the request's subject, key and alternative names, and expires no later than
+    the CA. ``usages`` are the CSR API's usage names; the caller must already have authorized them.
     """
     asked = x509.load_pem_x509_csr(request)
     if not asked.is_signature_valid:
@@ -161,7 +161,7 @@ def sign_request(
         names = asked.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         names = None
-    # The serial number follows from what is signed and when: a seed replays it.
+    # Derive the serial number from the request and the time, so seeded runs are reproducible.
     digest = hashlib.sha256(request + repr(now_s).encode()).digest()
     builder = _builder(
         authority.certificate().subject,
@@ -175,7 +175,7 @@ def sign_request(
 
 
 def server_context(pair: KeyPair, client_authority_pem: bytes | None) -> ssl.SSLContext:
-    """Return a TLS server context that asks for, but does not insist on, client certificates."""
+    """Return a TLS server context in which client certificates are optional."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if client_authority_pem is not None:
@@ -195,8 +195,8 @@ def client_context(authority_pem: bytes, pair: KeyPair | None = None) -> ssl.SSL
 
 
 def load_chain(context: ssl.SSLContext, pair: KeyPair) -> None:
-    """Show this certificate to whoever asks for one."""
-    # The ssl module takes a chain from files only.
+    """Load a certificate and its private key into a TLS context."""
+    # The ssl module can load a certificate chain only from a file.
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory) / "pair.pem"
         write_private(path, pair.key_pem + pair.certificate_pem)

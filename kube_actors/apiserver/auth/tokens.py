@@ -1,10 +1,10 @@
-"""Service-account tokens: ES256 JSON Web Tokens, with Kubernetes' claims and checks.
+"""Service account tokens: ES256 JSON Web Tokens (JWT), with Kubernetes' claims and checks.
 
-PyJWT reads, signs and verifies them; time and audience are judged here, by the cluster's clock.
-Only ES256 with our own key is accepted; the header's ``alg`` chooses nothing. The claims are
-those of Kubernetes' bound tokens (``kubernetes.io`` with namespace, serviceaccount, and the pod,
-secret or node it is bound to). Tokens that lie in a Secret have the older ones: they are for the
-API and end with their Secret.
+PyJWT parses, signs and verifies them; this module checks the audience, and the validity period by
+the cluster's clock. Only ES256 with our own key is accepted, whatever the header's ``alg`` says.
+The claims are those of Kubernetes' bound tokens (``kubernetes.io`` with namespace, serviceaccount,
+and the bound pod, secret or node). Tokens stored in a Secret have the legacy claims: they are valid
+only for the API, and only while their Secret exists.
 """
 
 import base64
@@ -35,7 +35,7 @@ class InvalidToken(Exception):
 
 
 class _Repeatable(ECAlgorithm):
-    """ES256 whose signature follows from key and message (RFC 6979): a seed replays tokens too."""
+    """ES256 with deterministic signatures (RFC 6979), so seeded runs produce the same tokens."""
 
     def sign(self, msg: bytes, key: ec.EllipticCurvePrivateKey) -> bytes:
         """Return the signature as r and s, 32 bytes each."""
@@ -50,7 +50,7 @@ _JWS.register_algorithm(_ALGORITHM, _Repeatable(hashes.SHA256))
 
 @attrs.frozen
 class Signer:
-    """Signs and verifies with one P-256 key. Remembers verified tokens, within a bound."""
+    """Signs and verifies tokens with one P-256 key, and keeps a bounded cache of verified ones."""
 
     key: ec.EllipticCurvePrivateKey
     issuer: str
@@ -66,7 +66,7 @@ class Signer:
 
     @property
     def public_jwk(self) -> dict[str, Any]:
-        """The key for those who verify: a JSON Web Key (RFC 7517, RFC 7518 6.2)."""
+        """The public key as a JSON Web Key (RFC 7517, RFC 7518 6.2)."""
         key = ECAlgorithm.to_jwk(self.key.public_key(), as_dict=True)
         return {**key, "kid": self.key_id, "alg": _ALGORITHM, "use": "sig"}
 
@@ -76,9 +76,9 @@ class Signer:
         return _JWS.encode(orjson.dumps(claims), self.key, _ALGORITHM, headers)
 
     def verify(self, token: str, *, now_s: float, audiences: tuple[str, ...]) -> dict[str, Any]:
-        """Return the claims; raises ``InvalidToken``.
+        """Verify a token and return its claims; raises ``InvalidToken``.
 
-        Those of a Secret's token name neither an end nor an audience.
+        Legacy Secret-based tokens have no expiry or audience to check.
         """
         claims = self._verified.get(token)
         if claims is None:
@@ -127,10 +127,10 @@ def service_account_claims(
     token_id: str,
     bound_to: Mapping[str, dict[str, str]],
 ) -> dict[str, Any]:
-    """Return the claims of a token.
+    """Return the JWT claims of a bound service account token.
 
-    ``bound_to`` has a name and a uid for ``pod``, ``secret`` or ``node``, and is empty for one
-    that is bound to its account only.
+    ``bound_to`` maps ``pod``, ``secret`` or ``node`` to a name and uid. It is empty for a token
+    bound only to its account.
     """
     bound: dict[str, Any] = {
         **bound_to,
@@ -153,7 +153,7 @@ def service_account_claims(
 def sign_secret_token(
     signer: Signer, *, namespace: str, secret: str, account: str, uid: str
 ) -> str:
-    """Return the token of a service account that is kept in a Secret."""
+    """Return a signed legacy service account token, to be stored in a Secret."""
     claims = {
         "namespace": namespace,
         "secret.name": secret,

@@ -46,7 +46,7 @@ class Conversion:
 
     @property
     def waits(self) -> bool:
-        """Whether a webhook may have to be asked."""
+        """True if the CRD has a conversion webhook, so that converting may need a network call."""
         return bool(self.kind.custom and self.kind.custom.conversion)
 
     def fits(self, value: bytes, revision: int) -> bool:
@@ -66,15 +66,15 @@ class Conversion:
         return _numbered(obj, revision)
 
     def encode(self, value: bytes, revision: int) -> bytes:
-        """Return the same as JSON."""
+        """Return the result of ``tree`` as JSON bytes, without decoding if no change is needed."""
         if self.fits(value, revision):
             return splice(value, revision)
         return orjson.dumps(self.tree(value, revision))
 
     async def prepare(self, values: Iterable[bytes]) -> None:
-        """Have the webhook convert what ``tree`` will be asked for.
+        """Convert stored values through the webhook and cache the results for ``tree``.
 
-        Raises ``StatusError`` 500 when it cannot. What was prepared before is forgotten.
+        Cached results for other values are discarded. Raises ``StatusError`` 500 on failure.
         """
         if not self.waits:
             return
@@ -99,18 +99,18 @@ class Conversion:
         metadata = {key: value for key, value in obj["metadata"].items() if key != _REVISION}
         (made,) = await self._ask([{**obj, "metadata": metadata}], self.storage.api_version)
         value = encode_value(self._coerced(made))
-        # The answer is what a read would give: it shows what the webhook loses on the way.
+        # Convert back for the response, so that it shows what a later read would return.
         back = await self.converted(decode_value(value, 0), self.kind.api_version)
         self._converted[value] = orjson.dumps(back)
         return value
 
     async def converted(self, obj: Object, api_version: str) -> Object:
-        """Return an object as the webhook has it at another version; raises ``StatusError`` 500."""
+        """Convert an object to ``api_version`` through the webhook; raises ``StatusError`` 500."""
         (made,) = await self._ask([obj], api_version)
         return made
 
     def _coerced(self, obj: Object, *, defaults: bool = True) -> Object:
-        """Prune and default an object by the schema of the version that it says it is."""
+        """Prune and default an object, using the schema for its own apiVersion."""
         custom = self.kind.custom
         schema = custom.schemas.get(obj["apiVersion"]) if custom else None
         if schema is None:
@@ -142,7 +142,7 @@ class Conversion:
         return [self._coerced(each, defaults=False) for each in made]
 
     async def _simulate(self, backend: SimulatedBackend) -> None:
-        """Play the script of a webhook whose pods are simulated; raises ``WebhookFailed``."""
+        """Run the scripted behaviour of a webhook with simulated pods; raises ``WebhookFailed``."""
         script = WebhookScript.of(backend.annotations)
         if not await script.play(TIMEOUT_S):
             raise WebhookFailed(script.message)

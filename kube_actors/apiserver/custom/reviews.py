@@ -22,7 +22,7 @@ class BadReview(Exception):
 
 
 def request(versions: Sequence[str], objects: Sequence[Object], wanted: str, uid: str) -> bytes:
-    """Return the review that asks for ``objects`` at api version ``wanted``."""
+    """Encode a ConversionReview request to convert ``objects`` to the API version ``wanted``."""
     version = next(each for each in versions if each in _KNOWN)
     asked = {"uid": uid, "desiredAPIVersion": wanted, "objects": objects}
     review = {"kind": "ConversionReview", "apiVersion": f"{GROUP}/{version}", "request": asked}
@@ -32,7 +32,7 @@ def request(versions: Sequence[str], objects: Sequence[Object], wanted: str, uid
 def converted(
     answer: bytes, versions: Sequence[str], objects: Sequence[Object], wanted: str, uid: str
 ) -> list[Object]:
-    """Return the objects of an answer, in the order asked; raises ``BadReview``."""
+    """Validate a webhook's response and return its objects in order; raises ``BadReview``."""
     try:
         review = load_json(answer)
     except orjson.JSONDecodeError as error:

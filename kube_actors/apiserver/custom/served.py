@@ -1,4 +1,4 @@
-"""The registry of kinds as it follows the stored CustomResourceDefinitions."""
+"""Keep the registry of served kinds in sync with the stored CustomResourceDefinitions."""
 
 from collections.abc import Iterable
 
@@ -14,7 +14,7 @@ DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
 
 @attrs.frozen
 class _Made:
-    """``since`` is a revision at which the definition already had this schema, ``now`` its own."""
+    """A CRD's kinds; ``now`` is its revision, and its schemas are unchanged since ``since``."""
 
     kinds: tuple[Kind, ...]
     since: int
@@ -22,7 +22,7 @@ class _Made:
 
 
 class ServedKinds:
-    """Built-in kinds and those of every definition whose names are accepted."""
+    """The served kinds: the built-in ones, and those of every CRD whose names are accepted."""
 
     def __init__(self, builtin: Kinds, cache: WatchCache) -> None:
         self._builtin = builtin
@@ -34,7 +34,7 @@ class ServedKinds:
 
     @property
     def kinds(self) -> Kinds:
-        """The registry as it is now; it is never changed."""
+        """An immutable snapshot of the current registry."""
         if self._registry is None:
             self._registry = self._builtin.with_kinds(
                 kind for made in self._made.values() for kind in made.kinds
@@ -42,14 +42,14 @@ class ServedKinds:
         return self._registry
 
     def clean_since(self, kind: Kind) -> int:
-        """Return a revision after which objects of a custom kind were written by its schema."""
+        """Return a revision after which all writes of a custom kind used its current schema."""
         made = self._made.get(kind.custom.name) if kind.custom else None
         return made.since if made is not None else 0
 
     def pin(self, kind: Kind) -> tuple[bytes, int]:
-        """Return the key of a custom kind's definition, and the revision that made the kind.
+        """Return the key of a custom kind's CRD, and the CRD revision that ``kind`` was built from.
 
-        The revision is 0, which no key has, if the definition has changed since.
+        If the CRD has changed since, the revision is 0, which matches no existing key.
         """
         assert kind.custom is not None
         made = self._made.get(kind.custom.name)

@@ -1,8 +1,8 @@
-"""A thin HTTP server of ours that serves one ASGI application.
+"""A small HTTP server for one ASGI application.
 
-It exists because no stock server offers trio and asyncio, client certificates and back-pressure
-together. It promises that one bad peer never harms another: every limit is explicit, a slow or
-vanished client ends its own connection only. WebSockets, other upgrades and HTTP/2 are served;
+It exists because no stock server supports trio and asyncio, client certificates and back-pressure
+together. Clients are isolated from each other: every limit is explicit, and a slow or vanished
+client loses only its own connection. WebSockets, other upgrades and HTTP/2 are supported; ASGI
 lifespan events are not.
 """
 

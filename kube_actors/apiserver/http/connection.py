@@ -35,7 +35,7 @@ AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
 PEER_FAULTS = (
     anyio.BrokenResourceError,
     anyio.ClosedResourceError,
-    # TLS raises it on writing as well, once the peer has left without a word.
+    # TLS also raises this on a write, after the peer disconnected without a TLS shutdown.
     anyio.EndOfStream,
     OSError,
     ssl.SSLError,
@@ -44,19 +44,19 @@ PUT_OFF = "kube_actors.put_off"
 """Our scope key for ``BareStream.put_off``, for code that only waits for a disconnect."""
 ASGI = {"version": "3.0", "spec_version": "2.4"}
 _UPGRADED_READS = 8
-"""Reads of an accepted upgrade are this many times larger: the client may be copying files."""
+"""Read size multiplier for upgraded connections, whose clients may be copying files."""
 _log = logging.getLogger(__name__)
 
 
 class Closable(Protocol):
-    """What a server needs of a connection."""
+    """The interface that the server needs to shut a connection down."""
 
     @property
     def busy(self) -> bool:
-        """Whether it has a request at hand."""
+        """True while a request is in progress."""
 
     def close(self) -> None:
-        """Answer what is at hand, if anything, and end."""
+        """Close the connection after finishing any request in progress."""
 
 
 @attrs.frozen(kw_only=True)
@@ -140,7 +140,7 @@ class _Connection:
             await self._refuse(self.problem)
 
     def close(self) -> None:
-        """Answer the request at hand, if any, and end."""
+        """Close the connection after finishing any request in progress."""
         self.closing = True
         if not self.busy:
             self._scope.cancel()
@@ -184,11 +184,11 @@ class _Connection:
         except (BadRequest, ClientGone):
             raise
         except ConnectionAbortedError:
-            # The application's word for an answer that it cannot end: only closing says so.
+            # The application aborted its response; closing is the only way to signal that.
             return False
         except Exception:
-            # This is the supervisor of connections: a crashed handler is answered and logged,
-            # its peers and the listener live on.
+            # Log a handler's crash and respond 500; other connections and the listener keep
+            # running.
             _log.exception("the application failed on %s %r", request.method, request.target)
             return await self._fail()
         if not exchange.finished:
@@ -242,9 +242,10 @@ class _Connection:
         await self._swallow()
 
     async def _swallow(self) -> None:
-        """End our side, then take what is still being sent, within bounds.
+        """Half-close the connection, then discard further input up to a limit (lingering close).
 
-        A client that writes its whole body first would see a broken connection, not the answer.
+        Otherwise a client that writes its whole body before reading would get a connection error
+        instead of the response.
         """
         left = self._limits.lingering_bytes_max
         try:
@@ -292,7 +293,7 @@ class _Connection:
         return True
 
     async def read(self) -> bool:
-        """Feed the parser with more of the body; False ends it, ``problem`` says what is wrong."""
+        """Read more of the body; return False on disconnect or if ``problem`` is set."""
         if not self._body_deadline_s:
             self._body_deadline_s = loop_time() + self._limits.body_timeout_s
         try:
@@ -307,12 +308,12 @@ class _Connection:
     async def write(self, data: bytes) -> None:
         size = self._limits.piece_bytes
         try:
-            # What the peer does not take at once is copied.
+            # Write in chunks, because data that the peer does not accept at once is copied.
             size = size if len(data) > 2 * size else 2 * size
             for start in range(0, len(data), size):
                 piece = data[start : start + size]
                 if self._bare is None or not self._bare.send_nowait(piece):
-                    # Only now: a deadline costs as much as the sending.
+                    # Set the deadline only if the send may block: it costs as much as the send.
                     self._deadline(self._limits.send_timeout_s)
                     await (self._stream.send(piece) if self._bare is None else self._bare.flush())
                     self._scope.deadline = math.inf
@@ -321,7 +322,7 @@ class _Connection:
             raise ClientGone(str(error)) from error
 
     async def take(self) -> bytes:
-        """Return what a WebSocket's peer says next, b"" once it has ended its side."""
+        """Read raw bytes from an upgraded connection; return b"" at end of stream."""
         try:
             return await self._receive(_UPGRADED_READS)
         except PEER_FAULTS:
@@ -329,7 +330,7 @@ class _Connection:
             return b""
 
     async def put(self, data: bytes) -> None:
-        """Send a WebSocket's bytes; its peer may take as long as it likes."""
+        """Write raw bytes to an upgraded connection, without a timeout."""
         try:
             await self._stream.send(data)
         except PEER_FAULTS as error:
@@ -337,7 +338,7 @@ class _Connection:
             raise ClientGone(str(error)) from error
 
     async def wait_gone(self) -> None:
-        """Return when the peer closes or misbehaves; what it pipelines meanwhile is kept."""
+        """Wait until the peer disconnects or breaks the protocol; pipelined requests are kept."""
         try:
             while await self._feed(behind=True):
                 pass
@@ -355,7 +356,7 @@ async def serve_connection(
 ) -> None:
     """Serve ``app`` on ``stream`` until either side ends it, then close the stream.
 
-    ``opened`` is given the connection before anything is read.
+    ``opened`` is called with the connection before anything is read.
     """
     connection = _Connection(app, stream, endpoint or Endpoint(), limits or Limits())
     if opened is not None:

@@ -1,8 +1,8 @@
-"""One request and its response, seen by the application as ASGI's ``receive`` and ``send``.
+"""One HTTP/1.1 request and response, exposed as ASGI's ``receive`` and ``send``.
 
-A response whose body comes in one piece leaves in one write. A response in pieces is chunked.
-While a response is being made, the peer's leaving is learnt only if the application waits for
-it with ``receive``; a write to a peer that left raises ``ClientGone``.
+A body given in one message is sent in one write; a body in several uses chunked encoding. During a
+response, a disconnect is noticed only if the application waits in ``receive``, or when a write
+raises ``ClientGone``.
 """
 
 from collections.abc import Iterable
@@ -13,14 +13,14 @@ from kube_actors.apiserver.http.response import CONTINUE, LAST_CHUNK, encode_chu
 
 Message = dict[str, Any]
 HALF_A_HEAD = "kube_actors.response.half_a_head"
-"""A message of our own, for a fault on purpose; the application aborts after it."""
+"""Custom ASGI message for fault injection: sends half the headers; the application then aborts."""
 _BODILESS = frozenset((204, 304))
 _REFUSED = frozenset((401, 403, 408, 413, 429))
-"""Answers after which nobody reads what is left of a body, nor what comes behind it."""
+"""Statuses that close the connection if the request has a body, instead of reading the rest."""
 
 
 class ClientGone(OSError):
-    """The peer closed the connection while it was being answered."""
+    """The client disconnected before the response was complete."""
 
 
 class Line(Protocol):
@@ -30,25 +30,23 @@ class Line(Protocol):
     """Set once the head of the response is being sent."""
 
     problem: BadRequest | None
-    """What is wrong with the request's body; the connection answers it, nobody else."""
+    """The error in the request's body, if any; only the connection may respond to it."""
 
     async def read(self) -> bool:
-        """Feed the parser once; False when the peer has left or there is a ``problem``."""
+        """Read once into the parser; return False on disconnect or if ``problem`` is set."""
 
     async def write(self, data: bytes) -> None:
-        """Send bytes; returns when the transport has taken them. Raises anyio's
-        BrokenResourceError.
-        """
+        """Send bytes and wait until the transport accepts them; raises ``ClientGone``."""
 
     async def wait_gone(self) -> None:
         """Return when the peer has closed its side."""
 
     @property
     def closing(self) -> bool:
-        """Whether the server drains, so that this response must be the connection's last."""
+        """True if the server is shutting down, so that this response must be the last."""
 
     def can_skip(self, request: Incoming) -> bool:
-        """Say whether the connection will read past the rest of the body to the next request."""
+        """Check whether the unread body is small enough to skip, keeping the connection open."""
 
 
 class Exchange:
@@ -80,7 +78,7 @@ class Exchange:
         self.keep_alive = request.keep_alive
 
     async def receive(self) -> Message:
-        """Give the body as it arrives, then ``http.disconnect`` once the client is gone (ASGI)."""
+        """ASGI ``receive``: return the body as it arrives, and finally ``http.disconnect``."""
         request = self._request
         if self._body_given or self.finished:
             if not self.finished:
@@ -99,9 +97,9 @@ class Exchange:
         return {"type": "http.request", "body": body, "more_body": not request.complete}
 
     async def send(self, message: Message) -> None:
-        """Take a part of the response (ASGI); the head leaves with the first part of the body.
+        """ASGI ``send``: the headers are written together with the first part of the body.
 
-        Raises ``ClientGone`` when nobody will read it.
+        Raises ``ClientGone`` if the response can no longer be delivered.
         """
         if self._line.problem is not None:
             raise ClientGone(self._line.problem.text)
@@ -144,8 +142,8 @@ class Exchange:
             or (self._status in _REFUSED and request.has_body)
             or not self._line.can_skip(request)
         ):
-            # The peer may still send the body that was never asked for. A close that is not
-            # announced would meet the peer's next request on its way.
+            # The peer may still send a body that will not be read, so close. Announce the close, or
+            # it would race with the peer's next request.
             self.keep_alive = False
         self._bodiless = self._status in _BODILESS or request.method == "HEAD"
         sized = b"content-length" in [name.lower() for name, _ in self._headers]

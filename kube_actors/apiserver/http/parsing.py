@@ -16,11 +16,11 @@ from kube_actors.apiserver.http.limits import Limits
 _HOST = re.compile(rb"[A-Za-z0-9!$%&'()*+,;=:\[\]_~.-]*")
 _VERSIONS = ("1.0", "1.1")
 _CHUNK_FRAMING_BYTES = 16
-"""What the framing of a chunk may cost without looking like anything but framing."""
+"""Framing bytes allowed per chunk without counting towards the header size limit."""
 
 
 class BadRequest(Exception):
-    """The peer broke the protocol or a limit; ``status`` is what to answer before closing."""
+    """A protocol or limit violation; ``status`` is the HTTP status to send before closing."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -29,7 +29,7 @@ class BadRequest(Exception):
 
 
 class Incoming:
-    """One request as it arrives: the head is whole, ``chunks`` fill until ``complete``."""
+    """A request being received: the headers are parsed, and ``chunks`` grows until ``complete``."""
 
     __slots__ = (
         "chunked",
@@ -52,7 +52,7 @@ class Incoming:
         self.target = b""
         self.version = "1.1"
         self.headers: list[tuple[bytes, bytes]] = []
-        # A list is a tenth of a deque, and thousands of watches keep their request.
+        # A list takes a tenth of a deque's memory, and thousands of watches keep their request.
         self.chunks: list[bytes] = []
         self.chunked = False
         self.complete = False
@@ -61,16 +61,16 @@ class Incoming:
         self.keep_alive = True
         self.expects_continue = False
         self.upgrade = ""
-        # What came behind the head of an upgrade: the other protocol's first bytes.
+        # Bytes received after an upgrade request's headers: the start of the new protocol.
         self.following = b""
 
     @property
     def has_body(self) -> bool:
-        """Whether a body was announced, however short it turns out."""
+        """True if the headers announce a body: chunked, or a non-zero Content-Length."""
         return self.chunked or bool(self.length)
 
     def unread_bytes(self) -> float:
-        """How much of the body nobody has taken yet; infinite while its length is unknown."""
+        """Return the number of unconsumed body bytes; infinite while the length is unknown."""
         queued = sum(map(len, self.chunks))
         if self.complete:
             return queued
@@ -78,9 +78,7 @@ class Incoming:
 
 
 class RequestReader:
-    """Incremental parser: ``feed`` it bytes, and take requests with complete heads from
-    ``ready``.
-    """
+    """Incremental parser: ``feed`` it bytes, and take parsed requests from ``ready``."""
 
     __slots__ = (
         "_current",
@@ -107,7 +105,7 @@ class RequestReader:
 
     @property
     def in_head(self) -> bool:
-        """Whether a request has begun whose head is not complete."""
+        """True while a request's headers are partly received."""
         return self._in_head
 
     def feed(self, data: bytes) -> None:
@@ -125,11 +123,11 @@ class RequestReader:
         if self._problem is not None:
             raise self._problem
         if self._current is current and not current.complete:
-            # The parser keeps a field until it ends: one that never does is found by its bytes.
+            # The parser buffers a header until it ends, so count bytes to catch an endless one.
             self._spend(len(data) - (current.received - received))
 
     def _spend(self, size: int) -> None:
-        """Count bytes of the head, or of what is between and after chunks."""
+        """Count header, chunk extension or trailer bytes; raises a 431 over the limit."""
         self._spent += size
         if self._spent > self._limits.head_bytes_max + 2 * self._current.received:
             self._problem = BadRequest(431, "request header fields too large")
@@ -142,20 +140,20 @@ class RequestReader:
         self._hosts = self._fields = self._spent = 0
 
     def on_url(self, url: bytes) -> None:
-        """Gather the request target, which may come in pieces."""
+        """Append to the request target, which may arrive in parts."""
         self._current.target += url
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        """Gather one header, or count one trailer and drop it; too many of them are 431."""
+        """Record a header, or count and drop a trailer; too many of them give a 431."""
         self._fields += 1
         if self._fields > self._limits.headers_max:
             self._refuse(431, "too many request header fields")
         if not self._in_head:
-            # A trailer comes after the decision who asks: it must not change what was asked.
+            # Trailers arrive after authentication, so they must not be able to change the request.
             self._spend(len(name) + len(value))
             return
         current = self._current
-        # The parser leaves what is behind a value (RFC 9112, 5.1).
+        # The parser does not strip trailing whitespace from a value (RFC 9112, 5.1).
         name, value = name.lower(), value.rstrip(b" \t")
         current.headers.append((name, value))
         if name == b"host":
@@ -176,9 +174,7 @@ class RequestReader:
             current.expects_continue = True
 
     def on_headers_complete(self) -> None:
-        """Judge the head as a whole: its size, how its body is framed, whether the connection is
-        kept.
-        """
+        """Validate the headers' size, HTTP version and body framing, then queue the request."""
         current, parser = self._current, self._parser
         size = len(current.target) + sum(map(len, chain.from_iterable(current.headers)))
         if size > self._limits.head_bytes_max:
@@ -192,7 +188,7 @@ class RequestReader:
         if current.version == "1.1" and not self._hosts:
             self._refuse(400, "malformed HTTP request: missing Host header")
         if parser.should_upgrade() and current.has_body:
-            # The parser would take the body for another protocol's bytes.
+            # The parser would mistake the body for data of the new protocol.
             self._refuse(501, "an upgrade with a body is not implemented")
         if len(self.ready) >= self._limits.pipelined_max:
             self._refuse(400, "too many requests were pipelined")
@@ -209,12 +205,12 @@ class RequestReader:
         self._spent -= min(_CHUNK_FRAMING_BYTES, self._spent)
 
     def on_body(self, body: bytes) -> None:
-        """Gather a piece of the body; its size is the reader's to judge."""
+        """Buffer a part of the body; the application enforces the body size limit."""
         self._current.chunks.append(body)
         self._current.received += len(body)
 
     def on_message_complete(self) -> None:
-        """Mark the request as whole."""
+        """Mark the request as complete."""
         self._current.complete = True
 
     def _refuse(self, status: int, text: str) -> None:
@@ -223,7 +219,7 @@ class RequestReader:
 
 
 def _origin_form(target: bytes) -> bytes:
-    """Return a target that names the server as well without that (RFC 9112, 3.2.2)."""
+    """Strip the scheme and host from an absolute-form request target (RFC 9112, 3.2.2)."""
     if target.startswith(b"/") or b"://" not in target:
         return target
     _, slash, path = target.partition(b"://")[2].partition(b"/")
@@ -231,7 +227,7 @@ def _origin_form(target: bytes) -> bytes:
 
 
 def _malformed(error: httptools.HttpParserError) -> BadRequest:
-    """Tell a coding that is not implemented from a request that is broken (RFC 9112, 6.1)."""
+    """Map a parser error to 501 for an unsupported transfer coding, else 400 (RFC 9112, 6.1)."""
     text = str(error)
     if "`Transfer-Encoding`" in text:
         return BadRequest(501, "only the transfer coding chunked is implemented")

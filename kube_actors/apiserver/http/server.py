@@ -1,8 +1,8 @@
-"""Accepting connections: TLS, client certificates, one task per connection, graceful close.
+"""HTTP accept loop: TLS, client certificates, one task per connection, graceful shutdown.
 
-A failed handshake, a refused certificate or a full process costs the one peer that met it; the
-listener goes on. ``Drain`` ends a server politely: no new connection, idle ones closed, requests
-at hand answered within a grace period.
+A failed handshake, a rejected certificate or exhausted resources affect only that client; the
+listener keeps running. ``Drain`` shuts the server down: it accepts no new connections, closes idle
+ones, and gives requests in progress a grace period.
 """
 
 import logging
@@ -37,7 +37,7 @@ _log = logging.getLogger(__name__)
 
 @attrs.define
 class _PendingHandshake:
-    """A connection whose handshake is not over."""
+    """A connection whose TLS handshake has not finished."""
 
     scope: anyio.CancelScope = attrs.field(factory=anyio.CancelScope)
     busy: bool = False
@@ -66,7 +66,7 @@ class Drain:
         self._next = 0
 
     def begin(self) -> None:
-        """Ask every connection to close after the response at hand; new ones close at once."""
+        """Start draining: each connection closes after its current response, new ones at once."""
         self._begun.set()
         for connection in list(self._open.values()):
             connection.close()
@@ -87,19 +87,19 @@ class Drain:
         await self._empty.wait()
 
     def enter(self, connection: Closable) -> int:
-        """Count a connection that is being accepted; the ticket is for ``opened`` and ``leave``."""
+        """Register a new connection, and return the ticket to pass to ``opened`` and ``leave``."""
         self._next += 1
         self.opened(self._next, connection)
         return self._next
 
     def opened(self, ticket: int, connection: Closable) -> None:
-        """Say what a connection is from now on; it is closed at once if draining has begun."""
+        """Set the connection for a ticket; it is closed at once if draining has begun."""
         self._open[ticket] = connection
         if self._begun.is_set():
             connection.close()
 
     def leave(self, ticket: int) -> None:
-        """Count a connection out."""
+        """Unregister a closed connection."""
         del self._open[ticket]
         if self._begun.is_set() and not self._open:
             self._empty.set()
@@ -129,7 +129,7 @@ async def serve(
 ) -> None:
     """Serve ``app`` on every connection ``listener`` accepts, until cancelled or drained.
 
-    ``tls`` is told which protocols to offer.
+    This sets the ALPN protocols on ``tls``.
     """
     if tls is not None:
         tls.set_alpn_protocols(["h2", "http/1.1"] if find_spec("h2") else ["http/1.1"])
@@ -177,10 +177,11 @@ async def _handle(
         if stream is None or not has_room:
             return
         serving = await _negotiated(stream, streams)
-        # Only now: until the protocol has it, who needs its room closes the greeting.
+        # Check this last: until the protocol takes over, ``make_room`` may close the pending
+        # handshake.
         if greeting.scope.cancel_called:
             return
-        # An idle connection would keep it.
+        # Release it, since an idle connection would otherwise keep it in memory.
         del greeting
         await serving(
             app,
@@ -192,7 +193,7 @@ async def _handle(
     except* PEER_FAULTS as error:
         _log.debug("a connection ended early: %s", error)
     except* MemoryError:
-        # It ends, and gives back what it had; the others live on.
+        # Closing this connection frees its memory; the others keep running.
         _log.error("a connection was cut: there is no memory for it")
     finally:
         drain.leave(ticket)
@@ -204,7 +205,7 @@ async def _negotiated(
 ) -> Callable[..., Awaitable[None]]:
     if stream.extra(TLSAttribute.alpn_protocol, None) != "h2":
         return serve_connection
-    # An extra, offered only where it is installed, and too long to import for the loop.
+    # HTTP/2 is an optional extra, and too slow to import on the event loop.
     await run_aside(partial(import_module, f"{__package__}.multiplexed"))
     from kube_actors.apiserver.http import multiplexed
 
@@ -212,7 +213,7 @@ async def _negotiated(
 
 
 def describe(stream: AnyByteStream, *, secure: bool) -> Endpoint:
-    """Return who is on the other end, with the subject of its verified client certificate."""
+    """Return a connection's addresses and the subject of its verified client certificate."""
     extensions: dict[str, dict[str, Any]] = {}
     if secure:
         certificate = stream.extra(TLSAttribute.peer_certificate, None)
@@ -226,7 +227,7 @@ def describe(stream: AnyByteStream, *, secure: bool) -> Endpoint:
     )
 
 
-# One user's connections are many, and say the same.
+# Cached, because a user's many connections all have the same TLS details.
 @lru_cache(maxsize=64)
 def _of_tls(version: str | None, subject: Any) -> dict[str, dict[str, Any]]:
     """Return the ASGI extensions of a connection; ``subject`` is None without a certificate."""

@@ -26,18 +26,18 @@ class Upgrade:
 
     @property
     def finished(self) -> bool:
-        """Whether it was answered as a plain request."""
+        """True if a normal HTTP response was sent instead of upgrading."""
         return self._plain.finished
 
     async def receive(self) -> Message:
-        """Give what the peer says next."""
+        """ASGI ``receive``: HTTP messages before the upgrade is accepted, raw bytes after."""
         if not self.accepted:
             return await self._plain.receive()
         data, self._early = self._early or await self._wire.take(), b""
         return {"type": "upgrade.receive", "bytes": data} if data else {"type": "http.disconnect"}
 
     async def send(self, message: Message) -> None:
-        """Answer, accept, or say something; raises ``ClientGone``."""
+        """ASGI ``send``: accept, send raw bytes, or respond as HTTP; raises ``ClientGone``."""
         if message["type"] == "upgrade.accept":
             self.accepted = self._wire.started = True
             lines = b"".join(b"%s: %s\r\n" % each for each in message["headers"])

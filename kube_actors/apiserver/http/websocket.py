@@ -1,8 +1,8 @@
-"""One WebSocket (RFC 6455), seen by the application as ASGI's ``receive`` and ``send``.
+"""One WebSocket (RFC 6455), exposed as ASGI's ``receive`` and ``send``.
 
-Until the application accepts it, it is a request like any other, and may be answered like one
-(ASGI's extension ``websocket.http.response``). Pings are answered here. A peer that closes, or only
-ends its side of the connection, is a ``websocket.disconnect``.
+Until the application accepts it, it can get a normal HTTP response (ASGI's extension
+``websocket.http.response``). Pings are handled here. A Close frame or a half-close by the peer is
+reported as ``websocket.disconnect``.
 """
 
 from collections import deque
@@ -33,9 +33,9 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
 ONE_WAY = "kube_actors.one_way"
-"""In ``websocket.accept``: it is an answer, and has the limits of one that is streamed."""
+"""``websocket.accept`` key that applies the limits of a streamed HTTP response to the socket."""
 MORE = "kube_actors.more"
-"""In ``websocket.send``: another message or the Close follows at once, in the same write."""
+"""``websocket.send`` key that buffers the message, to be written with the next one or the Close."""
 _DENIAL = "websocket.http.response."
 _FRAMES_AT_ONCE = 256
 _NORMAL, _BROKEN, _ABNORMAL, _TOO_BIG = 1000, 1002, 1006, 1009
@@ -45,16 +45,14 @@ class Wire(Line, Protocol):
     """A ``Line`` with raw reads and writes for upgrades; only the application sets deadlines."""
 
     async def take(self) -> bytes:
-        """Return what comes next, b"" once the peer has ended its side."""
+        """Read raw bytes; return b"" at end of stream."""
 
     async def put(self, data: bytes) -> None:
         """Send bytes; raises ``ClientGone``."""
 
 
 class WebSocket:
-    """One server-side WebSocket; ``finished`` once closed or denied. The connection ends
-    with it.
-    """
+    """One server-side WebSocket; its connection ends once it is closed or denied."""
 
     def __init__(self, wire: Wire, request: Incoming, limits: Limits) -> None:
         self._wire = wire
@@ -76,11 +74,11 @@ class WebSocket:
 
     @property
     def finished(self) -> bool:
-        """Whether nothing more is to be said."""
+        """True once the WebSocket is closed or its handshake was denied."""
         return self._denial.finished or self._protocol.state is ConnectionState.CLOSED
 
     async def receive(self) -> Message:
-        """Give the next message whole, then ``websocket.disconnect`` (ASGI)."""
+        """ASGI ``receive``: return the next complete message, or ``websocket.disconnect``."""
         while not self._messages:
             if self._gone or self.finished:
                 return _disconnect(_ABNORMAL)
@@ -88,7 +86,7 @@ class WebSocket:
         return self._messages.popleft()
 
     async def send(self, message: Message) -> None:
-        """Accept, say something, close, or deny (ASGI); raises ``ClientGone``."""
+        """ASGI ``send``: accept, send a message, close or deny; raises ``ClientGone``."""
         kind = message["type"]
         if kind.startswith(_DENIAL):
             await self._denial.send({**message, "type": kind.removeprefix("websocket.")})
@@ -148,7 +146,7 @@ class WebSocket:
             await self._put(data)
 
     async def _answer(self, event: Event) -> None:
-        # A peer that no longer listens has still said what came with its ping or its close.
+        # Ignore a failed reply: messages received with the ping or Close must still be delivered.
         with suppress(ClientGone):
             await self._say(event)
 
@@ -200,7 +198,7 @@ class WebSocket:
 
 
 def as_request(receive: Receive, send: Send) -> tuple[Receive, Send]:
-    """Let an application answer a WebSocket that it does not accept as it answers any request."""
+    """Wrap a WebSocket's ``receive`` and ``send`` so that an HTTP handler can respond to it."""
 
     async def hear() -> Message:
         message = await receive()

@@ -25,7 +25,7 @@ from kube_actors.apiserver.server import Server
 
 
 def _wants_aggregated(request: Request) -> bool:
-    """Whether the aggregated document of v2 is the first thing the client accepts here."""
+    """Check whether the Accept header prefers v2 aggregated discovery to plain JSON."""
     for choice in request.accept.split(","):
         parameters = {part.strip() for part in choice.split(";")}
         if "as=APIGroupDiscoveryList" in parameters and "v=v2" in parameters:
@@ -58,9 +58,9 @@ async def core(server: Server, request: Request) -> ApiServerResponse:
 
 
 async def groups(server: Server, request: Request) -> ApiServerResponse:
-    """``/apis``: every other group, or the aggregated document if it is asked for.
+    """``/apis``: the non-core groups, or the aggregated document if it is requested.
 
-    Whoever has seen a definition established finds its kind, whichever master is asked.
+    The read is linearizable, so an established CRD is discoverable on every master.
     """
     await server.read_index.wait()
     if _wants_aggregated(request):
@@ -86,7 +86,7 @@ async def group_or_version(server: Server, request: Request) -> ApiServerRespons
 
 
 async def openapi_index(server: Server, request: Request) -> ApiServerResponse:
-    """``/openapi/v3``: where the document of each group version is, with its hash."""
+    """``/openapi/v3``: the URL and hash of each group version's document."""
     await server.read_index.wait()
     index = openapi.index(server.kinds)
     for remote in server.api_services.remotes:
@@ -105,10 +105,10 @@ _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 
 async def openapi_v2(server: Server, request: Request) -> ApiServerResponse:
-    """``/openapi/v2``: everything in one document, in protobuf for old Go clients.
+    """``/openapi/v2``: one document for the whole API, in JSON or (for old Go clients) protobuf.
 
-    It is made when somebody asks for it first, and again after a change of custom kinds or of
-    what other API servers say. One of those that has no document to give is left out.
+    It is built on first request, and rebuilt when custom kinds or the documents of extension API
+    servers change. An extension server that provides no document is omitted.
     """
     await server.read_index.wait()
     binary = "proto-openapi.spec.v2" in request.accept
@@ -147,7 +147,7 @@ def _v2(kinds: Kinds, parts: tuple[bytes, ...], *, binary: bool) -> bytes:
 
 
 def _usable(path: str, body: bytes) -> bytes:
-    """Return another server's part if it can be given in both syntaxes, else nothing."""
+    """Return an extension server's part of the document, or b"" if protobuf cannot encode it."""
     try:
         part = part_below(f"{path}/", body)
         protobuf.encode_openapi(part)
@@ -176,9 +176,9 @@ def _builtin_binary() -> tuple[bytes, frozenset[str]]:
 
 
 async def openapi_document(server: Server, request: Request) -> ApiServerResponse:
-    """Answer the document of one group version; it is immutable for its hash.
+    """Serve one group version's OpenAPI v3 document, cacheable forever if requested by hash.
 
-    That of another API server is its own.
+    For an aggregated API, the document is fetched from its extension server.
     """
     remote = server.api_services.find(request.path.removeprefix("/openapi/v3"))
     if remote is not None and request.path == f"/openapi/v3{remote.path}":

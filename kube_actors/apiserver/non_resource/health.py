@@ -1,8 +1,8 @@
-"""Liveness and readiness: per-check lines as kube-apiserver prints them.
+"""Liveness and readiness endpoints, with one line per check as in kube-apiserver.
 
-Live means that the process answers. Ready means that the cache is filled, that the store has a
-quorum and that the cache keeps up with it. Otherwise this says ``[-]store-quorum failed`` and how
-many members answer, or how far the cache is.
+Live means that the process responds. Ready means that the watch cache is filled, the store has a
+quorum, and the cache keeps up with it. A failure is reported as ``[-]store-quorum failed``, with
+the number of responding members or the cache's progress.
 """
 
 from collections.abc import Awaitable, Callable
@@ -19,7 +19,7 @@ _UPSTREAMS = {
     "etcd-readiness": "store-quorum",
     "informer-sync": "watch-cache",
 }
-"""Probes and scripts ask for a check, or exclude it, by kube-apiserver's name for it."""
+"""Maps kube-apiserver's check names, which probes and scripts use, to ours."""
 
 
 @attrs.frozen
@@ -56,17 +56,17 @@ _READY = (_ping, _cache, _quorum)
 
 
 async def livez(server: Server, request: Request) -> ApiServerResponse:
-    """``/livez``: whether this apiserver should be left running."""
+    """``/livez``: the liveness check; it passes whenever this apiserver responds."""
     return await _answer(server, request, "livez", _LIVE)
 
 
 async def healthz(server: Server, request: Request) -> ApiServerResponse:
-    """``/healthz``: what ``/readyz`` says, by its older name."""
+    """``/healthz``: the legacy endpoint; it runs the same checks as ``/readyz``."""
     return await _answer(server, request, "healthz", _READY)
 
 
 async def readyz(server: Server, request: Request) -> ApiServerResponse:
-    """``/readyz``: whether this apiserver should be sent requests."""
+    """``/readyz``: the readiness check; it passes if this apiserver can serve requests."""
     return await _answer(server, request, "readyz", _READY)
 
 

@@ -16,7 +16,7 @@ _CACHED = (("cache-control", "public, max-age=3600"),)
 
 
 async def configuration(server: Server, request: Request) -> ApiServerResponse:
-    """Answer where the keys are; raises ``StatusError`` 404 if this cluster signs no tokens."""
+    """Serve the OIDC discovery document; raises ``StatusError`` 404 without a signing key."""
     config, signer = server.config, _signer(server)
     address = with_port(config.advertise_address or "127.0.0.1", config.advertise_port)
     document = {
@@ -30,7 +30,7 @@ async def configuration(server: Server, request: Request) -> ApiServerResponse:
 
 
 async def keys(server: Server, request: Request) -> ApiServerResponse:
-    """Answer the public key as a set of one; raises ``StatusError`` 404 as above."""
+    """Serve the JWKS with our one public key; raises ``StatusError`` 404 without a signing key."""
     body = orjson.dumps({"keys": [_signer(server).public_jwk]})
     return ApiServerResponse(200, body, "application/jwk-set+json", headers=_CACHED)
 

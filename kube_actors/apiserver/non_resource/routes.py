@@ -22,7 +22,7 @@ Page = Callable[[Server, Request], Awaitable[ApiServerResponse]]
 
 
 async def answer(server: Server, request: Request, target: Target, user: User) -> ApiServerResponse:
-    """Return the page; raises ``StatusError`` 404 or 405."""
+    """Route a non-resource request to its handler; raises ``StatusError`` 404 or 405."""
     path = request.path.rstrip("/") or "/"
     page = _PAGES.get(path)
     if page is None:
@@ -65,7 +65,7 @@ async def _metrics(server: Server, request: Request) -> ApiServerResponse:
 
 
 async def _metrics_of(server: Server, request: Request) -> ApiServerResponse:
-    """``/metrics/<actor>``, as in ``/metrics/store/1``: what another component counts."""
+    """``/metrics/<actor>``, as in ``/metrics/store/1``: another component's metrics."""
     address = request.path.removeprefix("/metrics/").rstrip("/")
     if address.partition("/")[0] not in _MEASURED:
         raise errors.no_such_path()

@@ -17,7 +17,7 @@ _NO_BASE64 = re.compile(r"[^A-Za-z0-9_-]")
 
 @frozen
 class _ContinueToken:
-    """Where a list goes on: after the key ``start``, at the revision ``rv``."""
+    """The decoded continue token: the list resumes at key ``start`` and revision ``rv``."""
 
     v: str
     rv: int
@@ -25,16 +25,16 @@ class _ContinueToken:
 
 
 def encode_token(revision: int, after: bytes) -> str:
-    """Return the token of a list at ``revision`` (0: whichever is newest) that goes on after a key.
+    """Encode a continue token that resumes a list at key ``after`` and ``revision``.
 
-    The newest is -1 in the token, as in Kubernetes.
+    Revision 0 means the latest, and is encoded as -1, as in Kubernetes.
     """
     found = _ContinueToken(_TOKEN_VERSION, revision or -1, after.decode())
     return base64.urlsafe_b64encode(orjson.dumps(_TOKENS.write(found))).rstrip(b"=").decode()
 
 
 def decode_token(text: str) -> tuple[int, bytes]:
-    """Return the revision (0: whichever is newest) and the key; raises ``StatusError`` 400."""
+    """Decode a continue token into (revision, key); 0 is the latest. Raises ``StatusError`` 400."""
     bad = _NO_BASE64.search(text)
     if bad or len(text) % 4 == 1:
         at = bad.start() if bad else len(text) - 1

@@ -1,7 +1,7 @@
-"""Kinds that are served at more than one version over one storage. Pure.
+"""Version conversion for built-in kinds that are served at several API versions. Pure.
 
-Events of events.k8s.io are stored as core events; autoscaling/v1 as autoscaling/v2. What has the
-same structure at both versions only changes its apiVersion.
+Events of events.k8s.io are stored as core events, and autoscaling/v1 as autoscaling/v2. For kinds
+with the same structure in both versions, only the apiVersion changes.
 """
 
 from typing import Any
@@ -23,7 +23,7 @@ _CPU = "targetCPUUtilizationPercentage"
 
 
 def to_served(kind: Kind, storage: Kind, obj: Object) -> Object:
-    """Return a stored object as ``kind``."""
+    """Convert a stored object to the API version of ``kind``."""
     if kind.api_version == storage.api_version:
         return obj
     result = {**obj, "apiVersion": kind.api_version, "kind": kind.kind}
@@ -35,7 +35,7 @@ def to_served(kind: Kind, storage: Kind, obj: Object) -> Object:
 
 
 def to_stored(kind: Kind, storage: Kind, obj: Object) -> Object:
-    """Return an object of ``kind`` as it is stored."""
+    """Convert an object of ``kind`` to its storage version."""
     if kind.api_version == storage.api_version:
         return obj
     result = {**obj, "apiVersion": storage.api_version, "kind": storage.kind}

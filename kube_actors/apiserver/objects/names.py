@@ -1,4 +1,4 @@
-"""Generated names: five characters that form no words, after a base. Pure, given the rng."""
+"""``generateName`` support: appends five random characters, without vowels. Pure, given the RNG."""
 
 from random import Random
 

@@ -2,7 +2,7 @@
 
 from kube_actors.api import Cause, Kind, Object, errors, quote
 
-# Kinds that must say which state their update was made from (no AllowUnconditionalUpdate).
+# Kinds whose updates must include a resourceVersion (no AllowUnconditionalUpdate).
 _CONDITIONAL = frozenset(
     (
         ("coordination.k8s.io", "leases"),
@@ -38,16 +38,14 @@ _MAY_CREATE = frozenset(
 
 
 def may_create_on_update(kind: Kind) -> bool:
-    """Say whether PUT to an absent name creates, as upstream's ``AllowCreateOnUpdate`` does for few
-    kinds.
-    """
+    """Check whether a PUT creates a missing object (upstream's ``AllowCreateOnUpdate``)."""
     return (kind.group, kind.plural) in _MAY_CREATE
 
 
 def check_versions(kind: Kind, new: Object, old: Object, *, patched: bool = False) -> None:
-    """Raise ``StatusError`` 409 when ``new`` was made from another state or object.
+    """Raise ``StatusError`` 409 if ``new`` has a different resourceVersion or uid than ``old``.
 
-    A uid that was ``patched`` in is no precondition but a change of what is immutable: 422.
+    With ``patched``, a different uid is instead a change to an immutable field, and raises 422.
     """
     given, stored = new["metadata"], old["metadata"]
     if not patched:
@@ -61,16 +59,17 @@ def check_versions(kind: Kind, new: Object, old: Object, *, patched: bool = Fals
 
 
 def check_uid(kind: Kind, name: str, new: Object, stored: str) -> None:
-    """Raise ``StatusError`` 409 when ``new`` names another uid; "" is that of what is absent."""
+    """Raise ``StatusError`` 409 if ``new`` has a uid other than ``stored`` ("" if no object)."""
     if (uid := new["metadata"].get("uid")) and uid != stored:
         detail = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {stored}"
         raise errors.conflict(kind, name, detail)
 
 
 def check_version(kind: Kind, given: str | None, old: Object, *, needed: bool = True) -> None:
-    """Raise ``StatusError`` 409 for another version than that of ``old``, 400 for no number.
+    """Raise ``StatusError`` 409 if ``given`` is not the resourceVersion of ``old``.
 
-    Zero is none, as kubeadm's manifests have it: 422 if one is ``needed`` and the kind wants it.
+    A non-numeric one raises 400. "0" counts as unset, since kubeadm's manifests use it. An unset
+    one raises 422 if ``needed`` and the kind requires a resourceVersion.
     """
     stored = old["metadata"]
     if given and not (given.isascii() and given.isdigit()):

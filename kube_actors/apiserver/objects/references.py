@@ -1,4 +1,4 @@
-"""What pods and volumes refer to by name: secrets, config maps, claims. Pure.
+"""Find the secrets, config maps and claims that pods and volumes reference. Pure.
 
 Source: the fields of core/v1's PodSpec and PersistentVolumeSpec.
 """
@@ -8,8 +8,6 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.api.validation import MIRROR
-
-"""The annotation of a pod that only shows what a kubelet runs by itself."""
 
 _SECRET_REFERENCES = (
     "cephfs",
@@ -21,12 +19,12 @@ _SECRET_REFERENCES = (
     "storageos",
 )
 _CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
-# Those of a CSI volume that the kubelet hands to the driver; the others are for controllers.
+# The CSI secrets that the kubelet passes to the driver; only controllers use the others.
 _CSI_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
 
 
 def is_mirror(pod: Object) -> bool:
-    """Say whether a pod only shows what a kubelet runs by itself."""
+    """Check whether a pod is a mirror pod, the API's copy of a kubelet's static pod."""
     return MIRROR in (pod["metadata"].get("annotations") or {})
 
 
@@ -56,7 +54,7 @@ def config_maps_of(pod: Object) -> Iterator[str]:
 
 
 def volume_claims_of(pod: Object) -> Iterator[str]:
-    """Yield the names of the persistent volume claims of a pod, those made for it included."""
+    """Yield the names of a pod's PersistentVolumeClaims, including those of ephemeral volumes."""
     for volume in (pod.get("spec") or {}).get("volumes") or ():
         yield from _named(volume.get("persistentVolumeClaim"), "claimName")
         if volume.get("ephemeral") is not None:
@@ -64,7 +62,7 @@ def volume_claims_of(pod: Object) -> Iterator[str]:
 
 
 def resource_claims_of(pod: Object) -> Iterator[str]:
-    """Yield the names of the resource claims of a pod, as far as they are known yet."""
+    """Yield the names of a pod's ResourceClaims, from its spec and its status."""
     for claim in (pod.get("spec") or {}).get("resourceClaims") or ():
         yield from _named(claim, "resourceClaimName")
     status = pod.get("status") or {}
@@ -74,7 +72,7 @@ def resource_claims_of(pod: Object) -> Iterator[str]:
 
 
 def token_audiences_of(pod: Object) -> Iterator[str]:
-    """Yield the audiences of the tokens that a pod's volumes ask for; "" is the API's own."""
+    """Yield the audiences of a pod's projected service account tokens; "" means the API server."""
     for volume in (pod.get("spec") or {}).get("volumes") or ():
         for projected in _projected(volume):
             token = projected.get("serviceAccountToken")
@@ -83,13 +81,13 @@ def token_audiences_of(pod: Object) -> Iterator[str]:
 
 
 def csi_drivers_of(pod: Object) -> Iterator[str]:
-    """Yield the names of the CSI drivers that a pod names for its own volumes."""
+    """Yield the driver names of a pod's inline CSI volumes."""
     for volume in (pod.get("spec") or {}).get("volumes") or ():
         yield from _named(volume.get("csi"), "driver")
 
 
 def secrets_of_volume(volume: Object) -> Iterator[tuple[str, str]]:
-    """Yield (namespace, name) of the secrets that mounting a PersistentVolume takes."""
+    """Yield (namespace, name) of each secret needed to mount a PersistentVolume."""
     spec = volume.get("spec") or {}
     claimed = (spec.get("claimRef") or {}).get("namespace", "")
     azure = spec.get("azureFile") or {}

@@ -9,21 +9,21 @@ _WITH_SPEC = frozenset(("", "ephemeralcontainers", "resize", "scale"))
 
 
 def defaulted(kind: Kind, obj: Object, subresource: str = "") -> Object:
-    """Return ``obj`` with what its kind fills in, where a spec is written.
+    """Return ``obj`` with defaults applied, unless the subresource cannot change the spec.
 
-    A namespace's name is a label of it whichever way it is written: policies select by that.
+    Namespaces are always defaulted, since policies select them by the label that holds their name.
     """
     whole = subresource in _WITH_SPEC or kind.group_resource == "namespaces"
     return apply_defaults(kind, obj) if whole else obj
 
 
 def created(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
-    """Return what creating ``obj`` stores, not admitted; raises ``StatusError`` 422."""
+    """Default, prepare and validate a new object, without admission; raises ``StatusError`` 422."""
     return admitted(kind, apply_defaults(kind, obj), uid=uid, timestamp=timestamp)
 
 
 def admitted(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
-    """Return what creating ``obj`` stores, its defaults filled in; raises as ``created`` does."""
+    """Set server fields on a new, already defaulted object and validate it; raises a 422."""
     metadata = {**obj["metadata"], "uid": uid, "creationTimestamp": timestamp}
     obj = prepare_for_create(kind, {**obj, "metadata": metadata})
     causes = validate_create(kind, obj)
@@ -33,15 +33,16 @@ def admitted(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
 
 
 def updated(kind: Kind, new: Object, old: Object, subresource: str, warnings: list[str]) -> Object:
-    """Return what updating ``old`` to ``new`` stores, its defaults filled in.
+    """Prepare and validate an update of ``old`` to ``new``, and return the object to store.
 
-    Raises ``StatusError`` 422.
+    ``new`` must already have its defaults. Raises ``StatusError`` 422.
     """
     new = prepare_for_update(kind, new, old, subresource)
     part = "" if subresource == "scale" else subresource
     causes = validate_update(kind, new, old, part, warnings)
     if causes and kind.definition is None and (current := normalized(kind, old)) != old:
-        # An earlier release stored ``old`` in another form: that changes no immutable field.
+        # An earlier release may have stored ``old`` in another form. Normalize both, so that this
+        # does not count as a change to an immutable field.
         causes = validate_update(kind, normalized(kind, new), current, part, [])
     if causes:
         raise errors.invalid(kind, old["metadata"]["name"], causes)

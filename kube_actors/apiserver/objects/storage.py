@@ -42,7 +42,7 @@ def split_key(key: bytes) -> tuple[str, str, str, str] | None:
     if len(parts) != 6 or parts[1] != "registry":
         return None
     _, _, group, plural, namespace, name = parts
-    # Interned, so that all caches of one process share the text.
+    # Intern the strings, so that all caches in one process share them.
     return (
         "" if group == "core" else group,
         plural,
@@ -57,7 +57,7 @@ def prefix_end(prefix: bytes) -> bytes:
 
 
 def encode_value(obj: Object) -> bytes:
-    """Return the bytes to store; ``obj`` keeps its resourceVersion, the bytes do not."""
+    """Encode an object for storage, omitting its resourceVersion; ``obj`` is not modified."""
     metadata: dict[str, Any] = dict(obj["metadata"])
     metadata.pop("resourceVersion", None)
     managed = metadata.pop("managedFields", None)
@@ -67,14 +67,15 @@ def encode_value(obj: Object) -> bytes:
     ordered = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": None, **obj}
     ordered["metadata"] = metadata
     if obj["kind"] == "ControllerRevision" and obj["apiVersion"] == "apps/v1" and "data" in obj:
-        # ``kubectl rollout undo`` tells by these bytes whether it is the present template.
+        # ``kubectl rollout undo`` compares these bytes with the current template, so use Go's
+        # encoding.
         ordered["data"] = orjson.Fragment(go_json(obj["data"]))
     option = orjson.OPT_APPEND_NEWLINE if short else 0
     return kept_json(ordered, option=option)
 
 
 def splice(value: bytes, revision: int) -> bytes:
-    """Return the object's JSON with its resourceVersion; 0 means that it was never stored."""
+    """Return a stored value's JSON with ``revision`` inserted as its resourceVersion, unless 0."""
     value = unpacked(value)
     if not revision:
         return value
@@ -83,7 +84,7 @@ def splice(value: bytes, revision: int) -> bytes:
 
 
 def decode_value(value: bytes, revision: int) -> Object:
-    """Return the stored object with its resourceVersion first among its metadata."""
+    """Decode a stored value, with ``revision`` as its resourceVersion unless it is 0."""
     obj: Object = orjson.loads(unpacked(value))
     if not revision:
         return obj

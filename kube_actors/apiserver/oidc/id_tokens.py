@@ -34,7 +34,7 @@ _log = logging.getLogger(__name__)
 Owner = tuple[str, tuple[str, ...], str]
 """A user's name, groups and uid."""
 Fetch = Callable[[str], Awaitable[Any]]
-"""Reads a JSON page by HTTPS; raises OSError or ValueError."""
+"""A function that fetches a JSON document over HTTPS; raises OSError or ValueError."""
 
 
 def fetch_by(certificate_authority: str) -> Fetch:
@@ -44,7 +44,7 @@ def fetch_by(certificate_authority: str) -> Fetch:
     def read(url: str) -> Any:
         with urllib.request.urlopen(url, timeout=_PATIENCE_S, context=context) as answer:
             if answer.url != url:
-                # On the way there it may have been anybody's, without TLS.
+                # Reject redirects: an intermediate hop may not have used TLS.
                 raise ValueError(f"{url} redirects to {answer.url}")
             return orjson.loads(answer.read(_PAGE_BYTES_MAX))
 
@@ -104,7 +104,7 @@ class IdTokens:
             return None
 
     def _verifies(self, token: str, key_id: str | None) -> bool:
-        """Check the signature against the known keys; a token without ``kid`` may be of any."""
+        """Check the signature against the cached keys; without a ``kid``, try all of them."""
         for key in self._keys:
             if not key_id or key_id == key.key_id:
                 with suppress(PyJWTError):
@@ -115,7 +115,8 @@ class IdTokens:
     async def _is_signed(self, token: str, key_id: str | None, now_s: float) -> bool:
         keys, verified = self._keys, self._verifies(token, key_id)
         if verified and self._lock.statistics().locked:
-            # Somebody asks already: an issuer that is slow keeps one user waiting, not all.
+            # A key refresh is in progress. Do not wait, so that a slow issuer delays only one
+            # request.
             return True
         async with self._lock:
             since_s = now_s - self._asked_s if self._asked_s is not None else _FRESH_S
@@ -134,7 +135,7 @@ class IdTokens:
                 raise ValueError("its keys are not served by HTTPS")
             found = list(_signing_keys(await self._fetch(page["jwks_uri"])))
         except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
-            # Those that are known stay good: a provider that is away locks nobody out.
+            # Keep the cached keys, so that a provider outage does not lock users out.
             _log.warning("the keys of %s cannot be read: %s", issuer.url, error)
             return
         self._keys = found

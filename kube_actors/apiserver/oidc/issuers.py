@@ -17,8 +17,9 @@ from kube_actors.serialization import Malformed, StrictConverter, shown
 
 @attrs.frozen(kw_only=True)
 class Issuer:
-    """An issuer. ``url`` is its tokens' ``iss``; ``certificate_authority`` is PEM, "" the
-    system's.
+    """An OIDC issuer; ``url`` must match its tokens' ``iss`` claim.
+
+    ``certificate_authority`` is PEM, or "" for the system's CAs.
     """
 
     url: str
@@ -80,7 +81,7 @@ _FILES = StrictConverter(camel=True, spelled={"discovery_url": "discoveryURL"})
 
 
 def load_issuers(path: Path) -> tuple[TokenIssuer, ...]:
-    """Read a file; raises InvalidConfiguration naming it and the place in it."""
+    """Load the issuers from a file; raises InvalidConfiguration with the file and field path."""
     return load_configuration(path, _issuers)
 
 

@@ -59,10 +59,11 @@ def negotiate(
     tabular: bool = True,
     many: bool = False,
 ) -> Output:
-    """Read an Accept header; raises ``StatusError`` 406, or 400 for rows that hold what is unknown.
+    """Choose the output format from an Accept header and ``includeObject``.
 
-    ``binary`` says whether objects of the kind have a protobuf, ``tabular`` whether they have
-    tables, ``many`` whether the answer is a list. Only a watch can bring stored bytes.
+    ``binary``: the kind supports protobuf. ``tabular``: it supports Tables. ``many``: the response
+    is a list. The ``stored`` style is available only to watches. Raises ``StatusError`` 406, or 400
+    for an invalid ``include``.
     """
     if watching and accept == messages.STORED:
         return Output("stored")
@@ -92,7 +93,7 @@ def negotiate(
 
 
 def _style(parameters: Mapping[str, str]) -> str | None:
-    """Return what objects are turned into, None for what is not known."""
+    """Return the output style that an Accept clause's parameters select, or None if unknown."""
     if not parameters.keys() & {"as", "g", "v"}:
         return "object"
     known = parameters.get("g") == "meta.k8s.io" and parameters.get("v") in _META_VERSIONS
@@ -106,9 +107,9 @@ def form(
     now: Callable[[], float],
     conversion: Conversion | None = None,
 ) -> Form:
-    """Return how single objects of ``kind``, stored as ``storage``, are shown.
+    """Return the ``Form`` that encodes single objects of ``kind``, stored as ``storage``.
 
-    A watch's form lives long: ages in its tables are told by ``now`` as each event is shown.
+    A watch keeps its form for a long time, so Table ages are computed from ``now`` for each event.
     """
     if conversion is not None:
         return _custom_form(output, kind, now, conversion)
@@ -126,7 +127,7 @@ def form(
 
 
 def binary_form(made: Form) -> Form:
-    """Return a form in protobuf, whose bytes are made once for all who watch alike, too."""
+    """Return the protobuf variant of a ``Form``; watchers share its encoded bytes as well."""
 
     def encode(value: bytes, revision: int) -> bytes:
         return protobuf.encode(orjson.loads(made.encode(value, revision)))
@@ -191,7 +192,7 @@ def table(
     now_s: float,
     printer: Printer | None = None,
 ) -> Object:
-    """Return a ``meta.k8s.io`` Table whose rows hold what ``include`` asks."""
+    """Return a ``meta.k8s.io`` Table; ``output.include`` selects the object data in each row."""
     made = to_table(kind, objects, now_s, include_object=output.include, printer=printer)
     if output.version != "v1":
         made["apiVersion"] = f"meta.k8s.io/{output.version}"
@@ -203,7 +204,7 @@ def table(
 def table_of_one(
     output: Output, kind: Kind, obj: Object, now_s: float, printer: Printer | None = None
 ) -> Object:
-    """Return the Table of an object, whose version is the table's."""
+    """Return a one-row Table for an object, with the object's resourceVersion."""
     made = table(output, kind, [obj], now_s, printer)
     if version := obj["metadata"].get("resourceVersion"):
         made["metadata"] = {"resourceVersion": version}
@@ -211,7 +212,7 @@ def table_of_one(
 
 
 def encode(media: str, body: bytes) -> tuple[bytes, str]:
-    """Return ``body`` (JSON) in a syntax, and which it is: what has no protobuf stays JSON."""
+    """Convert a JSON body to ``media`` and return (body, media type); falls back to JSON."""
     if media == YAML:
         return dump_yaml(orjson.loads(body)).encode(), YAML
     if media == PROTOBUF:

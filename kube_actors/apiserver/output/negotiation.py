@@ -24,14 +24,14 @@ class Clause:
     parameters: Mapping[str, str]
 
     def allows(self, media: str) -> bool:
-        """Say whether this is a choice of ``media``."""
+        """Check whether this clause matches ``media``, exactly or by wildcard."""
         main, _, sub = self.media.partition("/")
         return self.media in (media, "*/*") or (sub == "*" and media.startswith(f"{main}/"))
 
 
 @lru_cache(maxsize=256)
 def parse_accept(header: str) -> tuple[Clause, ...]:
-    """Return a client's choices, its favourite first; what cannot be read is left out."""
+    """Parse an Accept header into clauses, most preferred first; malformed ones are skipped."""
     found: list[tuple[float, bool, bool, Clause]] = []
     for text in header.split(","):
         media, *rest = (part.strip() for part in text.split(";"))
@@ -54,9 +54,9 @@ def _number(text: str) -> float:
 
 
 def choose(header: str, serves: Callable[[str, Mapping[str, str]], bool]) -> tuple[str, Clause]:
-    """Return the best type, and the clause that asks for it; ("", _) if there is none.
+    """Return the best media type and the clause that matched it; the type is "" if none does.
 
-    ``serves`` says whether a type can be had with a clause's parameters.
+    ``serves`` checks whether a type is available with a clause's parameters.
     """
     for clause in parse_accept(header) if header else (_ANY,):
         for media in OFFERED:

@@ -9,10 +9,11 @@ _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 
 
 def recorded(texts: Iterable[str]) -> tuple[str, ...]:
-    """Return the warnings that are sent, by the rules of kube-apiserver's recorder.
+    """Return the warnings to send, following kube-apiserver's warning recorder.
 
-    None is empty, has control characters or comes twice. Once all exceed ``WARNINGS_CHARS_MAX``,
-    each is cut to ``WARNING_CHARS_MAX``, and what comes after those fill the limit is left out.
+    Empty and duplicate warnings, and those with control characters, are dropped. Once the total
+    exceeds ``WARNINGS_CHARS_MAX``, each is cut to ``WARNING_CHARS_MAX``; if they still fill the
+    limit, later ones are dropped.
     """
     kept: list[str] = []
     written, cutting = 0, False

@@ -14,7 +14,7 @@ FIXED_SIZES = {1: 8, 5: 4}
 
 
 def check_values(name: str, data: bytes) -> None:
-    """Raise ``StatusError`` 413 if a message has too many fields; one that is broken passes."""
+    """Raise ``StatusError`` 413 if a message has too many values; malformed data passes."""
     if len(data) <= NODES_MAX:
         return
     count = 0
@@ -44,7 +44,7 @@ _TEXT: Type = ["s"]
 
 
 def field_types(kind: Type) -> dict[int, Type]:
-    """Return the types of what is in a value, by number; {} for what is no message."""
+    """Return a message type's field types by field number, or {} for a non-message type."""
     code = kind[0]
     if code == "r":
         return field_types(kind[1])
@@ -58,7 +58,7 @@ def field_types(kind: Type) -> dict[int, Type]:
 
 
 def read_varint(data: memoryview, at: int) -> tuple[int, int]:
-    """Return a number and where it ends, which is the end of the data if it is cut short."""
+    """Return the varint at ``at`` and its end offset, or ``(0, len(data))`` if it is truncated."""
     result = shift = 0
     while at < len(data) and shift < 70:
         byte = data[at]

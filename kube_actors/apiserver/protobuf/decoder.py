@@ -1,7 +1,7 @@
-"""Protobuf bytes into the JSON tree that Go would have written for the same object. Pure.
+"""Decode protobuf into the JSON tree that Go would produce for the same object. Pure.
 
-Unknown fields are skipped; zeros that Go's JSON would omit are omitted. What is to be done with a
-type's fields is looked up once for each type.
+Unknown fields are skipped, and zero values are omitted where Go's JSON omits them. Field converters
+are cached per message type.
 """
 
 import base64
@@ -31,9 +31,9 @@ Read = Callable[[Any], Any]
 
 
 def decode(data: bytes) -> dict[str, Any]:
-    """Return the object in an envelope.
+    """Decode an object from a Kubernetes protobuf envelope.
 
-    Raises ``MalformedProtobuf``, or ``StatusError`` 413 for more values than a body may hold.
+    Raises ``MalformedProtobuf``, or ``StatusError`` 413 if the body has too many values.
     """
     if not data.startswith(MAGIC):
         raise MalformedProtobuf("the body does not begin with the protobuf envelope")
@@ -55,7 +55,7 @@ def _parse_object(name: str, data: bytes) -> Any:
 
 
 def _parse(name: str, data: bytes) -> Any:
-    # The library is slow to import, and many clusters never hear of protobuf.
+    # Import lazily: the library is slow to load, and many clusters never use protobuf.
     from google.protobuf.message import DecodeError
 
     from kube_actors.apiserver.protobuf.messages import message_class
@@ -74,7 +74,7 @@ def _tree(name: str, message: "Message") -> dict[str, Any]:
         found = value if read is None else read(value)
         if not json_name:
             result.update(found)
-        # An empty struct is not zero to Go's JSON, an empty string, number or false is.
+        # Go's omitempty drops an empty string, 0 and false, but keeps an empty struct.
         elif found is not None and (found or not drops_zero or isinstance(found, dict)):
             result[json_name] = found
     return result
@@ -89,7 +89,7 @@ def _readers(name: str) -> dict[int, tuple[str, bool, Read | None]]:
 
 
 def _reader(kind: Type) -> Read | None:
-    """Return what makes JSON of a value, None if it is what JSON has."""
+    """Return the function that converts a value of this type to JSON, or None if none is needed."""
     code = kind[0]
     if code == "m":
         return partial(_tree, kind[1])
@@ -110,14 +110,14 @@ def _repeated(read: Read | None) -> Read:
 
 
 def _map(read: Read | None) -> Read:
-    # A map has no order that two processes would agree on.
+    # Sort the keys: protobuf map order differs between processes.
     if read is None:
         return lambda value: dict(sorted(value.items()))
     return lambda value: {str(key): read(value[key]) for key in sorted(value)}
 
 
 def _union(readers: dict[int, Read | None], kinds: list[Any]) -> Read:
-    """Return a schema, if there is one, else what else is there: a list, or a flag."""
+    """Return the reader for a union type, which prefers the schema over the list or boolean."""
     empty: Any = False if ["b"] in [kind for _, kind in kinds] else []
     order = sorted(kinds, key=lambda row: row[1][0] != "m")
 
@@ -143,7 +143,7 @@ def _micro_time(value: Any) -> str | None:
 
 
 def _moment(value: Any) -> datetime | None:
-    """Return the whole second of a time, None for one that was never set."""
+    """Return a protobuf time truncated to seconds, or None if it is unset."""
     if not value.ListFields():
         return None
     try:

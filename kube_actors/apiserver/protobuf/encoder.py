@@ -1,8 +1,8 @@
-"""JSON trees of built-in kinds into protobuf. Pure.
+"""Encode the JSON trees of built-in kinds as protobuf. Pure.
 
-Whatever stands in the tree is written, zeros too: Go reads the same object from it. Fields that
-protobuf does not know, as ``kind`` within an object, are left out. What is to be done with a type's
-fields is looked up once for each type.
+Every field in the tree is written, including zero values, so that Go decodes the same object.
+Fields without a protobuf number, such as ``kind`` within an object, are omitted. Field converters
+are cached per message type.
 """
 
 import base64
@@ -25,23 +25,23 @@ from kube_actors.apiserver.protobuf.types import (
 
 Write = Callable[[Any], Any]
 _RAW_TAG = 2 << 3 | 2
-"""The envelope's second field, whose length follows as a varint."""
+"""The wire tag of the envelope's ``raw`` field (2); its length follows as a varint."""
 
 
 def encode(obj: dict[str, Any]) -> bytes:
-    """Return an object, or a list, in its envelope; raises ``MalformedProtobuf``."""
-    # Only APIVersions does not say its version, in JSON.
+    """Encode an object or list in a Kubernetes protobuf envelope; raises ``MalformedProtobuf``."""
+    # APIVersions is the only kind whose JSON has no apiVersion.
     obj = {"apiVersion": "v1", **obj}
     return envelope(obj["apiVersion"], obj["kind"], message(obj))
 
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
-    """Return a body that says what ``raw``, a message, is."""
+    """Wrap the encoded message ``raw`` in an envelope that names its apiVersion and kind."""
     return envelope_head(api_version, kind, len(raw)) + raw
 
 
 def envelope_head(api_version: str, kind: str, size: int) -> bytes:
-    """Return what comes before a message of ``size`` bytes in its ``envelope``."""
+    """Return the envelope bytes that precede a message of ``size`` bytes."""
     head = bytearray(MAGIC + _serialize(ENVELOPE, {"f1": {"f1": api_version, "f2": kind}}))
     head.append(_RAW_TAG)
     while size > 0x7F:
@@ -51,10 +51,10 @@ def envelope_head(api_version: str, kind: str, size: int) -> bytes:
 
 
 def message(obj: dict[str, Any]) -> bytes:
-    """Return an object's message alone.
+    """Encode an object as a protobuf message, without the envelope.
 
-    Messages of one type that follow each other are one, with the elements of all their lists.
-    Raises ``MalformedProtobuf`` for a kind that has no protobuf.
+    Concatenated messages of one type decode as a single message with their lists joined. Raises
+    ``MalformedProtobuf`` for a kind without protobuf support.
     """
     name = type_name(obj["apiVersion"], obj["kind"])
     if name is None:
@@ -64,25 +64,25 @@ def message(obj: dict[str, Any]) -> bytes:
 
 
 def encode_openapi(document: dict[str, Any]) -> bytes:
-    """Return an OpenAPI v2 document as Go's clients read it, without an envelope."""
+    """Encode an OpenAPI v2 document as protobuf for Go clients, without an envelope."""
     return _serialize(openapi.DOCUMENT, _values(openapi.DOCUMENT, openapi.shaped(document)))
 
 
 def watch_frame(event: str, body: bytes) -> bytes:
-    """Return a ``WatchEvent`` about an enveloped object, behind its length in four bytes."""
+    """Encode a ``WatchEvent`` for an enveloped object, prefixed with its 4-byte length."""
     told = _serialize(EVENT, {"f1": event, "f2": {"f1": body}})
     return len(told).to_bytes(4, "big") + told
 
 
 def _serialize(name: str, values: dict[str, Any]) -> bytes:
-    # The library is slow to import, and many clusters never hear of protobuf.
+    # Import lazily: the library is slow to load, and many clusters never use protobuf.
     from kube_actors.apiserver.protobuf.messages import message_class
 
     return message_class(name)(**values).SerializeToString(deterministic=True)
 
 
 def _values(name: str, tree: dict[str, Any]) -> dict[str, Any]:
-    """Return a message's fields by the names that they have in its class."""
+    """Convert a JSON tree to the keyword arguments (f1, f2, ...) of its message class."""
     writers, inlined = _writers(name)
     found: dict[str, Any] = {}
     for key, value in tree.items():
@@ -100,7 +100,7 @@ def _values(name: str, tree: dict[str, Any]) -> dict[str, Any]:
 def _writers(
     name: str,
 ) -> tuple[dict[str, tuple[str, Write | None]], list[tuple[str, frozenset[str], str]]]:
-    """Return what to do with a type's fields, and the types that are inlined in it."""
+    """Return a type's field converters by JSON name, and the types inlined in it."""
     rows = fields()[name].items()
     writers = {key: (f"f{number}", _writer(kind)) for number, (key, _, kind) in rows if key}
     inlined = [
@@ -118,7 +118,7 @@ def _names(name: str) -> frozenset[str]:
 
 
 def _writer(kind: Type) -> Write | None:
-    """Return what makes a message's value of one in JSON, None if it is the same."""
+    """Return the function that converts a JSON value to this type, or None if none is needed."""
     code = kind[0]
     if code == "m":
         return partial(_values, kind[1])
@@ -143,7 +143,7 @@ def _map(write: Write | None) -> Write | None:
 
 
 def _union(choices: list[Any]) -> Write:
-    """Return what writes a value that is a flag, a schema or a list: the JSON says which."""
+    """Return the writer for a union of boolean, schema or list, chosen by the JSON value's type."""
     kinds = {"b": bool, "m": dict, "r": list}
     writers = {kinds[kind[0]]: (f"f{number}", _writer(kind)) for number, kind in choices}
 
@@ -151,7 +151,7 @@ def _union(choices: list[Any]) -> Write:
         field, one = writers[type(value)]
         found = {field: value if one is None else one(value)}
         if bool in writers and isinstance(value, dict):
-            # A schema beside a flag says that something is allowed.
+            # In a schema-or-boolean union, a schema also sets the boolean ("allowed") to true.
             found[writers[bool][0]] = True
         return found
 

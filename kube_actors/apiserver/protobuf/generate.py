@@ -91,8 +91,10 @@ class _Reader:
         self.imports.setdefault(package, {}).update(imports)
 
     def resolve(self, go_type: str, package: str) -> list[Any]:
-        """Return [code, ...]: a scalar, ["m", name], ["r", of], ["k", key, value], or of JSON that
-        may be of several types ["u", [number, type], ...].
+        """Return the type descriptor of a Go type.
+
+        It is [code] for a scalar, ["m", name] for a message, ["r", item] for a list, ["w", item]
+        for a wrapped list, ["k", key, value] for a map, or ["u", [number, type], ...] for a union.
         """
         if go_type in _SCALARS:
             return [_SCALARS[go_type]]
@@ -113,7 +115,7 @@ class _Reader:
         if full in self.named:
             underlying, home = self.named[full]
             inner = self.resolve(underlying, home)
-            # A named slice is a message of its own with one repeated field.
+            # A named slice type becomes a wrapper message with one repeated field.
             return ["w", inner[1]] if inner[0] == "r" else inner
         return ["m", full]
 
@@ -137,7 +139,7 @@ def _fields(reader: _Reader, struct: str) -> list[list[Any]]:
 
 
 def main() -> None:
-    """Write the table from checkouts side by side."""
+    """Generate ``fields.json.gz`` from the Go module checkouts in the given directory."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("directory", type=pathlib.Path)
     reader = _Reader()
@@ -146,7 +148,7 @@ def main() -> None:
     data = {}
     for struct in sorted(reader.structs):
         rows = _fields(reader, struct)
-        # One that is empty in Go is a message, one whose fields have no numbers is none.
+        # Keep empty structs as messages; skip structs whose fields have no protobuf numbers.
         if rows or not reader.structs[struct]:
             data[struct.removeprefix("k8s.io/")] = rows
     target = pathlib.Path(__file__).with_name("fields.json.gz")

@@ -9,11 +9,11 @@ from kube_actors.apiserver.protobuf.counting import FIXED_SIZES, field_types, re
 from kube_actors.apiserver.protobuf.types import Type
 
 _DEPTH_MAX = 100
-"""The protobuf library parses no deeper."""
+"""The protobuf library's nesting limit."""
 
 
 def with_valid_strings(kind: Type, data: memoryview, depth: int = 0) -> bytes:
-    """Return an encoded value with U+FFFD for each invalid byte; other damage stays as it is."""
+    """Replace invalid UTF-8 in an encoded value's strings with U+FFFD; other errors remain."""
     if kind in (["s"], ["r", ["s"]]):
         return valid_utf8(bytes(data)).encode()
     known = field_types(kind)

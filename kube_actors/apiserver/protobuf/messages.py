@@ -1,8 +1,8 @@
-"""The classes of Google's protobuf for Kubernetes' messages, made from the table of fields.
+"""Protobuf message classes for the Kubernetes types, built at run time from the field table.
 
-They are made, and that library is read, when the first body in protobuf comes or is asked for.
-What Go marshals in its own way has a message of its own here: times, quantities, raw JSON, lists
-that are types, and JSON that may be of several types.
+The classes are built, and Google's library is imported, on the first protobuf request or response.
+Types with custom Go marshalling get dedicated messages: times, quantities, raw JSON, named list
+types, and unions.
 """
 
 from functools import cache
@@ -36,18 +36,18 @@ _OWN: dict[str, tuple[str, ...]] = {
     "I": ("i", "i", "s"),
     "J": ("y",),
 }
-"""The fields of those messages that are of one shape, by the code of their type, from 1 on."""
+"""Scalar field types (numbered from 1) of Time, MicroTime, Quantity, IntOrString and raw JSON."""
 
 
 @cache
 def message_class(name: str) -> type[Message]:
-    """Return the class of a type in ``fields``; its fields are called f1, f2 …"""
+    """Return the message class for a type name in ``fields``; its fields are named f1, f2, ..."""
     return GetMessageClass(_pool().FindMessageTypeByName(f"{_FILE}.{_plain(name)}"))
 
 
 @cache
 def _pool() -> DescriptorPool:
-    # Of this edition are presence, so that zeros are written, and strings that must be UTF-8.
+    # Edition 2023 tracks field presence, so zero values are written, and requires UTF-8 strings.
     file = FileDescriptorProto(name=_FILE, package=_FILE, syntax="editions")
     file.edition = Edition.EDITION_2023
     for code, scalars in _OWN.items():
@@ -68,7 +68,7 @@ def _plain(name: str) -> str:
 
 
 def _add(message: DescriptorProto, number: int, kind: Type, within: str = "") -> None:
-    """Add a field; what needs a message of its own has it within this one."""
+    """Add a field to a message descriptor, with a nested message type if the field needs one."""
     code, repeated = kind[0], kind[0] in ("k", "r")
     if code == "r":
         kind = kind[1]
@@ -91,7 +91,7 @@ def _add(message: DescriptorProto, number: int, kind: Type, within: str = "") ->
 
 
 def _nested(message: DescriptorProto, number: int, kind: Type, here: str) -> str:
-    """Add the message of one field's value, and return its name."""
+    """Add the nested message type for a map, wrapped list or union field; return its name."""
     if kind[0] == "k":
         own = message.nested_type.add(name=f"F{number}Entry")
         own.options.map_entry = True

@@ -1,7 +1,7 @@
-"""OpenAPI v2 in protobuf, as old Go clients ask for it: gnostic's messages, of those fields that
-our document has. Pure.
+"""Protobuf schema for OpenAPI v2, the format that old Go clients request. Pure.
 
-Format: ``openapiv2/OpenAPIv2.proto`` of github.com/google/gnostic-models.
+It is the subset of gnostic's messages that our document uses: ``openapiv2/OpenAPIv2.proto`` in
+github.com/google/gnostic-models.
 """
 
 from collections.abc import Mapping
@@ -112,11 +112,11 @@ TYPES = {
     f"openapi.{name}": {number: (field, True, kind) for number, (field, kind) in rows.items()}
     for name, rows in _MESSAGES.items()
 }
-"""The messages as ``types.fields`` has those of Kubernetes."""
+"""The OpenAPI messages, in the same format that ``types.fields`` uses for Kubernetes types."""
 
 
 def shaped(document: Tree) -> Tree:
-    """Return a document with its JSON's short cuts written out, as the messages have them."""
+    """Restructure an OpenAPI JSON document to match the nesting of the protobuf messages."""
     paths = {
         path: {
             key: _parameters(told) if key == "parameters" else _operation(told)
@@ -173,7 +173,7 @@ def _schema(told: Tree) -> Tree:
 
 
 def _extended(told: Tree) -> Tree:
-    """Return what was told with its extensions put together."""
+    """Return a copy with all ``x-`` vendor extensions collected under the key ``x-``."""
     found = {key: value for key, value in told.items() if not key.startswith("x-")}
     if len(found) < len(told):
         found["x-"] = {key: _any(told[key]) for key in told if key not in found}
@@ -181,5 +181,5 @@ def _extended(told: Tree) -> Tree:
 
 
 def _any(value: Any) -> Tree:
-    # JSON is YAML.
+    # JSON is valid YAML.
     return {"yaml": orjson.dumps(value).decode()}

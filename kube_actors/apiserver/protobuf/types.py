@@ -1,4 +1,4 @@
-"""Which fields the built-in types have in protobuf: their numbers, names in JSON and types."""
+"""Protobuf field table for the built-in types: field numbers, JSON names and types."""
 
 import gzip
 from functools import cache
@@ -10,15 +10,15 @@ import orjson
 from kube_actors.apiserver.protobuf import openapi
 
 Type = list[Any]
-"""A code and what it needs, as ``generate.py`` writes them."""
+"""A type descriptor: a one-letter code and its arguments, as written by ``generate.py``."""
 Fields = dict[int, tuple[str, bool, Type]]
-"""The JSON name, whether a zero is omitted there, and the type, by number."""
+"""A message's fields by number: (JSON name, whether JSON omits a zero value, type)."""
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 MAGIC = b"k8s\x00"
-"""What every body begins with; ``runtime.Unknown`` follows, which names the kind."""
+"""The prefix of every protobuf body; a ``runtime.Unknown`` envelope follows it."""
 ENVELOPE, EVENT = "Unknown", "WatchEvent"
-"""``runtime.Unknown`` and ``meta/v1.WatchEvent``, which are no types of the API."""
+"""Message names of the wrappers ``runtime.Unknown`` and ``meta/v1.WatchEvent``."""
 _OUTER: dict[str, Fields] = {
     "TypeMeta": {1: ("apiVersion", True, ["s"]), 2: ("kind", True, ["s"])},
     ENVELOPE: {1: ("typeMeta", True, ["m", "TypeMeta"]), 2: ("raw", True, ["y"])},
@@ -31,7 +31,7 @@ _PACKAGES = {
     "apiextensions": "apiextensions-apiserver/pkg/apis/apiextensions",
     "apiregistration": "kube-aggregator/pkg/apis/apiregistration",
 }
-"""Where a group's types come from, if not from ``api`` and the first label of its name."""
+"""Go packages of the groups whose types are not in ``api/<first label of the group name>``."""
 
 
 class MalformedProtobuf(ValueError):
@@ -52,7 +52,7 @@ def fields() -> dict[str, Fields]:
 
 @cache
 def type_name(api_version: str, kind: str) -> str | None:
-    """Return what a kind is called in ``fields``, None if it has no protobuf."""
+    """Return a kind's message name in ``fields``, or None if it has no protobuf encoding."""
     group, _, version = api_version.rpartition("/")
     package = group.split(".")[0]
     name = f"{_PACKAGES.get(package, f'api/{package}')}/{version}.{kind}"

@@ -25,9 +25,9 @@ _BINDING = Kind(
 
 
 async def bind(call: Call) -> ApiServerResponse:
-    """Give the pod its node; raises ``StatusError`` 400, 404 or 409.
+    """Bind a pod to a node; raises ``StatusError`` 400, 404 or 409.
 
-    A Binding that is posted by itself names the pod, and is admitted as what it is.
+    A POST to ``bindings`` takes the pod's name from the body, and is admitted as that resource.
     """
     body = decode_part(call.request, _BINDING, call.warnings)
     check_namespace(call, body)
@@ -45,7 +45,7 @@ async def bind(call: Call) -> ApiServerResponse:
     if target.get("kind") not in (None, "", "Node"):
         cause = Cause.not_supported("target.kind", target["kind"], ("Node", "<empty>"))
         raise errors.invalid(_BINDING, name, [cause])
-    # They become the pod's.
+    # Validate the labels and annotations, since they are copied to the pod.
     causes = [*metadata_labels(metadata.get("labels") or {}, "metadata.labels")]
     causes += metadata_annotations(metadata.get("annotations") or {}, "metadata.annotations")
     if causes:

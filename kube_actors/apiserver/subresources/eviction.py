@@ -45,7 +45,7 @@ _DISRUPTED_MAX = 2000
 
 
 async def evict(call: Call) -> ApiServerResponse:
-    """Answer 201 when the pod goes; raises ``StatusError`` 404, 409, 429 or 500."""
+    """Evict a pod and respond 201; raises ``StatusError`` 404, 409, 429 or 500."""
     body = decode_part(call.request, _EVICTION, call.warnings)
     check_namespace(call, body)
     body = await changed_as_sent(call, _EVICTION, body)
@@ -62,7 +62,7 @@ async def evict(call: Call) -> ApiServerResponse:
             await _delete(call, options if _is_over(pod) else _as_seen(options, pod))
             break
         except StatusError as error:
-            # It has changed since it was looked at: perhaps it serves now.
+            # The pod changed since it was read, and may be running now: check it again.
             if error.code != 409 or options.resource_version or attempt == _ATTEMPTS - 1:
                 raise
     return call.answer_body(success_response(code=201).body, 201)
@@ -113,7 +113,7 @@ async def _delete(call: Call, options: DeleteOptions) -> None:
 
 
 async def _disrupt(call: Call, pod: Object, options: DeleteOptions) -> None:
-    """Delete a pod that runs, if its budget has something left."""
+    """Delete a running pod if its PodDisruptionBudget, if any, allows a disruption."""
     budgets = call.server.cache.resource("policy", "poddisruptionbudgets")
     labels = pod["metadata"].get("labels") or {}
     found = [
@@ -152,7 +152,7 @@ def _selects(budget: Object, labels: Any) -> bool:
 
 
 def _spares(budget: Object, pod: Object) -> bool:
-    """Tell whether a pod that is not ready may go without costing the budget anything."""
+    """Check whether a pod is unready and may be evicted without using up a disruption."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     if any(one.get("type") == "Ready" and one.get("status") == "True" for one in conditions):
         return False

@@ -25,7 +25,7 @@ def kubelet_of(name: str, pod: Object) -> str:
 
 
 def container_of(name: str, pod: Object, wanted: str) -> str:
-    """Return the container that is meant, "" meaning the only one; raises ``StatusError`` 400."""
+    """Validate the container name, defaulting to the only container; raises ``StatusError`` 400."""
     spec = pod.get("spec") or {}
     names = [each["name"] for each in spec.get("containers") or ()]
     initial = [each["name"] for each in spec.get("initContainers") or ()]
@@ -43,7 +43,7 @@ def container_of(name: str, pod: Object, wanted: str) -> str:
 
 
 def refusal(kubelet: str, error: ActorError, what: str) -> errors.StatusError:
-    """Return what the client is told when ``what`` failed at the kubelet, or on the way there."""
+    """Convert a kubelet or network error during the action ``what`` into a ``StatusError``."""
     if isinstance(error, KubeletRefused):
         if error.reason == "NotFound":
             return errors.StatusError(404, "NotFound", error.text, {})

@@ -67,12 +67,12 @@ class _Place:
 
 
 async def proxy(call: Call) -> ApiServerResponse | ProxyResponse:
-    """Pass a request on; raises ``StatusError`` 400, 403, 404 or 503."""
+    """Proxy a request to a pod, service or node; raises ``StatusError`` 400, 403, 404 or 503."""
     head, _, path = call.request.path.partition(f"/{call.name}/proxy")
     await connected(call, _options(call.kind), {"path": path} if path else {})
     scheme, name, port = _parts(call)
     if not path and call.request.method in ("GET", "HEAD") and not is_websocket(call.request):
-        # Relative links of the page would lead elsewhere.
+        # Redirect to add a trailing slash, so that the page's relative links resolve correctly.
         query = call.request.query.text()
         there = f"{call.request.path}/" + (f"?{query}" if query else "")
         return ApiServerResponse(
@@ -136,12 +136,12 @@ def _of_pod(call: Call, pod: Object, port: str) -> _Place:
 
 
 def _belongs(address: str, node: Object) -> bool:
-    """Say whether an address is a node's own or one that it gives to its pods."""
+    """Check whether an address is the node's own or in its pod CIDR."""
     if address in _addresses(node):
         return True
     try:
         if CNI_LABEL in (node["metadata"].get("labels") or ()):
-            # Only the engine knows its range: all that is left is kube-apiserver's own check.
+            # Only the container engine knows the pod CIDR, so apply just kube-apiserver's check.
             ip = ipaddress.ip_address(address)
             ip = getattr(ip, "ipv4_mapped", None) or ip
             return not (ip.is_loopback or ip.is_link_local or ip.is_multicast or ip.is_unspecified)
@@ -190,7 +190,7 @@ def _simulated(name: str) -> errors.StatusError:
 
 
 async def _ask_kubelet(call: Call, node: str, path: str) -> ApiServerResponse:
-    """Answer for a kubelet, which has no HTTP of its own."""
+    """Serve a kubelet's /pods, /healthz or /metrics by actor message: it has no HTTP server."""
     lists = path in ("/pods", "/pods/")
     if not lists and path not in ("/healthz", "/metrics"):
         raise errors.StatusError(404, "NotFound", f"a kubelet here does not serve {path}", None)
@@ -260,7 +260,9 @@ async def _page(
     pieces: AsyncIterator[bytes],
     where: tuple[bytes, bytes],
 ) -> tuple[_Headers, bytes]:
-    """Return HTML with rewritten links, or its unchanged beginning; raises
+    """Read an HTML response and rewrite its links; return the new headers and body.
+
+    If it is too long or cannot be rewritten, return the bytes read so far unchanged. Raises
     ``BackendUnreachable``.
     """
     read = bytearray()

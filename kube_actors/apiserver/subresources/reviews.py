@@ -23,7 +23,7 @@ Handler = Callable[[Call], Awaitable[AnyAnswer]]
 
 
 def find_review(kind: Kind) -> Handler | None:
-    """Return what answers ``kind`` if it is a review."""
+    """Return the handler for a review kind, or None for any other kind."""
     if kind.group not in ("authorization.k8s.io", "authentication.k8s.io"):
         return None
     judge = _JUDGES.get(kind.plural)
@@ -75,7 +75,7 @@ def _access(call: Call, user: User, obj: Object) -> dict[str, Any]:
 
 
 def _unread(attributes: Object) -> Iterator[str]:
-    """Name the selectors that are not understood."""
+    """Yield an error message for each selector that cannot be parsed."""
     for key, parse in _PARSERS.items():
         selector = attributes.get(key) or {}
         operators = {each.get("operator") for each in selector.get("requirements", ())}
@@ -89,7 +89,7 @@ def _unread(attributes: Object) -> Iterator[str]:
 
 
 def _fields(selector: Object) -> FieldSelector:
-    """Return what is selected; what is not understood selects all, which asks for more."""
+    """Parse a review's field selector; ignoring invalid parts only makes the check stricter."""
     if selector.get("rawSelector"):
         with contextlib.suppress(errors.StatusError):
             return parse_field_selector(selector["rawSelector"])
@@ -157,7 +157,7 @@ def _self_subject(call: Call, obj: Object) -> dict[str, Any]:
 
 
 def user_info(user: User) -> dict[str, Any]:
-    """Return a user as authentication/v1's UserInfo, what is empty left out."""
+    """Return a user as an authentication/v1 UserInfo, omitting empty fields."""
     info: dict[str, Any] = {"username": user.name}
     if user.uid:
         info["uid"] = user.uid

@@ -52,7 +52,7 @@ def scale_of(kind: Kind, obj: Object) -> Object:
 
 
 def _counts(kind: Kind, obj: Object) -> tuple[int | None, int, str]:
-    """Return how many are wanted (None: it is not said) and there, and the selector's text."""
+    """Return the desired replicas (None if unset), the current replicas and the selector string."""
     paths = kind.custom.scale if kind.custom else None
     if paths is not None:
         selector = at_path(obj, paths.selector) if paths.selector else ""
@@ -67,12 +67,12 @@ def _counts(kind: Kind, obj: Object) -> tuple[int | None, int, str]:
 
 
 def _scaled(kind: Kind, obj: Object, replicas: int) -> Object:
-    """Return the workload with another number of wanted replicas."""
+    """Return a copy of the workload with the desired replica count replaced."""
     return _replaced(obj, _path(kind), replicas)
 
 
 def _path(kind: Kind) -> tuple[str, ...]:
-    """Return where a workload says how many replicas it wants."""
+    """Return the field path of a workload's desired replica count."""
     paths = kind.custom.scale if kind.custom else None
     return paths.spec if paths else REPLICAS
 
@@ -84,7 +84,7 @@ def _replaced(obj: Object, path: tuple[str, ...], value: int) -> Object:
 
 
 async def get_scale(call: Call) -> ApiServerResponse:
-    """GET scale: read as fresh as a get of the workload. Raises StatusError 404."""
+    """Handle GET scale, with the same consistency as a get; raises ``StatusError`` 404."""
     call.warnings.extend(await catch_up(call.server, ""))
     entry = call.server.cached(call.kind).get(call.namespace, call.name)
     if entry is None:
@@ -105,15 +105,13 @@ def _answer(call: Call, obj: Object) -> ApiServerResponse:
 
 
 async def update_scale(call: Call) -> ApiServerResponse:
-    """PUT scale: only ``spec.replicas`` of the workload changes, guarded by a resourceVersion if
-    one is given.
-    """
+    """Handle PUT scale: change only the replica count, checking the resourceVersion if given."""
     body = decode_part(call.request, SCALE, call.warnings)
     return await _change(call, lambda scale: body)
 
 
 async def patch_scale(call: Call) -> ApiServerResponse:
-    """PATCH scale: the patch is applied to the Scale. Raises StatusError 415 for other types."""
+    """Handle PATCH scale by patching the Scale; raises ``StatusError`` 415 for unknown types."""
     check_small(call.request, "Scale")
     kind = media_type(call.request.content_type)
     if kind == APPLY:
@@ -160,9 +158,9 @@ async def _change(call: Call, edit: Callable[[Object], Any]) -> ApiServerRespons
 
 
 async def _replicas(call: Call, scale: Any, old: Object) -> int:
-    """Return what a changed Scale wants of the workload, and admission of it.
+    """Run mutating admission on a changed Scale, validate it, and return its replica count.
 
-    Raises ``StatusError`` 400, 409, 422 or that of who refuses it.
+    Raises ``StatusError`` 400, 409 or 422, or admission's denial.
     """
     sent: Object = {"metadata": {}, "status": {"replicas": 0}, **typed_scale(scale)}
     checked_name(call, sent := {**sent, "metadata": {**sent["metadata"]}})
@@ -174,7 +172,7 @@ async def _replicas(call: Call, scale: Any, old: Object) -> int:
 
 
 def _shown(call: Call) -> Call:
-    """Return the call as admission sees it: what it changes is a Scale."""
+    """Return a copy of the call in which admission sees the workload as a Scale."""
     return attrs.evolve(call, shown=partial(scale_of, call.kind))
 
 
@@ -188,7 +186,7 @@ async def _changed(
 
 
 def typed_scale(scale: Any) -> Object:
-    """Return a clean Scale; raises ``StatusError`` 400."""
+    """Check a Scale against its schema, dropping unknown fields; raises ``StatusError`` 400."""
     found = validate_definition(_DEFINITION, scale, strict="Ignore")
     if found.errors or not isinstance(found.obj, dict):
         why = found.errors[0] if found.errors else "the patch result is not an object"
@@ -197,7 +195,7 @@ def typed_scale(scale: Any) -> Object:
 
 
 def check_scale(name: str, scale: Object) -> int:
-    """Return the wanted replicas; raises ``StatusError`` 422."""
+    """Return a Scale's desired replicas; raises ``StatusError`` 422 if negative."""
     replicas = int((scale.get("spec") or {}).get("replicas") or 0)
     if replicas < 0:
         cause = Cause.invalid("spec.replicas", replicas, "must be greater than or equal to 0")

@@ -34,7 +34,7 @@ from kube_actors.client import (
 
 _STREAMS = ("stdin", "stdout", "stderr", "tty")
 _PORTS_MAX = 127
-"""Each takes two channels, which one byte numbers."""
+"""Each forwarded port needs two channels, and a channel number is one byte."""
 
 
 def _kind(name: str, **properties: Object) -> Kind:
@@ -135,7 +135,7 @@ async def _talk(
         code, reason = (404, "NotFound") if error.reason == "NotFound" else (500, "")
         raise errors.StatusError(code, reason, error.text, None) from error
     except ActorError as error:
-        # The words are kube-apiserver's, for a kubelet that it cannot connect to.
+        # This is kube-apiserver's message for an unreachable kubelet.
         text = f"error dialing backend: {error}"
         raise errors.StatusError(500, "", text, None) from error
 
@@ -155,7 +155,7 @@ class KubeletSession:
         self._ended = SessionEnded(-1, "the kubelet did not report an exit status")
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give what the program says; raises ``StatusError`` when the kubelet is gone."""
+        """Yield output as (stream, data); raises ``StatusError`` if the kubelet fails."""
         try:
             async for item in self._stream:
                 if isinstance(item, SessionOutput):
@@ -190,19 +190,19 @@ class KubeletSession:
         }
 
     async def write(self, data: bytes) -> None:
-        """Wait until the program has read all, or never will."""
+        """Write to the process's stdin, and wait until it is read or the session ends."""
         if data:
             await self._say(SessionInput(self._number, Blob(data)))
 
     async def end_input(self) -> None:
-        """End the program's input."""
+        """Close the process's stdin."""
         await self._say(SessionInput(self._number, Blob(b""), last=True))
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Tell the program's terminal its size."""
+        """Resize the process's terminal."""
         await self._say(SessionSize(self._number, columns, rows))
 
     async def _say(self, said: SessionInput | SessionSize) -> None:
-        # How the session has ended is for its output to say.
+        # Drop input after the session has ended; ``output`` reports how it ended.
         if not (self._over or await send_to_session(self._open, said, self._stream)):
             self._over = True

@@ -36,8 +36,8 @@ _HANDLERS: dict[tuple[str, str], Handler] = {
 
 
 def find_subresource(kind: Kind, name: str, verb: str) -> Handler | None:
-    """Return what serves ``verb`` on ``name``, None if that is not served."""
+    """Return the handler for ``verb`` on the subresource ``name``, or None if there is none."""
     if name == "proxy":
-        # What follows is the path of who is behind it, whatever the method.
+        # The proxy handles every method; the rest of the URL is the backend's path.
         return proxy.proxy
     return _HANDLERS.get((name, verb))

@@ -29,12 +29,15 @@ _KIND = Kind(
 )
 _SHORTEST_S, _LONGEST_S, _DEFAULT_S = 600, 1 << 32, 3600
 _MOUNTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600
-"""The token that admission mounts is renewed as asked, but lasts for those who read it once."""
+"""The lifetime that marks an auto-mounted token, and its real lifetime.
+
+Such a token is renewed on schedule, but stays valid for a year for clients that never reload it.
+"""
 _BINDABLE = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
 
 
 async def request_token(call: Call) -> ApiServerResponse:
-    """Answer 201 with the token in the status; raises ``StatusError`` 400, 403, 404, 409 or 422."""
+    """Handle a TokenRequest and respond 201; raises ``StatusError`` 400, 403, 404, 409 or 422."""
     server = call.server
     signer = server.tokens.signer
     if signer is None:
@@ -81,7 +84,7 @@ async def request_token(call: Call) -> ApiServerResponse:
 
 
 def check_request(namespace: str, name: str, metadata: Object, expires_s: int) -> None:
-    """Raise ``StatusError`` 422 for another account than the path's and for too short or long."""
+    """Raise ``StatusError`` 422 if the metadata contradicts the URL or the lifetime is invalid."""
     causes = []
     if metadata.get("name", name) not in ("", name):
         text = "must match the service account name if specified"
@@ -100,14 +103,14 @@ def check_request(namespace: str, name: str, metadata: Object, expires_s: int) -
 
 
 def _may_ask(call: Call, audience: str) -> bool:
-    """Say whether roles let a node ask for an audience that none of its pods names."""
+    """Check whether RBAC lets a node request a token audience that none of its pods uses."""
     verb = "request-serviceaccounts-token-audience"
     asked = Attributes(verb, "", audience, namespace=call.namespace, name=call.name)
     return call.server.authorizer.allows(call.user, asked)
 
 
 def _bound_to(call: Call, reference: Object | None) -> dict[str, dict[str, str]]:
-    """Return what the token is bound to, as its claims say it."""
+    """Resolve a ``boundObjectRef`` into the token's ``pod``, ``secret`` or ``node`` claims."""
     if reference is None:
         return {}
     kind, name = reference.get("kind", ""), reference.get("name", "")

@@ -28,7 +28,7 @@ _TRIES = 256
 
 @attrs.frozen
 class TxnAdditions:
-    """Guards and writes to add to the object's transaction; ``reads`` are for its failure."""
+    """Guards and writes to add to an object's transaction; ``reads`` run if a guard fails."""
 
     guards: tuple[Compare, ...] = ()
     writes: tuple[Put | DeleteRange, ...] = ()
@@ -43,7 +43,7 @@ def _is_service(call: "Call") -> bool:
 
 
 def port_key(port: int) -> bytes:
-    """Return the reservation's key; it lies outside the registry, nobody lists it."""
+    """Return the key that reserves a node port; it is outside the registry and never listed."""
     return f"/reservations/nodeports/{port}".encode()
 
 
@@ -64,7 +64,7 @@ def on_update(call: "Call", new: Object, old: Object) -> TxnAdditions:
 
 
 def on_delete(call: "Call", old: Object) -> tuple[DeleteRange, ...]:
-    """Return the releases that go with the removal of ``old``."""
+    """Return the deletes that release a removed Service's IPs and node ports."""
     if not _is_service(call):
         return ()
     spec = old.get("spec") or {}
@@ -73,9 +73,10 @@ def on_delete(call: "Call", old: Object) -> tuple[DeleteRange, ...]:
 
 
 async def refuse_taking(call: "Call", old: Object) -> None:
-    """Raise ``StatusError`` 403 for the deletion of an IPAddress that is a Service's.
+    """Raise ``StatusError`` 403 on an attempt to delete an IPAddress that a Service uses.
 
-    Kubernetes lets it go and makes it anew within minutes, in which another Service can get it.
+    Kubernetes allows the deletion and recreates the object within minutes, during which another
+    Service can get the same IP.
     """
     if (call.kind.group, call.kind.plural) != (_GROUP, _PLURAL):
         return
@@ -123,9 +124,10 @@ def _place(call: "Call", new: Object, old: Object) -> TxnAdditions:
 
 
 def port_guards(ports: list[int], revision: int) -> list[Compare]:
-    """Return at most ``GUARDS_MAX`` guards that ports, free at ``revision``, are still free. Pure.
+    """Return at most ``GUARDS_MAX`` guards that check that ports are unused since ``revision``.
 
-    Ranges leave out the widest gaps. They also fail for a neighbour that was taken meanwhile.
+    Many ports are grouped into key ranges, split at the widest gaps. A range guard also fails if
+    another port in its range was allocated meanwhile. Pure.
     """
     if len(ports) <= GUARDS_MAX:
         return [absent(port_key(port)) for port in ports]
@@ -144,7 +146,7 @@ def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -
             spec.pop(field, None)
         return
     headless, given = spec.get("clusterIP") == "None", _ips(spec)
-    # One without address and selector leads wherever its owner wants.
+    # A headless Service without a selector may use any IP family.
     if not headless or spec.get("selector"):
         spec["ipFamilies"] = _families(call, obj, spec)
     elif not spec.get("ipFamilies"):
@@ -154,7 +156,7 @@ def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -
     for family in () if headless else spec["ipFamilies"]:
         ip = next((each for each in (*given, *had) if ip_family(each) == family), "")
         if ip:
-            # One address has one key, however it is spelled.
+            # Normalize IPv6 notation, so that each address has exactly one key.
             ip = str(ipaddress.ip_address(ip)) if family == "IPv6" else ip
             _check_ip(call, obj, spec, ip, _blocks(call, family))
         ips.append(ip or _free_ip(call, _blocks(call, family)))
@@ -162,7 +164,7 @@ def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -
 
 
 def _families(call: "Call", obj: Object, spec: dict[str, Any]) -> list[str]:
-    """Complete what a Service asks for (``initIPFamilyFields``); raises ``StatusError`` 422."""
+    """Return a Service's IP families, as ``initIPFamilyFields``; raises ``StatusError`` 422."""
     config = call.server.config
     served = list(map(ip_family, stacked(config.service_cidr, config.dual_stack)))
     asked, policy, ips = spec.get("ipFamilies") or [], spec.get("ipFamilyPolicy"), _ips(spec)
@@ -187,7 +189,7 @@ def _families(call: "Call", obj: Object, spec: dict[str, Any]) -> list[str]:
 
 
 def _blocks(call: "Call", family: str) -> list[Any]:
-    """Return the configured block, then those that ServiceCIDRs add and that are ready."""
+    """Return an IP family's service CIDRs: the configured one, then those of ready ServiceCIDRs."""
     found = dict.fromkeys(stacked(call.server.config.service_cidr, call.server.config.dual_stack))
     for entry in call.server.cache.resource(_GROUP, "servicecidrs").entries(""):
         added = entry.decode()
@@ -229,7 +231,7 @@ def _free_ip(call: "Call", blocks: list[Any]) -> str:
 
 
 def _free_in(call: "Call", cidr: Any) -> str:
-    # As Kubernetes does, the lower part is left for those who ask for a fixed address.
+    # As in Kubernetes, keep the low addresses for Services that request a specific IP.
     size = cidr.num_addresses - 2
     reserved = min(max(16, size // 16), 256, size // 2)
     chosen = _first_free(
@@ -239,7 +241,7 @@ def _free_in(call: "Call", cidr: Any) -> str:
 
 
 def _first_free(call: "Call", bounds: tuple[int, int], free: Any) -> int:
-    """Return a free number in bounds, 0 if there is none: at random first, then in order."""
+    """Return a free number within ``bounds``, or 0; tries random ones, then scans in order."""
     low, high = bounds
     random = call.server.random
     for _ in range(_TRIES):
@@ -286,9 +288,10 @@ def _place_ports(call: "Call", obj: Object, spec: dict[str, Any], had: list[int]
 
 
 def _free_ports(call: "Call", used: set[int], *, in_a_row: bool) -> Iterator[int]:
-    """Yield ports that are not ``used``: each at random, or ``in_a_row`` from a random one.
+    """Yield unused node ports: random ones, or with ``in_a_row`` consecutive from a random start.
 
-    Two large Services that scatter their ports would nearly always collide.
+    Two large Services created concurrently would nearly always conflict if their ports were
+    scattered.
     """
     low, high = call.server.config.node_port_range
     while first := _first_free(call, (low, high), lambda port: port not in used):

@@ -22,7 +22,7 @@ _PATIENCE_S = 2.0
 
 
 async def list_components(call: Call) -> AnyAnswer:
-    """Answer the parts that were selected; raises ``StatusError`` 400."""
+    """List the ComponentStatuses that match the selectors; raises ``StatusError`` 400."""
     chosen = selection(call)
     found = [entry for entry in await _entries(call) if chosen.matches(entry)]
     call.warnings.append(_DEPRECATED)
@@ -30,7 +30,7 @@ async def list_components(call: Call) -> AnyAnswer:
 
 
 async def get_component(call: Call) -> ApiServerResponse:
-    """Answer one part; raises ``StatusError`` 404."""
+    """Get one ComponentStatus; raises ``StatusError`` 404."""
     for entry in await _entries(call):
         if entry.name == call.name:
             call.warnings.append(_DEPRECATED)

@@ -34,11 +34,11 @@ from kube_actors.store.messages import Compare, InvalidRequest, Put, Range, Rang
 
 _ATTEMPTS = 8
 _ATTEMPTS_CONTENDED = 64
-"""Where an address, a port or a quota was taken first: each failure has let somebody else pass."""
+"""Retry limit for races over an IP, port or quota; each failure means another writer won."""
 
 
 async def create(call: Call) -> ApiServerResponse:
-    """Answer 201 with the object; raises ``StatusError``."""
+    """Handle a create request and respond 201 with the object; raises ``StatusError``."""
     obj = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
     stored = await create_object(call, obj)
     return call.answer(stored, 201)
@@ -57,9 +57,10 @@ async def create_instead(call: Call, given: Object, *, applied: bool = False) ->
 
 
 async def create_object(call: Call, given: Object, *, applied: bool = False) -> Stored:
-    """Store a new object made of ``given`` (never changed); raises ``StatusError``.
+    """Admit, validate and store a new object, without modifying ``given``.
 
-    One that was ``applied`` has its defaults and says who holds its fields.
+    With ``applied`` (server-side apply), ``given`` already has its defaults and ``managedFields``.
+    Raises ``StatusError``.
     """
     check_namespace(call, given)
     if call.kind.custom is not None and call.kind.custom.terminating:
@@ -104,7 +105,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
         if not exists:
             await resource_quota.hear_of(call, done.revision)
-        # A cache that lags or a name that is taken is not contention.
+        # Only a lagging cache or a name collision counts towards the lower retry limit.
         failures += exists or call.server.cache.revision < done.revision
         if failures == _ATTEMPTS:
             break
@@ -114,9 +115,9 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
 
 
 def _check_unstored(given: Object) -> None:
-    """Raise ``StatusError`` 500 for a resourceVersion, as upstream's store does.
+    """Raise ``StatusError`` 500 if a new object has a resourceVersion, as upstream's storage does.
 
-    It comes last, a dry run is spared, and what is no positive number is ignored.
+    This check runs last, is skipped in a dry run, and ignores anything but a positive number.
     """
     version = str(given["metadata"].get("resourceVersion") or "")
     if version.isascii() and version.isdigit() and version.strip("0"):
@@ -125,7 +126,7 @@ def _check_unstored(given: Object) -> None:
 
 
 def check_namespace(call: Call, obj: Object) -> None:
-    """Settle the object's namespace; raises ``StatusError`` 400 if it contradicts the path."""
+    """Set the object's namespace from the URL; raises ``StatusError`` 400 if they conflict."""
     metadata = obj["metadata"]
     if not call.kind.namespaced:
         metadata.pop("namespace", None)
@@ -139,7 +140,7 @@ def check_namespace(call: Call, obj: Object) -> None:
 
 
 def _tracked(call: Call, obj: Object, writer: Writer) -> Object:
-    """Return the object with its defaults, all held by who creates it."""
+    """Return the object with defaults applied and ``writer`` recorded in ``managedFields``."""
     return created(call.kind, rules.defaulted(call.kind, obj), writer)
 
 
@@ -149,7 +150,7 @@ async def _prepared(call: Call, obj: Object) -> Object:
         server.cache, server.config, call.user, call.kind, call.namespace, server.random
     )
     if call.kind.group_resource == "pods" and lacks_default(server.cache, call.namespace):
-        # It may have been made a moment ago, and say that no token is to be mounted.
+        # The default ServiceAccount may be too new for the cache, and may disable token mounting.
         await server.read_index.wait()
     admit = partial(admit_create, admission)
     obj = await admitting.changed(call, "CREATE", admit, obj)
@@ -169,7 +170,7 @@ async def _prepared(call: Call, obj: Object) -> Object:
 
 
 def _namespace_guards(call: Call) -> tuple[Compare, ...]:
-    """Guard the namespace as it is now, before admission looks at it: what follows may wait."""
+    """Return a guard that the namespace is unchanged; call it before admission, which may wait."""
     if not call.namespace:
         return ()
     entry = call.server.cache.resource("", "namespaces").get("", call.namespace)

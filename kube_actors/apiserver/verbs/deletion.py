@@ -62,9 +62,10 @@ async def delete_object(
     options: DeleteOptions,
     noted: Callable[[Object], Object] = lambda obj: obj,
 ) -> tuple[Stored, bool]:
-    """Return the last state and whether the object is gone; raises ``StatusError``.
+    """Delete one object; return its last state and whether it was actually removed.
 
-    ``noted`` writes down on the object why it goes, along with the mark that it does.
+    ``noted`` can record the reason on the object, in the same write as the deletionTimestamp.
+    Raises ``StatusError``.
     """
     gone = marks_first = False
     call = attrs.evolve(call, dry_run=call.dry_run or options.dry_run, options=options.given)
@@ -80,7 +81,7 @@ async def delete_object(
             await admission.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
         gone = finished(call.kind, new)
-        # Watchers see a pod marked before it goes, however short its grace.
+        # Watchers must see a pod's deletionTimestamp before its removal, even with no grace period.
         unmarked = "deletionTimestamp" not in old["metadata"]
         marks_first = gone and unmarked and _is_pod(call.kind) and not call.dry_run
         if marks_first or not gone:
@@ -92,13 +93,13 @@ async def delete_object(
 
 
 def _is_crd_cleanup(call: Call) -> bool:
-    """Return whether the CRD finalizer asks; upstream's deletes from storage, without admission."""
+    """Check whether the caller is the CRD finalizer, whose deletes skip admission as upstream."""
     custom = call.kind.custom
     return custom is not None and custom.terminating and call.user.name == _CRD_FINALIZER
 
 
 async def _remove_marked(call: Call, stored: Stored) -> Stored:
-    """Remove what was admitted and marked a moment ago, unless somebody else has by now."""
+    """Remove a pod that this request just marked for deletion, unless it is already gone."""
     metadata = stored.decode()["metadata"]
 
     async def decide(newest: Stored) -> Plan | None:
@@ -116,14 +117,14 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
 
 
 def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
-    """Return the removal, with all that the object held; ``shown`` is the ``Plan``'s value."""
+    """Return a ``Plan`` that removes an object and its reservations; ``shown`` is its ``value``."""
     terms = resource_quota.on_delete(call, old)
     held = (*allocation.on_delete(call, old), *terms.writes)
     return Plan(value=shown, delete=True, also=held, guards=terms.guards)
 
 
 def check_preconditions(kind: Kind, old: Object, options: DeleteOptions) -> None:
-    """Raise ``StatusError`` 409 unless the object is the one that was meant."""
+    """Raise ``StatusError`` 409 if the UID or resourceVersion precondition does not hold."""
     metadata = old["metadata"]
     pairs = (
         ("UID", options.uid, metadata.get("uid", ""), "deleted and then recreated"),
@@ -140,7 +141,7 @@ def check_preconditions(kind: Kind, old: Object, options: DeleteOptions) -> None
 
 
 def marked(kind: Kind, old: Object, options: DeleteOptions, now_s: float) -> Object:
-    """Return ``old`` as it is to be removed, at once if that is ``finished``. Pure."""
+    """Return a copy of ``old`` marked for deletion; ``finished`` checks if it can go now. Pure."""
     metadata = dict(old["metadata"])
     new = {**old, "metadata": metadata}
     metadata.pop("resourceVersion", None)
@@ -168,7 +169,7 @@ def _is_pod(kind: Kind) -> bool:
 
 
 def _grace(kind: Kind, old: Object, asked_s: int | None) -> int | None:
-    """Return the grace to set, None when a deletion under way goes on as it is."""
+    """Return the grace period to set, or None to leave a deletion in progress unchanged."""
     if not _is_pod(kind):
         return 0
     under_way = old["metadata"].get("deletionGracePeriodSeconds")
@@ -196,7 +197,7 @@ def _timestamp(at_s: float) -> str:
 
 
 def _mark_definition(new: Object, now: str) -> None:
-    """Have a definition wait until its objects are gone."""
+    """Mark a CRD as terminating, with a finalizer that keeps it until its objects are deleted."""
     metadata = new["metadata"]
     if "deletionTimestamp" in metadata:
         return
@@ -229,7 +230,7 @@ def finished(kind: Kind, new: Object) -> bool:
 
 
 async def delete_collection(call: Call) -> AnyAnswer:
-    """Delete everything a list with these options would have shown; answers that list."""
+    """Delete every object that a list with the same options returns, and respond with that list."""
     options = _options(call)
     page = await listed(call)
     for entry in page.entries:

@@ -17,10 +17,10 @@ MANAGER_BYTES_MAX = 128
 
 
 def writer(call: Call) -> Writer:
-    """Return the manager that the request names, else the program that sent it."""
+    """Return the request's field manager: ``?fieldManager=``, or else the User-Agent's program."""
     request = call.request
     manager = request.query.get("fieldManager") or program(request.user_agent)
-    # Scale and status are kept apart from the object itself, whoever writes them.
+    # Writes to a subresource get their own managedFields entry, even for the same manager.
     return Writer(
         manager=manager,
         subresource=call.target.subresource,
@@ -30,7 +30,7 @@ def writer(call: Call) -> Writer:
 
 @lru_cache(maxsize=256)
 def program(user_agent: str) -> str:
-    """Return a User-Agent up to its first slash, what is printable of it, 128 bytes at most."""
+    """Return the printable characters of a User-Agent before its first slash, at most 128 bytes."""
     name = "".join(filter(str.isprintable, user_agent.partition("/")[0]))
     return name.encode()[:MANAGER_BYTES_MAX].decode("utf-8", "ignore")
 

@@ -1,6 +1,6 @@
-"""Which options of lists and watches contradict each other, by ``ValidateListOptions``. Pure.
+"""Validation of list and watch options, as in ``ValidateListOptions``. Pure.
 
-Rules and texts are those of apimachinery's ``meta/internalversion/validation``.
+Rules and messages are those of apimachinery's ``meta/internalversion/validation``.
 """
 
 from kube_actors.api import Cause, errors
@@ -33,9 +33,10 @@ def check_list(query: Query) -> None:
 
 
 def wants_initial_events(query: Query) -> bool | None:
-    """Say whether a watch begins with all there is; None: with what is newer than its revision.
+    """Return whether a watch starts with the existing objects (``sendInitialEvents``).
 
-    Raises ``StatusError`` 422 for options that contradict each other.
+    None means the option is unset and the watch resumes from a given resourceVersion. Raises
+    ``StatusError`` 422 for conflicting options.
     """
     match, initial = query.get(_MATCH), query.flag(_INITIAL)
     if initial is None and not match:

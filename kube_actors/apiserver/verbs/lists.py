@@ -28,15 +28,15 @@ from kube_actors.apiserver.request import (
 from kube_actors.apiserver.transaction import Stored
 
 PIECE_BYTES = 64 * 1024
-"""How much is spliced at a time; a single object may be longer."""
+"""Target size of one chunk of a list response; a single object may exceed it."""
 KEPT_BYTES_MAX = 32 * 1024 * 1024
-"""Of all protobuf lists of one apiserver together, beside the first piece of each."""
+"""Buffer limit for all of an apiserver's protobuf lists; first chunks are kept regardless."""
 _REFERENCE_BYTES = 8
 
 
 @attrs.frozen
 class Page:
-    """Entries of one list answer at ``revision``; ``after`` is where the next page starts."""
+    """One page of a list at ``revision``; ``after`` is the key at which the next page starts."""
 
     entries: Sequence[Entry]
     revision: int
@@ -45,7 +45,7 @@ class Page:
 
 
 def answer_list(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
-    """Answer a page in the caller's form: at once when it is short, else in pieces."""
+    """Encode a page in the requested format: one body if it is short, otherwise chunks."""
     pieces = _pieces(call, page)
     first = next(pieces)
     second = next(pieces, None)
@@ -62,10 +62,10 @@ def answer_list(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
 
 
 async def answer_stored(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
-    """Answer a page of a kind that is stored, which may have a protobuf.
+    """Encode a page of stored objects like ``answer_list``, but also support protobuf.
 
-    That begins with its length, so it is made at once, while others run. What there is no room to
-    keep is made a second time as it is read.
+    A protobuf list starts with its length, so it is encoded up front, yielding to other tasks.
+    Chunks that do not fit in the buffer are encoded again as they are sent.
     """
     if call.output.media != PROTOBUF:
         return answer_list(call, page)
@@ -104,7 +104,7 @@ def _held_bytes(page: Page) -> int:
 
 
 def _closed(call: Call, page: Page) -> Iterator[bytes]:
-    """Give pieces that are JSON each: the list with its first elements, then arrays of the rest."""
+    """Yield chunks that are each valid JSON: the list with its first items, then item arrays."""
     head, rows, encode = _layout(call)
     opening, closing = _opening(head, rows, page), b"]}"
     for batch in _batches(page.entries):
@@ -113,7 +113,10 @@ def _closed(call: Call, page: Page) -> Iterator[bytes]:
 
 
 def _as_yaml(piece: bytes) -> bytes:
-    """A sequence is not indented below its key, so the next continues it, but for an end mark."""
+    """Convert a JSON chunk to YAML that can be concatenated with the next chunk.
+
+    That works because sequences are not indented under their key, and the end marker is removed.
+    """
     text = dump_yaml(orjson.loads(piece))
     return (text.removesuffix("...\n") if text.endswith("\n...\n") else text).encode()
 
@@ -159,11 +162,11 @@ def _batches(entries: Sequence[Entry]) -> Iterator[list[Entry]]:
 
 
 Encode = Callable[[list[Entry]], bytes]
-"""Makes elements of the list of entries, with commas between them."""
+"""A function that encodes entries as comma-separated JSON list items."""
 
 
 def _layout(call: Call) -> tuple[dict[str, Any], bytes, Encode]:
-    """Return the list's own fields, what its elements are called, and what makes them."""
+    """Return a list's top-level fields, the key of its items, and the encoder for its items."""
     kind, style = call.kind, call.output.style
     if style == "object":
         one = call.form().encode

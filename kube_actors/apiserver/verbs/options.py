@@ -1,4 +1,4 @@
-"""The options of writes, checked: DeleteOptions, dry runs, managers, patches' types. Pure."""
+"""Parse and validate write options: DeleteOptions, dry run, field manager, patch type. Pure."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -42,9 +42,10 @@ class DeleteOptions:
 
 
 def parse_options(request: Request) -> DeleteOptions:
-    """Read the body, and only without one the query; raises ``StatusError`` 400 or 422.
+    """Parse DeleteOptions from the body, or from the query if there is no body.
 
-    So kube-apiserver does: beside a body, even ``?dryRun=All`` means nothing.
+    As in kube-apiserver, a body overrides the whole query, even ``?dryRun=All``. Raises
+    ``StatusError`` 400 or 422.
     """
     if request.body.strip():
         return options_from(decode_definition(request, DEFINITION))
@@ -61,7 +62,7 @@ def parse_options(request: Request) -> DeleteOptions:
 
 
 def options_from(body: dict[str, Any]) -> DeleteOptions:
-    """Return the options of a well-typed body; raises ``StatusError`` 422."""
+    """Validate a decoded DeleteOptions body and return it parsed; raises ``StatusError`` 422."""
     preconditions, dry_run = body.get("preconditions") or {}, body.get("dryRun") or ()
     policy, orphans = body.get("propagationPolicy"), body.get("orphanDependents")
     causes = []
@@ -87,7 +88,10 @@ def options_from(body: dict[str, Any]) -> DeleteOptions:
 
 
 def is_dry_run(request: Request, kind: Kind) -> bool:
-    """Check the options of any other write; raises ``StatusError`` 415 or 422."""
+    """Validate the options of a POST, PUT or PATCH, and return whether it is a dry run.
+
+    Raises ``StatusError`` 415 or 422.
+    """
     method, query = request.method, request.query
     if method not in ("POST", "PUT", "PATCH") or (method != "PATCH" and not query):
         return False
@@ -116,13 +120,13 @@ def _dry_run(given: Sequence[str]) -> list[Cause]:
 
 
 def patch_types(kind: Kind) -> tuple[str, ...]:
-    """Return the media types of patches that a kind takes."""
+    """Return the patch media types that a kind accepts."""
     merges = PATCH_TYPES if kind.definition is None else PATCH_TYPES[:2]
     return (*merges, APPLY)
 
 
 def timeout_s(request: Request) -> float:
-    """Return how long the caller waits, by ``?timeout=``; raises ``StatusError`` 400."""
+    """Return ``?timeout=`` in seconds, infinite if unset; raises ``StatusError`` 400."""
     try:
         asked_s = duration_s(request.query.get("timeout") or "0")
     except ValueError as error:

@@ -42,7 +42,7 @@ _CONTINUE_EXPIRED = (
 
 
 async def get(call: Call) -> ApiServerResponse:
-    """Answer one object; raises ``StatusError`` 404."""
+    """Handle a get request for one object; raises ``StatusError`` 404."""
     call.warnings.extend(await catch_up(call.server, call.request.query.get("resourceVersion")))
     call.confirm_kind()
     entry = call.readable()[0].get(call.namespace, call.name)
@@ -53,7 +53,7 @@ async def get(call: Call) -> ApiServerResponse:
 
 
 def selection(call: Call) -> Selection:
-    """Return what the query's selectors mean; raises ``StatusError`` 400."""
+    """Parse the query's label and field selectors; raises ``StatusError`` 400."""
     query = call.request.query
     fields = parse_field_selector(query.get("fieldSelector"))
     labels = parse_label_selector(query.get("labelSelector"))
@@ -86,7 +86,7 @@ def _taken_out(fields: FieldSelector, field: str, known: str) -> tuple[str, Fiel
 
 
 def _core_event_fields(fields: FieldSelector) -> FieldSelector:
-    """Return the selector of a new event as one of the core events that are stored."""
+    """Translate an events.k8s.io field selector to the field names of the stored core Events."""
     terms = []
     for term in fields.terms:
         name = term.field.replace("regarding.", "involvedObject.")
@@ -96,12 +96,12 @@ def _core_event_fields(fields: FieldSelector) -> FieldSelector:
 
 
 async def list_objects(call: Call) -> AnyAnswer:
-    """Answer a list; raises as ``listed``."""
+    """Handle a list request; raises the same errors as ``listed``."""
     return await answer_stored(call, await listed(call))
 
 
 async def listed(call: Call) -> Page:
-    """Return what the query's options choose; raises ``StatusError`` 400, 410, 422 or 504."""
+    """Return the page that the list options select; raises ``StatusError`` 400, 410, 422 or 504."""
     query = call.request.query
     chosen = selection(call)
     limit = max(query.integer("limit") or 0, 0)
@@ -131,7 +131,7 @@ async def listed(call: Call) -> Page:
 
 
 def _is_exact(match: str, version: str, limit: int) -> bool:
-    """Whether just this revision is meant: one without a match is, if a list comes in pages."""
+    """Check whether a list needs exactly this revision; a paginated list does by default."""
     return match == "Exact" or (not match and limit > 0 and version not in ("", "0"))
 
 
@@ -151,9 +151,9 @@ async def _from_cache(cache: ResourceCache, revision: int, chosen: Selection, li
 async def _from_store(
     call: Call, chosen: Selection, revision: int, after: bytes, limit: int
 ) -> Page:
-    """Return what there was at ``revision`` (0: is now) behind a key, b"" for all of it.
+    """Read a page from the store at ``revision`` (0: latest), from key ``after`` (b"": the start).
 
-    What selectors leave out is read in growing steps until the page is full.
+    If selectors filter objects out, it reads ever larger batches until the page is full.
     """
     storage, entries = call.storage, list[Entry]()
     if chosen.namespace:
@@ -184,7 +184,10 @@ async def _from_store(
 
 
 async def _range(call: Call, asked: Range) -> Ranged:
-    """Read from the store; raises ``StatusError`` 410 with a token that goes on nevertheless."""
+    """Read a key range; raises ``StatusError`` 410 if compacted, 504 for a future revision.
+
+    For a continued list, the 410 includes a token that resumes at the latest revision.
+    """
     try:
         return await call.server.store.range(asked)
     except Compacted:

@@ -23,7 +23,7 @@ _ATTEMPTS = 8
 
 
 async def apply(call: Call) -> ApiServerResponse:
-    """Answer 200 with the object, 201 if it is new; raises ``StatusError``."""
+    """Handle server-side apply: respond 200, or 201 on creation; raises ``StatusError``."""
     by, intents = writer(call), call.server.intents
     terms = (call.request.path, call.request.query.text(), by.manager)
     intent = digest(call.request.body, *terms)
@@ -65,7 +65,7 @@ async def apply(call: Call) -> ApiServerResponse:
         try:
             return call.answer(await _create(call, wanted or await read()), 201)
         except errors.StatusError as error:
-            # Somebody made it between our look and our write: then there is something to change.
+            # Another writer created the object since we read it: retry as an update.
             if error.reason != "AlreadyExists":
                 raise
     raise errors.conflict(call.kind, call.name)
@@ -83,9 +83,9 @@ async def _create(call: Call, wanted: Object) -> Stored:
 
 
 def configuration(call: Call, kind: Kind) -> Object:
-    """Return what the body applies to an object of ``kind``.
+    """Decode the request body as an apply configuration for ``kind``.
 
-    Raises ``StatusError`` 400, or 413 if it is vast.
+    Raises ``StatusError`` 400, or 413 if it is too large.
     """
     validation = field_validation(call.request)
     try:
@@ -110,7 +110,7 @@ def configuration(call: Call, kind: Kind) -> Object:
 def _applied(
     call: Call, old: Object | None, wanted: Object, by: Writer, convert: Convert
 ) -> Object:
-    """Return the whole object that the configuration leads to, decoded and with its defaults."""
+    """Merge the configuration into ``old`` and return the result, decoded and defaulted."""
     force = bool(call.request.query.flag("force"))
     merged = applied(call.kind, old, wanted, by, convert, force=force)
     new = structured(merged, call.kind, "Ignore", call.warnings)
@@ -121,10 +121,10 @@ def _applied(
 
 
 def _with_nulls(decoded: Any, merged: Any) -> Any:
-    """Put back the nulls that decoding has dropped, for validation to refuse.
+    """Restore the nulls that decoding dropped, so that validation rejects them.
 
-    Upstream does not decode a custom object that was applied: a chart with ``key:`` and no value
-    fails there, and so it must here.
+    Upstream does not decode an applied custom object, so a Helm chart with an empty ``key:`` fails
+    there. It must fail here too.
     """
     if isinstance(decoded, list) and isinstance(merged, list) and len(decoded) == len(merged):
         return list(map(_with_nulls, decoded, merged))

@@ -35,7 +35,7 @@ from kube_actors.apiserver.verbs.options import PATCH_TYPES
 
 
 async def update(call: Call) -> ApiServerResponse:
-    """Answer 200 with the new object; raises ``StatusError``."""
+    """Handle an update (PUT) and respond with the new object; raises ``StatusError``."""
     given = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
     checked_name(call, given)
     await escalation.catch_up(call)
@@ -61,7 +61,7 @@ async def update(call: Call) -> ApiServerResponse:
 
 
 def checked_name(call: Call, obj: Object) -> None:
-    """Settle the object's name and namespace; raises ``StatusError`` 400 for others."""
+    """Check the name and namespace against the URL, filling in the namespace; raises a 400."""
     check_namespace(call, obj)
     name = obj["metadata"].get("name")
     if not name:
@@ -76,9 +76,9 @@ def checked_name(call: Call, obj: Object) -> None:
 
 
 async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
-    """Return what to store for an update of ``old`` to ``given``; raises ``StatusError``.
+    """Return the write that updates ``old`` to ``given``, or None if nothing changes.
 
-    ``stored`` is ``old`` as it is stored.
+    ``stored`` is the encoded ``old``. Raises ``StatusError``.
     """
     tracked = partial(_tracked, call, given, old, field_manager.writer(call))
     return await plan_change(
@@ -87,7 +87,7 @@ async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> 
 
 
 def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Convert) -> Object:
-    """Return what is given with its defaults, and who holds what then."""
+    """Return ``given`` with defaults applied and ``managedFields`` updated."""
     given = rules.defaulted(call.kind, given, call.target.subresource)
     return updated(call.kind, old, given, writer, convert)
 
@@ -140,7 +140,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
 
 
 async def patch(call: Call) -> ApiServerResponse:
-    """Answer 200 with the patched object; raises ``StatusError``."""
+    """Handle a patch and respond with the patched object; raises ``StatusError``."""
     apply = await call.aside(partial(patcher, call))
     await escalation.catch_up(call)
 
@@ -176,9 +176,9 @@ def patcher(call: Call) -> Callable[[Object], Object]:
 
 
 def _shallow(patched: Any) -> Any:
-    """Return what operations made; raises ``StatusError`` 400 if they nested it too deeply.
+    """Return a JSON patch's result; raises ``StatusError`` 400 if it is nested too deeply.
 
-    Only they can: by the other patches nothing comes to lie deeper than it did, or than in them.
+    Merge patches need no such check: their result is no deeper than the object or the patch.
     """
     if nested_deeper(patched):
         raise errors.bad_request("the patched object is nested too deeply")
@@ -186,7 +186,7 @@ def _shallow(patched: Any) -> Any:
 
 
 def decode_patch(body: bytes) -> Any:
-    """Parse the body of a JSON or merge patch. Raises StatusError 400, or 413 if it is vast."""
+    """Parse the body of a JSON or merge patch; raises ``StatusError`` 400, or 413 if too large."""
     try:
         return decode_json_body(body, find_duplicates=False).value
     except MalformedManifest as error:
@@ -210,5 +210,8 @@ def _checked(call: Call, patched: Object, old: Object) -> Object:
 
 
 def _unfit(why: str) -> errors.StatusError:
-    """Refuse a patch that gives no object of the kind; upstream shows that, were it a Secret."""
+    """Return the 422 for a malformed patch result.
+
+    Unlike upstream's error, it does not include the patched object, which could be a Secret.
+    """
     return errors.invalid(errors.Resource("", "", ""), "", [Cause.invalid("patch", "", why)])

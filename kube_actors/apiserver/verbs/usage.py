@@ -23,19 +23,19 @@ from kube_actors.apiserver.verbs.reads import selection
 from kube_actors.client import ContainerUsage, NodeUsage, PodUsage, ReadUsage
 
 PATIENCE_S = 5.0
-"""A kubelet that measures for the first time takes a second."""
+"""Timeout for a kubelet's response; its first measurement takes a second."""
 _AT_ONCE = 100
 ORIGIN = "simulate.kube-actors.dev/usage"
-"""The annotation of numbers that nobody measured: ``scripted`` or ``requested``."""
+"""The annotation that marks simulated usage; its value is ``scripted`` or ``requested``."""
 
 
 async def list_usage(call: Call) -> AnyAnswer:
-    """Answer what was selected of the nodes or pods that use something; raises ``StatusError``."""
+    """List the NodeMetrics or PodMetrics that match the selectors; raises ``StatusError``."""
     return answer_list(call, Page(await _entries(call), call.server.cache.revision))
 
 
 async def get_usage(call: Call) -> ApiServerResponse:
-    """Answer what one node or pod uses; raises ``StatusError`` 404 if nobody knows."""
+    """Get the metrics of one node or pod; raises ``StatusError`` 404 if there are none."""
     for entry in await _entries(call):
         return call.answer_body(call.form().encode(entry.value, entry.revision))
     raise errors.not_found(call.kind, call.name)
@@ -99,7 +99,7 @@ def node_metrics(node: Entry, told: NodeUsage) -> dict[str, Any]:
 
 
 def pod_metrics(pod: Entry, at: float, told: PodUsage) -> dict[str, Any]:
-    """Return a PodMetrics, by container."""
+    """Return a PodMetrics object with the usage of each container."""
     return {
         **_about("PodMetrics", pod, at, told.window_s, told.made_up),
         "containers": [{"name": each.name, "usage": _usage(each)} for each in told.containers],

@@ -1,4 +1,4 @@
-"""watch: from the present state or from a revision, over the watch cache."""
+"""The watch verb, served from the watch cache, from the current state or a given revision."""
 
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import Bookmark, ErrorWatcher, Watcher
@@ -10,9 +10,10 @@ from kube_actors.apiserver.verbs.reads import selection
 
 
 async def watch(call: Call) -> WatchResponse:
-    """Open a watch; raises ``StatusError`` 400, 422 or 504, and 410 for a view.
+    """Open a watch; raises ``StatusError`` 400, 422 or 504.
 
-    Others learn by the first event that their revision is too old, as from kube-apiserver.
+    A revision that is too old is reported in the first event, as in kube-apiserver. Only a watch
+    with the ``stored`` output style raises the 410 instead.
     """
     query = call.request.query
     chosen = selection(call)

@@ -17,21 +17,21 @@ class NodeAuthorizer(Authorizer):
         self.nodes = NodeRules(cache)
 
     def allows(self, user: User, asked: Attributes) -> bool:
-        """Say whether the rules for nodes or any role of the user allow it."""
+        """Check whether the node rules or RBAC allow a request."""
         return self._refusal(user, asked) is None or super().allows(user, asked)
 
     def check(self, user: User, asked: Attributes) -> None:
-        """Raise ``StatusError`` 403 with Kubernetes' message, and why, unless allowed."""
+        """Raise ``StatusError`` 403 with Kubernetes' message and the reason, unless allowed."""
         if not self.allows(user, asked):
             raise _refused(user, asked, self.refusal(user, asked))
 
     async def authorize(
         self, user: User, asked: Attributes, catch_up: Callable[[], Awaitable[object]]
     ) -> None:
-        """Raise ``StatusError`` 403 unless allowed.
+        """Raise ``StatusError`` 403 unless the request is allowed.
 
-        A node is told of a pod by one apiserver and asks another for its secrets, whose cache
-        may be behind: nothing is refused to it but after ``catch_up``.
+        A node may learn of a pod from one apiserver and request its secrets from another whose
+        cache lags. So a node is denied only after ``catch_up``.
         """
         if self.allows(user, asked):
             return
@@ -40,7 +40,7 @@ class NodeAuthorizer(Authorizer):
         self.check(user, asked)
 
     def refusal(self, user: User, asked: Attributes) -> str:
-        """Say why it is not allowed, "" when there is nothing to say."""
+        """Return the reason for denying a request, or "" if there is no specific reason."""
         absent = self.unresolved(user, asked.namespace)
         return "\n".join(filter(None, (self._refusal(user, asked), absent and f"RBAC: {absent}")))
 

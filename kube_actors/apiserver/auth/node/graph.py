@@ -16,7 +16,7 @@ from kube_actors.apiserver.objects import references
 _MARKED_MIN = 1000
 Key = tuple[str, str]
 Vertex = tuple[str, str, str]
-"""A plural, a namespace ("" for none) and a name."""
+"""An object in the graph: (resource plural, namespace or "", name)."""
 
 
 @attrs.frozen
@@ -32,7 +32,7 @@ class _Volume:
 
 
 class _Changed:
-    """The keys of one resource that changed since they were last taken."""
+    """Tracks which keys of one resource have changed since the last ``take``."""
 
     def __init__(self, resource: ResourceCache) -> None:
         self.resource = resource
@@ -41,22 +41,22 @@ class _Changed:
         resource.follow(self)
 
     def changed(self, change: Change) -> None:
-        """Note one change."""
+        """Mark an object's key as changed."""
         if self._everything:
             return
         subject = change.subject
         self._keys[subject.namespace, subject.name] = None
         if len(self._keys) > max(_MARKED_MIN, len(self.resource)):
-            # Nobody asked for long: what came and went meanwhile must not be kept for ever.
+            # No query for a long time: reset, so that keys of deleted objects do not pile up.
             self.reset()
 
     def reset(self) -> None:
-        """Note that all may be different."""
+        """Mark every key as changed."""
         self._everything = True
         self._keys.clear()
 
     def take(self, known: Callable[[], Iterator[Key]]) -> list[Key]:
-        """Return what changed; after a reset all that is there and all that was ``known``."""
+        """Return and clear the changed keys; after a reset, all cached and ``known`` keys."""
         if self._everything:
             self._everything = False
             self._keys = dict.fromkeys(known())
@@ -85,12 +85,12 @@ class NodeGraph:
         self._volumes_with: dict[Vertex, dict[Key, None]] = {}
 
     def __len__(self) -> int:
-        """How many objects some node has a reason to read; volumes and their secrets aside."""
+        """Count the objects that some node may read, excluding volumes and their secrets."""
         self._work_in()
         return len(self._holders)
 
     def leads(self, node: str, plural: str, namespace: str, name: str) -> bool:
-        """Say whether a pod on ``node`` gives it a reason to read an object."""
+        """Check whether a pod on ``node`` references an object, directly or through a volume."""
         self._work_in()
         vertex = (plural, namespace, name)
         if plural == "persistentvolumes":
@@ -149,13 +149,13 @@ class NodeGraph:
 
 
 def _projected_pod(pod: Object) -> _Pod | None:
-    """Return what a pod means for its node, None while it has none."""
+    """Return a pod's node and referenced objects; None for an unscheduled or mirror pod."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     node, namespace = spec.get("nodeName"), metadata["namespace"]
     if not node:
         return None
     if references.is_mirror(pod):
-        # A node makes mirror pods itself: what they name must give it nothing.
+        # Nodes create mirror pods themselves, so their references must not grant access.
         return None
     account = spec.get("serviceAccountName")
     named = (

@@ -16,7 +16,7 @@ _WRITE = frozenset(("create", "update", "patch"))
 _OWN = _WRITE | {"get", "delete"}
 _CREATE = frozenset(("create",))
 
-# What every node may do alike.
+# Verbs that every node is allowed, by (group, resource).
 _ALIKE: dict[tuple[str, str], frozenset[str]] = {
     ("", "events"): _WRITE,
     ("", "services"): _READ,
@@ -54,7 +54,7 @@ class NodeRules:
         }
 
     def refusal(self, node: str, asked: Attributes) -> str | None:
-        """Judge one request of the node's kubelet."""
+        """Authorize a kubelet's request; return None if allowed, otherwise the reason."""
         if asked.path:
             return ""
         special = self._special.get((asked.group, asked.resource))
@@ -70,7 +70,7 @@ class NodeRules:
         return _unrelated(node)
 
     def _watched(self, node: str, asked: Attributes) -> str | None:
-        """Secrets and config maps: also listed and watched, but one by one."""
+        """Authorize reading a Secret or ConfigMap; a list or watch must name a single object."""
         if asked.verb not in _READ:
             return "can only read resources of this type"
         if asked.subresource:
@@ -92,7 +92,7 @@ class NodeRules:
 
     def _token(self, node: str, asked: Attributes) -> str | None:
         if asked.verb == "get" and not asked.subresource:
-            # Its annotations are for providers of credentials to pull images with (KEP-4412).
+            # Image credential providers read the ServiceAccount's annotations (KEP-4412).
             return self._related(node, asked)
         if asked.verb != "create" or not asked.name:
             return "can only create tokens for individual service accounts"
@@ -106,7 +106,7 @@ class NodeRules:
         if asked.subresource:
             return ""
         if asked.verb in _READ:
-            # By name and not by the graph: a kubelet looks for its Node before it creates it.
+            # Check the name, not the graph: a kubelet reads its Node before creating it.
             if asked.name == node:
                 return None
             what = f"'{asked.name}'" if asked.name else "all nodes"
@@ -135,7 +135,7 @@ class NodeRules:
             return "can only get, create, update, patch, or delete a node lease"
         if asked.namespace != LEASES:
             return f'can only access leases in the "{LEASES}" system namespace'
-        # Of a creation the name is not known yet: admission looks at it.
+        # For a create, the name is not known yet; admission checks it.
         if asked.verb != "create" and asked.name != node:
             return "can only access node lease with the same name as the requesting node"
         return None

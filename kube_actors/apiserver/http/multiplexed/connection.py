@@ -1,8 +1,8 @@
 """One HTTP/2 connection, served by one ASGI application.
 
-A request counts until the application is done with it, whether or not its stream was reset
-(CVE-2023-44487). Nothing is read while the peer does not take what it is owed, so pings and
-settings pile up no answers (CVE-2019-9512).
+A request counts against the stream limit until its handler returns, even if the stream was reset
+(rapid reset, CVE-2023-44487). Reading pauses while a write is blocked, so replies to PING and
+SETTINGS frames cannot pile up (CVE-2019-9512).
 """
 
 import logging
@@ -27,8 +27,8 @@ from kube_actors.grpc import Signal, link
 _WINDOW_BYTES = 65535
 _FRAMES_AT_ONCE = 16
 _BLOCK_BYTES_MAX = 16 * 1024
-"""Of a head as it is compressed: a byte may take more than a microsecond."""
-# ``h2`` lets spaces through, which would mean something else to a server behind the proxy.
+"""Size limit of a compressed header block; decoding can take over a microsecond per byte."""
+# ``h2`` allows spaces here, which a proxied HTTP/1.1 backend would read as separators.
 _METHOD, _TARGET = re.compile("[A-Z-]+"), re.compile(rb"/[^\x00-\x20\x7f]*")
 _log = logging.getLogger(__name__)
 
@@ -56,7 +56,7 @@ class _Connection:
 
     async def run(self) -> None:
         reason = ErrorCodes.NO_ERROR
-        # Requests outlive the connection as those of HTTP/1.1 do: a write is not left half done.
+        # As in HTTP/1.1, requests outlive their connection, so a write is never left half done.
         async with anyio.create_task_group() as requests:
             with self._life:
                 async with anyio.create_task_group() as writing:
@@ -82,7 +82,7 @@ class _Connection:
         return bool(self._streams)
 
     def close(self) -> None:
-        """Answer the requests at hand, and end."""
+        """Close the connection after finishing the requests in progress."""
         self._closing = True
         self._mind_idleness()
 
@@ -99,7 +99,7 @@ class _Connection:
                     self._happened(happening, requests)
                 if costly or count % _FRAMES_AT_ONCE == 0:
                     await anyio.lowlevel.checkpoint()
-            # An idle connection would keep them.
+            # Release the buffers, which an idle connection would otherwise keep alive.
             data = frame = b""
             self.output.notify()
             if self._writing:
@@ -121,7 +121,7 @@ class _Connection:
 
     async def wait_sent(self, stream: int) -> None:
         if self._writing and not self._ended:
-            # That write is of what was said before.
+            # The write in progress carries earlier data, so wait for it first.
             await self._written.wait()
         self.output.notify()
         while not self._ended:
@@ -171,7 +171,7 @@ class _Connection:
         except (ClientGone, ConnectionAbortedError):
             pass
         except Exception:
-            # A crashed handler is answered and logged; the other streams live on.
+            # Log a handler's crash and respond 500; the other streams keep running.
             _log.exception("the application failed on %s %r", request.method, request.target)
             stream.problem = BadRequest(500, "internal error")
         if stream.problem is not None and not stream.started:
@@ -206,8 +206,8 @@ async def serve_connection(
 ) -> None:
     """Serve ``app`` on ``stream`` until either side ends it, then close the stream.
 
-    ``opened`` is given the connection before anything is read. ``room`` is for the streams of all
-    connections: each costs what a connection of HTTP/1.1 does.
+    ``opened`` is called with the connection before anything is read. ``room`` limits the streams of
+    all connections together, since each costs as much as an HTTP/1.1 connection.
     """
     try:
         connection = _Connection(app, stream, endpoint, limits, room)

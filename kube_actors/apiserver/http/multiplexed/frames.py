@@ -19,7 +19,7 @@ class Frames:
         self._block_bytes = 0
 
     def cut(self, data: bytes) -> Iterator[tuple[bytes, bool]]:
-        """Give each whole frame, and whether it has header fields; raises LinkBroken."""
+        """Yield each complete frame and whether it carries headers; raises ``LinkBroken``."""
         data, at = self._rest + data, 0
         if not self._begun and len(data) >= _PREFACE_BYTES:
             self._begun, at = True, _PREFACE_BYTES
@@ -35,7 +35,8 @@ class Frames:
             fields = kind in (_HEADERS, _PUSH_PROMISE, _CONTINUATION)
             if fields and self._block_bytes > self._head_bytes_max:
                 raise link.LinkBroken("request header fields too large")
-            # After a GOAWAY ``h2`` would send no answer that is still owed; its sender hangs up.
+            # Drop GOAWAY: after it, ``h2`` would send no pending responses. The client will
+            # disconnect anyway.
             yield b"" if kind == _GOAWAY else data[at:end], fields
             at = end
         self._rest = data[at:]

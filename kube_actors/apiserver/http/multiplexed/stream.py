@@ -1,4 +1,4 @@
-"""One request of HTTP/2 and its response, as ASGI's ``receive`` and ``send``."""
+"""One HTTP/2 request and response, exposed as ASGI's ``receive`` and ``send``."""
 
 from collections.abc import Iterable
 from typing import Protocol
@@ -17,7 +17,7 @@ _OF_ONE_HOP = frozenset(
 
 
 class Shared(Protocol):
-    """What a stream needs of its connection."""
+    """The interface that a ``Stream`` needs from its connection."""
 
     link: link.Link
     limits: Limits
@@ -29,11 +29,11 @@ class Shared(Protocol):
         """True if less than half of the server's stream capacity is free."""
 
     async def wait_sent(self, stream: int) -> None:
-        """Wait until what a stream has said has left, or never will."""
+        """Wait until a stream's queued data has been written, or the connection has ended."""
 
 
 def request_of(headers: Iterable[tuple[bytes, bytes]]) -> Incoming:
-    """Return a head whose pseudo-headers ``h2`` has judged (RFC 9113, 8.3.1)."""
+    """Build a request from HTTP/2 headers that ``h2`` has validated (RFC 9113, 8.3.1)."""
     request = Incoming()
     request.version = "2"
     for name, value in headers:
@@ -70,7 +70,7 @@ class Stream:
         self.gone = self.started = self.finished = False
 
     async def receive(self) -> Message:
-        """Give the body as it arrives, then ``http.disconnect`` once the client is gone (ASGI)."""
+        """ASGI ``receive``: return the body as it arrives, and finally ``http.disconnect``."""
         request = self.request
         while not (self.gone or self.finished or self.problem):
             if self._body_given:
@@ -87,7 +87,7 @@ class Stream:
         return {"type": "http.disconnect"}
 
     def take(self) -> bytes:
-        """Return what has come of the body, and let as much come again."""
+        """Return the buffered body bytes, and reopen the flow-control window by that amount."""
         body = b"".join(self.request.chunks)
         self.request.chunks.clear()
         self._shared.link.consumed(self.number, self.unread)
@@ -106,9 +106,10 @@ class Stream:
         self.problem = BadRequest(408, "the request's body took too long")
 
     async def send(self, message: Message) -> None:
-        """Take a part of the response (ASGI); raises ``ClientGone`` when nobody will read it.
+        """ASGI ``send``; raises ``ClientGone`` if the response can no longer be delivered.
 
-        Half a head cannot be sent: the stream is reset before its first byte instead.
+        The ``HALF_A_HEAD`` fault is impossible in HTTP/2: the stream is reset before any byte
+        instead.
         """
         if message["type"] == "http.response.start":
             given = ((name.lower(), value.strip()) for name, value in message.get("headers", ()))
@@ -133,7 +134,8 @@ class Stream:
             self._head = []
         if piece or last:
             shared.link.data(self.number, piece, end=last)
-        # Or strangers with closed windows would hold all the room with their refusals.
+        # Under load, time out sooner: otherwise untrusted clients with closed flow-control windows
+        # could fill every stream slot with undelivered error responses.
         hurry = whole and shared.is_crowded and shared.link.waiting(self.number)
         limits = shared.limits
         with anyio.move_on_after(limits.lingering_timeout_s if hurry else limits.send_timeout_s):

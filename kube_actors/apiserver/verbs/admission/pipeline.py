@@ -42,7 +42,7 @@ async def changed(
     """
     with AdmissionTimer(call.server.metrics, "admit", operation):
         obj = await call.confirmed(partial(_admitted, admit, obj))
-        # What is shown of an object was changed before: ``changed_as_sent``.
+        # A subresource's body has already been mutated, by ``changed_as_sent``.
         made = obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
     if made is obj:
         return obj
@@ -124,7 +124,7 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     Raises ``StatusError`` on denial.
     """
     if obj is None:
-        # Those that change objects are asked about a deletion as well.
+        # Mutating webhooks are also called for a deletion.
         request = policies.admission_request(call, operation, None, old)
         with AdmissionTimer(call.server.metrics, "admit", operation):
             await webhooks.mutated(call, request, ReinvocationContext())
@@ -141,7 +141,7 @@ async def _judged(call: Call, operation: str, obj: Object | None, old: Object | 
         if call.target.subresource == "resize" and old is not None:
             await call.confirmed(partial(resize.judge, server.cache, obj, old))
         if old is not None and "resourceVersion" not in obj["metadata"]:
-            # An update without a condition has taken that of what it replaces by now.
+            # By this point, an unconditional update has the old object's resourceVersion.
             version = old["metadata"]["resourceVersion"]
             obj = {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
     if server.policies.validating.current(server.cache):

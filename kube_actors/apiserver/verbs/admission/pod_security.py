@@ -24,7 +24,7 @@ _TEMPLATES: dict[tuple[str, str], tuple[str, ...]] = {
     ("batch", "cronjobs"): ("spec", "jobTemplate", "spec", "template"),
     ("batch", "jobs"): ("spec", "template"),
 }
-# The others of a pod's subresources take no pod, or change nothing that matters here.
+# The other pod subresources take no Pod body, or change nothing that PodSecurity checks.
 _SUBRESOURCES = ("", "ephemeralcontainers", "resize")
 
 
@@ -71,7 +71,7 @@ async def _judge_namespace(call: Call, obj: Object, old: Object | None) -> None:
         raise errors.invalid(call.kind, name, causes)
     if demand is not None:
         entries = list(call.server.cache.resource("", "pods").entries(name))
-        # Thousands of pods are decoded: not in the loop.
+        # This may decode thousands of pods, so run it off the event loop.
         work = partial(_violations, name, demand, entries)
         call.warnings.extend(await call.server.side_thread.run(work) if entries else ())
 

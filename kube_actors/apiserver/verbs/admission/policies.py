@@ -38,7 +38,7 @@ _OPTIONS = ("fieldManager", "fieldValidation")
 def admission_request(
     call: Call, operation: str, obj: Object | None, old: Object | None
 ) -> AdmissionRequest:
-    """Return what admission is asked for this call; objects are at the version of its kind."""
+    """Build the admission request for a call; objects are in the requested API version."""
     if call.shown is not None:
         obj, old = (each and call.shown(each) for each in (obj, old))
     name = call.name
@@ -47,7 +47,7 @@ def admission_request(
     namespace = call.namespace
     if call.kind.plural == "namespaces" and not call.kind.group:
         namespace = name
-    # A patch is an update by then, or a creation.
+    # Admission sees a patch as an update or a create.
     options: Object = {"kind": f"{operation.title()}Options", "apiVersion": "meta.k8s.io/v1"}
     if call.options is None:
         options |= {each: given for each in _OPTIONS if (given := call.request.query.get(each))}
@@ -70,7 +70,7 @@ def admission_request(
 
 
 Invoked = set[tuple[str, str, bytes]]
-"""Policies that want to see later changes, by their names, bindings and parameters."""
+"""The mutating policies to reinvoke after later changes, as (policy, binding, param key)."""
 
 
 async def mutated(
@@ -119,9 +119,9 @@ async def _mutation(
 
 
 async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
-    """Have every policy judge what is about to be stored or deleted.
+    """Run validating admission policies on an object about to be stored or deleted.
 
-    Raises the ``StatusError`` of the first that refuses it.
+    Raises the ``StatusError`` of the first policy that denies the request.
     """
     cache = call.server.cache
     request, judged_at = admission_request(call, operation, obj, old), cache.revision
@@ -160,7 +160,7 @@ class _Seen:
     async def at_all(
         cls, call: Call, request: AdmissionRequest, met: list[Invocation[Any] | Misconfigured[Any]]
     ) -> "_Seen":
-        """Read what is needed, once for each version."""
+        """Load the objects and params for the invocations in ``met``, once per API version."""
         seen = cls(call, request)
         for each in met:
             if isinstance(each, Misconfigured):
@@ -176,7 +176,7 @@ class _Seen:
         return seen
 
     def values(self, invocation: Invocation[Any]) -> Mapping[str, Any]:
-        """Return the variables of one invocation."""
+        """Return the CEL variables for one policy invocation."""
         values = admission_values(self._request, invocation.kind, *self._objects[invocation.kind])
         param = None if invocation.param is None else self._params[invocation.param]
         return {**values, **self._more, "params": param}
@@ -191,7 +191,7 @@ class _Seen:
 async def at_version(
     call: Call, kind: Kind, obj: Object | None, source: Kind | None = None
 ) -> Object | None:
-    """Return an object of ``source``, unless said the call's kind, as another version has it."""
+    """Convert an object from ``source`` (default: the call's kind) to the version of ``kind``."""
     source = source or call.kind
     if obj is None or kind == source or call.shown is not None:
         return obj
@@ -225,7 +225,7 @@ def authorizer_of(call: Call, request: AdmissionRequest) -> dict[str, Any]:
 
 
 def _decide(call: Call, check: PathCheck | ResourceCheck, verb: str) -> Decision:
-    """Answer a policy that asks what somebody may do."""
+    """Evaluate an authorization check that a policy makes through the CEL ``authorizer``."""
     user = call.user
     if check.authorizer.account is not None:
         namespace, name = check.authorizer.account
@@ -237,7 +237,7 @@ def _decide(call: Call, check: PathCheck | ResourceCheck, verb: str) -> Decision
         asked = Attributes(
             verb, check.group, check.resource, check.subresource, check.namespace, check.name
         )
-        # A selector that cannot be read narrows nothing.
+        # An invalid selector is ignored.
         with contextlib.suppress(errors.StatusError):
             asked = _narrowed(asked, check.field_selector)
     allowed = call.server.authorizer.allows(user, asked)

@@ -16,15 +16,15 @@ from kube_actors.apiserver.transaction import Plan
 
 _LEASES = ("coordination.k8s.io", "leases")
 _KEPT = ("uid", "creationTimestamp", "managedFields")
-"""What stays as it is stored when an update leaves it out."""
+"""Metadata fields that keep their stored value when an update omits them."""
 
 
 def plan_renewal(
     call: Call, writer: Writer, given: Object, old: Object, stored: bytes
 ) -> Plan | None:
-    """Return what to store if ``given`` renews the Lease ``old`` and does nothing else.
+    """Return the write for an update that only renews the Lease ``old``, otherwise None.
 
-    ``stored`` is ``old`` as it is stored. Raises ``StatusError`` 403 for another node's.
+    ``stored`` is the encoded ``old``. Raises ``StatusError`` 403 if a node renews another's Lease.
     """
     if (call.kind.group, call.kind.plural) != _LEASES or not _only_renews(given, old):
         return None
@@ -39,7 +39,7 @@ def plan_renewal(
 
 
 def _is_extended(call: Call) -> bool:
-    """Say whether there is any policy or webhook beside the cluster's own rules."""
+    """Check whether any admission policy or webhook is configured."""
     cache, bound, hooks = call.server.cache, call.server.policies, call.server.admission_webhooks
     return bool(
         bound.mutating.current(cache)
@@ -61,7 +61,7 @@ def _only_renews(given: Object, old: Object) -> bool:
 
 
 def _holds_alone(manager: str, old: Object) -> bool:
-    """Say whether the only entry is the one that this update would make, but for its time."""
+    """Check whether the update would change only the time of the sole managedFields entry."""
     entry, *others = old["metadata"]["managedFields"]
     key = entry["manager"], entry["operation"], entry["apiVersion"], entry.get("subresource")
     return (

@@ -33,22 +33,22 @@ from kube_actors.store.messages import (
 
 _QUOTAS = "resourcequotas"
 _ATTEMPTS = 64
-"""Each one that fails has let somebody else through, so many in a row are very unlikely."""
+"""Retry limit. An attempt fails only if another writer succeeded, so it is rarely reached."""
 
 
 def terms_key(namespace: str) -> bytes:
-    """Return the key that is written with the terms of a namespace's quotas; nobody lists it."""
+    """Return the internal key that is written whenever a namespace's quota specs change."""
     return f"/reservations/quotas/{namespace}".encode()
 
 
 async def stored_within_quotas(
     call: Call, obj: Object, store: Callable[[TxnAdditions], Awaitable[TxnDone]]
 ) -> TxnDone:
-    """Have ``store`` put a new object into the store, along with what quotas are charged.
+    """Create an object through ``store``, charging quotas in the same transaction.
 
-    It comes back when it is done, or failed for another reason than a quota that changed. The
-    answers to ``TxnAdditions.reads`` are expected from the second one on. Raises ``StatusError``
-    403 for what exceeds a quota, 409 where too many want the same.
+    Retries if a quota changed; returns on success or on any other failure. ``store`` must put the
+    results of ``TxnAdditions.reads`` at index 1 onwards of its responses. Raises ``StatusError``
+    403 if a quota is exceeded, 409 if contention uses up all retries.
     """
     if not call.namespace or not is_counted(call.kind):
         return await store(NOTHING)
@@ -68,7 +68,7 @@ async def stored_within_quotas(
 
 
 async def _learned(call: Call, found: "_Judged", done: TxnDone, known: dict[str, Entry]) -> bool:
-    """Take in how the quotas are at a failure; say whether any is not as it was seen."""
+    """Update ``known`` from a failed transaction's reads; return whether any quota changed."""
     changed = False
     for quota, answer in zip(found.quotas, done.responses[1:], strict=False):
         assert isinstance(answer, Ranged)
@@ -100,7 +100,7 @@ async def hear_of(call: Call, revision: int) -> None:
 
 
 def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
-    """Return what an update is charged; raises ``StatusError`` 403."""
+    """Return the quota guards and writes for an update; raises ``StatusError`` 403."""
     if not call.namespace or call.shown is not None:
         return NOTHING
     if call.kind.plural == _QUOTAS and not call.kind.group and not call.target.subresource:
@@ -109,13 +109,13 @@ def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
 
 
 def on_delete(call: Call, old: Object) -> TxnAdditions:
-    """Return what goes with the removal of ``old``."""
+    """Return the quota guards and writes for deleting a ResourceQuota or a Namespace."""
     if call.kind.group or call.kind.plural not in (_QUOTAS, "namespaces"):
         return NOTHING
     if call.kind.plural == "namespaces":
         return TxnAdditions(writes=(DeleteRange(terms_key(old["metadata"]["name"])),))
-    # Many quotas are guarded as a range, which does not see that one is gone. Few are deleted
-    # without a put, which a full store would reject.
+    # A namespace with many quotas is guarded by a key range, which cannot detect a deletion, so
+    # write ``terms_key``. With few quotas, avoid that put: a full store would reject it.
     cache, namespace = call.server.cache, old["metadata"]["namespace"]
     if cache.resource("", _QUOTAS).count(namespace) > GUARDS_MAX:
         return TxnAdditions(writes=(_new_terms(namespace),))
@@ -150,7 +150,7 @@ def _judged(
     for name, entry in (known or {}).items():
         if name in seen and entry.revision > seen[name].revision:
             seen[name] = entry
-    # Most updates use no more than before, and have no quota decoded.
+    # Decode quotas lazily: most updates do not increase usage and never need them.
     trees, now_s = (entry.decode() for entry in seen.values()), call.server.clock.now()
     changed = charged(trees, call.kind, new, old, subresource=call.target.subresource, now_s=now_s)
     if not changed and old is not None:

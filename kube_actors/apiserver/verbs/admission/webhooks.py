@@ -42,7 +42,7 @@ from kube_actors.apiserver.verbs.admission.policies import (
 from kube_actors.apiserver.webhooks import Hook, SimulatedBackend, WebhookFailed, WebhookScript
 
 REQUEST_S = 60.0
-"""What the webhooks of one round may take together, as long as upstream gives a request."""
+"""Time limit for all webhooks of one pass together; equal to upstream's request timeout."""
 _MUTATION = "mutation.webhook.admission.k8s.io/"
 _PATCH = "patch.webhook.admission.k8s.io/"
 _OPEN = "failed-open."
@@ -95,7 +95,7 @@ async def mutated(
 async def _change(
     call: Call, webhook: Webhook, request: AdmissionRequest, kind: Kind, place: str
 ) -> Object | None:
-    """Return the object as a webhook wants it: the very same if it changed nothing."""
+    """Call one mutating webhook and apply its patch; return ``request.obj`` if unchanged."""
     seen = await _as_seen(call, request, kind)
     verdict = await _ask(call, webhook, seen, kind, mutating=True)
     operations = _operations(webhook, verdict)
@@ -130,7 +130,7 @@ def _operations(webhook: Webhook, verdict: Verdict) -> Any:
 
 
 def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
-    """Return a patched object, complete again; what cannot be patched is nobody's policy."""
+    """Apply a webhook's JSON patch, then defaults; errors are 500s whatever the failure policy."""
     try:
         made = json_patch(obj, operations)
         if not isinstance(made, dict) or nested_deeper(made):
@@ -180,7 +180,7 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
         raise refusals[min(refusals)]
 
 
-# What both sorts have in common.
+# Helpers shared by mutating and validating webhooks.
 
 
 @contextmanager
@@ -192,7 +192,7 @@ def _in_time(call: Call) -> Iterator[None]:
 
 
 async def _match(call: Call, webhook: Webhook, request: AdmissionRequest) -> Kind | None:
-    """Return the kind as which a webhook is asked about a request, None if it is not."""
+    """Return the kind (API version) to send to a webhook, or None if the request does not match."""
     kind = webhook.criteria.match(request, call.server.kinds, call.server.cache)
     if kind is None or not webhook.conditions.conditions:
         return kind
@@ -216,7 +216,10 @@ async def _as_seen(call: Call, request: AdmissionRequest, kind: Kind) -> Admissi
 async def _ask(
     call: Call, webhook: Webhook, request: AdmissionRequest, kind: Kind, *, mutating: bool
 ) -> Verdict:
-    """Return a consenting verdict; raises ``StatusError`` for a refusal, and ``_Failed``."""
+    """Call a webhook and return its verdict if it allows the request.
+
+    Raises ``StatusError`` on denial, and ``_Failed`` if the call fails.
+    """
     if call.dry_run and not webhook.allows_dry_run:
         text = f"admission webhook {quote(webhook.name)} does not support dry run"
         raise errors.bad_request(text)
