@@ -120,7 +120,7 @@ def test_what_breaks_inside_a_run_is_a_finding() -> None:
     world = ClusterSimulation(1, schedule=FaultSchedule(), plan=Plan(parts=(stumble,)))
     world.run()
     assert "LookupError: a part of the test" in breached(world)["crash"]
-    assert "test_world.py" in breached(world)["crash"]
+    assert "test_simulator.py" in breached(world)["crash"]
 
 
 @pytest.mark.parametrize(
