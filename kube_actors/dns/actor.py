@@ -81,23 +81,23 @@ class InformerRecords:
         )
 
     def has_namespace(self, name: str) -> bool:
-        """See ``Records``."""
+        """Check whether the namespace exists."""
         return self.namespaces.get("", name) is not None
 
     def service(self, namespace: str, name: str) -> ServiceRecord | None:
-        """See ``Records``."""
+        """Return a Service from the informer cache, or None."""
         return self.by_service.get(namespace, name)
 
     def slices(self, namespace: str, service: str) -> Sequence[SliceRecord]:
-        """See ``Records``."""
+        """Return the EndpointSlices of a Service."""
         return self.by_slice.indexed("service", f"{namespace}/{service}")
 
     def services_at(self, address: str) -> Sequence[ServiceRecord]:
-        """See ``Records``."""
+        """Return the Services with this cluster IP."""
         return self.by_service.indexed("address", address)
 
     def slices_at(self, address: str) -> Sequence[SliceRecord]:
-        """See ``Records``."""
+        """Return the EndpointSlices with a ready endpoint at this address."""
         return self.by_slice.indexed("address", address)
 
 

@@ -16,9 +16,9 @@ from attrs import frozen
 from kube_actors.dns.zone import Record
 
 UDP_MAX = 1232
-"""A size that common networks do not fragment (DNS flag day 2020); larger responses need TCP."""
+"""Largest UDP response, chosen to avoid fragmentation (DNS flag day 2020); larger ones need TCP."""
 PLAIN_MAX = 512
-"""The most that a client without EDNS takes in one datagram (RFC 1035, 4.2.1)."""
+"""Largest UDP response for a client without EDNS (RFC 1035, 4.2.1)."""
 TCP_MAX = 65535
 _HEADER = 12
 
@@ -35,7 +35,7 @@ class Question:
 def read_question(packet: bytes) -> Question | bytes | None:
     """Parse a query; return the question, an error response, or None to send nothing.
 
-    A response gets no reply, or two servers could loop forever.
+    A packet that is itself a response gets no reply, or two servers could loop forever.
     """
     if len(packet) < _HEADER or packet[2] & 0x80:
         return None
@@ -115,7 +115,7 @@ def write_answer(
 
 
 def payload(question: Question) -> int:
-    """Return the bytes that the client takes in one datagram, within our own limit."""
+    """Return the largest UDP response size that the client accepts, capped at ``UDP_MAX``."""
     message = question.message
     return PLAIN_MAX if message.edns < 0 else max(PLAIN_MAX, min(message.payload, UDP_MAX))
 
@@ -125,7 +125,7 @@ def _fitting(response: dns.message.Message, size: int) -> bytes:
         # Keep our record order; dnspython would shuffle it.
         return response.to_wire(max_size=size, want_shuffle=False)
     except dns.exception.TooBig:
-        # Nobody needs the additional section to go on.
+        # The additional section is optional, so drop it before truncating.
         response.additional = []
         return response.to_wire(max_size=size, prefer_truncation=True, want_shuffle=False)
 

@@ -19,7 +19,7 @@ class Port:
 
 @frozen
 class Host:
-    """A ready endpoint under its hostname, or under its address with dashes."""
+    """A ready endpoint; ``name`` is its hostname, or else its address with dashes."""
 
     name: str
     address: str
@@ -37,13 +37,13 @@ class ServiceRecord:
 
     @property
     def headless(self) -> bool:
-        """Whether the Service is headless, so that its name resolves to its endpoints."""
+        """True if the Service is headless, so that its name resolves to its endpoints."""
         return not self.addresses and not self.external_name
 
 
 @frozen
 class SliceRecord:
-    """The ready endpoints of an EndpointSlice; ``service`` is its label's, "" for none."""
+    """The ready endpoints of an EndpointSlice; ``service`` names its Service, or is ""."""
 
     namespace: str
     service: str
@@ -103,7 +103,7 @@ def record_slice(endpoint_slice: Object) -> SliceRecord:
 
 
 def dashed(address: str) -> str:
-    """Write an address as a label: ``10-1-2-3``."""
+    """Format an IP address as a DNS label, e.g. ``10-1-2-3``."""
     return address.replace(".", "-").replace(":", "-")
 
 

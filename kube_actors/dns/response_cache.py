@@ -9,7 +9,7 @@ from itertools import islice
 
 QUESTIONS_MAX = 10_000
 ORDERS_MAX = 8
-"""How many orderings of a multi-address response are served: many clients take the first."""
+"""Maximum number of record orders to rotate through, since many clients use the first address."""
 
 
 class _Known:
@@ -39,7 +39,7 @@ class ResponseCache:
         return len(self._known)
 
     def find(self, question: bytes) -> bytes | None:
-        """Return the cached response; None if it must be encoded, in its next ordering."""
+        """Return the cached response, or None if it is missing, expired or lacks a record order."""
         self.asked += 1
         known = self._known.get(question[2:])
         if known is None or len(known.wires) < known.orders:
@@ -52,7 +52,7 @@ class ResponseCache:
         return question[:2] + known.wires[turn]
 
     def next_order(self, question: bytes) -> int:
-        """Return the index of the next ordering to encode, from 0."""
+        """Return the zero-based index of the next record order to encode for this query."""
         known = self._known.get(question[2:])
         return len(known.wires) if known is not None else 0
 
@@ -80,7 +80,7 @@ class ResponseCache:
                 self._known.pop(key, None)
 
     def clear(self) -> None:
-        """Forget everything."""
+        """Invalidate all cached responses."""
         self.changes += 1
         self._known.clear()
         self._about.clear()

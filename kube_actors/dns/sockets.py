@@ -1,6 +1,6 @@
 """DNS listeners for UDP and TCP (RFC 7766) on one address; a cache hit starts no task.
 
-The caller owns the sockets, so a restarted actor finds them and the queries queued meanwhile.
+The caller owns the sockets, so they and their queued queries survive a restart of the actor.
 """
 
 import logging
@@ -52,9 +52,10 @@ class DnsSockets:
 
 
 def open_sockets(address: str, make: Callable[[int], socket.socket] | None = None) -> DnsSockets:
-    """Listen on port 53, or on a high one where that is not allowed or not free.
+    """Listen on port 53, or on a high port if 53 is privileged or in use.
 
-    ``make`` gives a socket of a type from elsewhere. Raises OSError when there is no such address.
+    ``make`` optionally creates the sockets, given a socket type. Raises OSError if the address
+    cannot be bound.
     """
     for port in (PORT, UNPRIVILEGED_PORT):
         try:
@@ -121,7 +122,7 @@ def _send(sock: socket.socket, packet: bytes, client: tuple[Any, ...]) -> None:
     try:
         sock.sendto(packet, client)
     except OSError:
-        # A full buffer, or a client that has gone: it asks again, or nobody waits.
+        # The buffer is full or the client is gone; a client that still waits will retry.
         return
 
 

@@ -66,7 +66,7 @@ def answers(answer: bytes, question: bytes) -> bool:
 
 
 def question_end(packet: bytes) -> int:
-    """Return where the first question of a well-formed query ends."""
+    """Return the offset at which the first question of a well-formed query ends."""
     at = _HEADER
     while packet[at]:
         at += packet[at] + 1
@@ -76,7 +76,7 @@ def question_end(packet: bytes) -> int:
 async def _over_udp(
     server: tuple[str, int], asked: bytes, belongs: Callable[[bytes], bool]
 ) -> bytes:
-    """Query from a new connected socket, which on either backend reports a closed port at once."""
+    """Query over a new connected socket, so a closed port fails at once on asyncio and trio."""
     family = socket.AF_INET6 if ":" in server[0] else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as sock:
         sock.setblocking(False)

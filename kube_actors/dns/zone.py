@@ -14,12 +14,12 @@ from kube_actors.dns.records import Host, Port, Records, ServiceRecord
 
 SCHEMA = "1.1.0"
 CHAIN_MAX = 8
-"""How many aliases are followed, as by CoreDNS."""
+"""Maximum number of CNAMEs to follow, as in CoreDNS."""
 
 
 @frozen
 class Record:
-    """One resource record; ``data`` is in the words of a zone file, ``name`` without last dot."""
+    """A resource record; ``data`` is in zone file syntax, and ``name`` has no trailing dot."""
 
     name: str
     type: str
@@ -42,7 +42,7 @@ class Answer:
 
 
 class Zone:
-    """The names below ``domain``, e.g. ``cluster.local``; ``address`` is the server's own."""
+    """The DNS zone for ``domain``, e.g. ``cluster.local``; ``address`` is the server's own."""
 
     def __init__(self, domain: str, address: str, records: Records) -> None:
         self.domain = domain
@@ -67,7 +67,7 @@ class Zone:
             if following is None:
                 break
             seen.add(found.alias)
-            # It depends on more objects than one.
+            # The result now depends on several objects, so any change must invalidate it.
             records += following.records
             found = evolve(following, about="")
         return evolve(found, records=tuple(records))
@@ -156,9 +156,7 @@ class Zone:
     def _ports(
         self, name: str, kind: str, service: ServiceRecord, port: str, protocol: str
     ) -> Answer:
-        """Return the SRV records of a port ("" for all named ports) and their targets'
-        addresses.
-        """
+        """Return a port's SRV records ("" for all named ports) and the targets' addresses."""
         full = f"{service.name}.{service.namespace}.svc.{self.domain}"
         places: list[tuple[str, Port, tuple[str, ...]]]
         if service.headless:
@@ -194,7 +192,7 @@ class Zone:
         return [(host, each.ports) for each in found for host in each.hosts]
 
     def _reverse(self, name: str, labels: list[str], kind: str) -> Answer | None:
-        """Resolve a reverse (PTR) lookup; an address of no Service may be known upstream."""
+        """Resolve a reverse (PTR) lookup; None for an unknown address, to forward upstream."""
         address = _address_of(labels)
         if address is None:
             return None
@@ -230,7 +228,7 @@ def _is_address(text: str) -> bool:
 
 
 def _address_of(labels: list[str]) -> str | None:
-    """Read the address out of ``4.3.2.1.in-addr.arpa`` or its like for IPv6."""
+    """Parse the IP address from an ``in-addr.arpa`` or ``ip6.arpa`` name; None if invalid."""
     digits = labels[-3::-1]
     try:
         if labels[-2] == "in-addr":

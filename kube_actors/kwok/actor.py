@@ -41,7 +41,7 @@ class _Seen:
 
 @frozen
 class _PendingStage:
-    """The pending stage of an object up to ``version``, and its due time."""
+    """The stage chosen for an object as of resource version ``version``, and its due time."""
 
     version: int
     stage: Stage | None = None
@@ -85,7 +85,7 @@ class _Player:
         self._cues: dict[Key, _PendingStage] = {}
 
     async def run(self) -> None:
-        # Pods first: no address is given before it is known which are taken.
+        # Sync pods first, so that the IPs in use are known before any is assigned.
         for about in (_PODS, _NODES):
             await self._watch(about)
         for about in list(self._stages)[2:]:
@@ -102,7 +102,7 @@ class _Player:
                 )
                 break
             except (LookupError, StatusError, ActorError):
-                # Its definition may come later.
+                # The kind's CRD may be created later.
                 await anyio.sleep(_KIND_S)
         indexes = {"node": lambda seen: (seen.node,) if seen.node else ()}
         view = Informer(self._client, kind, project=_seen, indexes=indexes, keep_stored=True)
@@ -140,7 +140,7 @@ class _Player:
                 self._queue.done(key)
 
     def _tell(self, key: Key, error: Exception) -> None:
-        """Report an error on the object if the stage itself may have caused it."""
+        """Record a FailedStage Event on the object, unless the error is a race or transient."""
         cue = self._cues.get(key)
         replaced = any(each.field == "metadata.uid" for each in getattr(error, "causes", ()))
         raced = replaced or getattr(error, "code", 0) in (404, 409)

@@ -9,14 +9,14 @@ Operator = Literal["In", "NotIn", "Exists", "DoesNotExist"]
 
 @frozen
 class Source:
-    """The text of an expression."""
+    """A CEL or jq expression, as a string."""
 
     expression: str
 
 
 @frozen
 class ValueFrom:
-    """Where in the object a number or a time is found."""
+    """An expression that reads a weight, a duration or a time from the object."""
 
     cel: Source | None = None
     jq: Source | None = None
@@ -25,7 +25,7 @@ class ValueFrom:
 
 @frozen
 class Requirement:
-    """What the results of the query ``key`` must be."""
+    """A condition on the results of the jq query ``key``."""
 
     key: str = ""
     operator: Operator = "Exists"
@@ -51,7 +51,7 @@ class Selector:
 
 @frozen
 class Delay:
-    """A random delay between the duration and the jitter; the jitter if that is smaller."""
+    """A random delay between the duration and the jitter value; just the latter if smaller."""
 
     duration_milliseconds: int = 0
     duration_from: ValueFrom | None = None
@@ -68,7 +68,7 @@ class Impersonation:
 
 @frozen
 class Patch:
-    """A Go template of YAML, for the field ``root`` or for all of an object."""
+    """A patch as a Go template of YAML, for the top-level field ``root`` or the whole object."""
 
     template: str
     subresource: str = ""
@@ -150,7 +150,7 @@ class ResourceRef:
 
 @frozen
 class StageSpec:
-    """A Stage's spec. It never runs without a selector; the next stage is always immediate."""
+    """A Stage's spec. Without a selector it never runs; ``immediate_next_stage`` is always on."""
 
     resource_ref: ResourceRef
     selector: Selector | None = None

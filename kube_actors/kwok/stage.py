@@ -20,7 +20,7 @@ from kube_actors.kwok.template_functions import TemplateFunctions
 from kube_actors.serialization import StrictConverter
 
 Query = Callable[[Object], list[Any]]
-"""Returns the non-null results; none if the object lacks the path."""
+"""A compiled query: returns its non-null results, or an empty list if the object lacks the path."""
 
 _TYPE = ("kwok.x-k8s.io/v1alpha1", "Stage")
 _BOUNDARY = StrictConverter(camel=True)
@@ -31,9 +31,9 @@ _AMOUNT = rf"(\d+\.?\d*)({'|'.join(_UNITS)})"
 
 
 def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
-    """Return the stages among objects, by name; raises InvalidConfiguration with stage and place.
+    """Parse the Stage objects by name; raises InvalidConfiguration naming the invalid stage.
 
-    Other kinds are passed over, as kwok does with those that it does not know.
+    Objects of other kinds are ignored, as kwok ignores unknown kinds.
     """
     found, scene = {}, TemplateFunctions(float, Random(0), lambda _: None)
     for obj in objects:
@@ -93,7 +93,7 @@ class Stage:
         return least_s if most_s is None else random.uniform(min(least_s, most_s), most_s)
 
     def written(self, patch: Patch, obj: Object) -> Any:
-        """Return the body of one of its patches; raises TemplateError and StatusError."""
+        """Render a patch's template for ``obj``; raises TemplateError or StatusError."""
         body = decode_yaml(self._templates[patch].render(obj)).value
         if not patch.root or body is None:
             return body

@@ -28,7 +28,7 @@ async def play(client: Client, events: EventRecorder, stage: Stage, obj: Object)
             obj = await client.patch(kind, name, {"metadata": changed}, namespace)
         if step.patch is not None and (body := stage.written(step.patch, obj)):
             if isinstance(body, dict):
-                # Not for another object that has got its name meanwhile.
+                # The uid keeps the patch from applying to a new object with the same name.
                 body["metadata"] = {**body.get("metadata", {}), "uid": metadata["uid"]}
             native = not kind.group and kind.kind in ("Pod", "Node")
             how = evolve(step.patch, type=step.patch.type or ("strategic" if native else "merge"))

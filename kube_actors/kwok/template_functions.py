@@ -15,7 +15,7 @@ from kube_actors.api.manifest import dump_yaml
 
 FAKE = KWOK_NODE
 _NODE_IP, _NODE_PORT = "192.0.2.1", 10250
-"""A documentation address at which nothing listens (RFC 5737)."""
+"""The default node IP is a documentation address (RFC 5737), at which nothing listens."""
 _CONDITIONS = [
     dict(zip(("type", "status", "reason", "message"), row, strict=True))
     for row in (

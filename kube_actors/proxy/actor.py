@@ -45,10 +45,10 @@ SYNC_SECONDS = tuple(0.001 * 2**power for power in range(15))
 
 @attrs.frozen
 class ProxyConfig:
-    """``node_address`` is where node ports are opened; "" opens none.
+    """Settings of one node's proxy; node ports are opened at ``node_address``, unless it is "".
 
-    A port that cannot be bound is tried again every ``rebind_s`` seconds. In a ``network`` of
-    the node's own the kernel carries the traffic, by nftables.
+    A failed bind is retried every ``rebind_s`` seconds. If the node has its own ``network``, the
+    kernel forwards the traffic with nftables instead.
     """
 
     node: str
@@ -87,7 +87,7 @@ class _Proxy:
     async def _recover(self) -> None:
         """Recover the previous proxy's assignments, so that no address is assigned twice.
 
-        Lists pods as the node, which may read its own pods; a proxy may read none.
+        The pods are listed with the node's identity, because kube-proxy may not read pods.
         """
         node = self._config.node
         client = self._client(f"system:node:{node}", NODE_GROUPS)

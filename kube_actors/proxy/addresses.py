@@ -21,7 +21,7 @@ class PodAddresses:
 
     def __init__(self, cidr: str) -> None:
         network = ipaddress.ip_network(cidr)
-        # Not the network itself, which is half a kilobyte on each of thousands of nodes.
+        # Do not keep the network object: it costs half a kilobyte on each of thousands of nodes.
         self._cidr, self._first, self._size = cidr, network.network_address, network.num_addresses
         if self._size < 4:
             raise ValueError(f"pod CIDR {cidr} is too small: it needs at least 4 addresses")
@@ -33,7 +33,7 @@ class PodAddresses:
         return len(self._by_pod)
 
     def assign(self, pod_uid: str) -> str:
-        """Return the pod its address; raises AddressesExhausted."""
+        """Return the pod's address, allocating one if needed; raises AddressesExhausted."""
         known = self._by_pod.get(pod_uid)
         if known is not None:
             return known
@@ -50,7 +50,7 @@ class PodAddresses:
         raise AddressesExhausted(self._cidr)
 
     def remember(self, pod_uid: str, address: str) -> None:
-        """Take over an assignment made before a restart; addresses of others are ignored."""
+        """Restore an assignment made before a restart; ignore addresses outside the CIDR."""
         if pod_uid in self._by_pod or address in self._given:
             return
         try:
@@ -60,7 +60,7 @@ class PodAddresses:
         if 0 <= offset < self._size:
             self._by_pod[pod_uid] = address
             self._given[address] = None
-            # Go on behind the last one in use: those before it may have been released just now.
+            # Continue after the highest address in use: lower ones may have just been released.
             self._next = max(self._next, offset + 1)
             if self._next >= self._size - 1:
                 self._next = 2
@@ -76,7 +76,7 @@ class PodAddresses:
             self._next = 2 + (self._next - 2 + usable // 2) % usable
 
     def release(self, pod_uid: str) -> None:
-        """Take a pod's address back; nothing happens if it has none."""
+        """Release a pod's address; do nothing if it has none."""
         address = self._by_pod.pop(pod_uid, None)
         if address is not None:
             del self._given[address]

@@ -17,7 +17,7 @@ CLIENTS_MAX = 10_000
 
 
 class Balancer:
-    """State of one frontend; pure but for the given random source and times in seconds."""
+    """Backend selection for one frontend; the caller supplies the random source and the time."""
 
     def __init__(self, random: Random) -> None:
         self._turn = random.randrange(1 << 16)
@@ -42,7 +42,7 @@ class Balancer:
         return [*backends[first:], *backends[:first]]
 
     def used(self, route: Route, client: str, backend: Backend, now_s: float) -> None:
-        """Remember which backend took the client, for session affinity."""
+        """Record which backend served the client, for session affinity."""
         if not route.affinity_s:
             return
         self._clients[client] = (backend, now_s)
@@ -52,6 +52,6 @@ class Balancer:
 
 
 def _draw(client: str, backend: Backend) -> tuple[bytes, Backend]:
-    """Rendezvous hashing: a backend that leaves moves only its own clients (Thaler, 1998)."""
+    """Score a backend by rendezvous hashing (Thaler, 1998): its removal moves only its clients."""
     text = f"{client} {backend[0]} {backend[1]}"
     return blake2b(text.encode(), digest_size=8).digest(), backend

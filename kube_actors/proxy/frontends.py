@@ -1,9 +1,9 @@
-"""The sockets a proxy holds open, kept equal to its routing table.
+"""The listening sockets of the userspace proxy, kept in sync with its routing table.
 
-Each frontend is one task with its own cancel scope. A route's change is only a new value that the
-next connection reads; a frontend that leaves the table stops listening at once, while its
-connections go on until they end or the drain time is over. A route without backends is not
-opened: the kernel refuses its clients at once, as kube-proxy does.
+Each frontend is one task with its own cancel scope. A route change affects only new connections. A
+frontend removed from the table stops listening at once, while its connections continue until they
+end or the drain time is over. A route without backends is not opened, so the kernel refuses its
+clients at once, as with kube-proxy.
 """
 
 from collections.abc import Callable
@@ -26,7 +26,7 @@ Refused = Callable[[Frontend, Route, OSError], None]
 def report_bind_failure(
     events: EventRecorder, frontend: Frontend, route: Route, error: OSError
 ) -> None:
-    """Report that a Service's port cannot be bound; no Event for the API's, which needs root."""
+    """Record a bind failure as an Event, except for ``default/kubernetes``, which needs root."""
     text = (
         f"cannot open {frontend.protocol} {with_port(frontend.address, frontend.port)} "
         f"for service {route.service}: {error.strerror or error}"
@@ -63,7 +63,7 @@ class Frontends:
         return tuple(f for f in self._scopes if f not in self._failed)
 
     def apply(self, routes: dict[Frontend, Route]) -> None:
-        """Open what is new, close what is gone, swap the rest in place."""
+        """Open new frontends, close removed ones, and update the routes of the rest in place."""
         self._routes = routes = {f: route for f, route in routes.items() if route.backends}
         for frontend in [f for f in self._scopes if f not in routes]:
             self._scopes.pop(frontend).cancel()
@@ -74,7 +74,7 @@ class Frontends:
                 self._tasks.start_soon(self._run, frontend, scope)
 
     def retry_failed(self) -> None:
-        """Try again to bind what could not be bound, e.g. a port that was taken."""
+        """Retry the frontends that failed to bind, e.g. because the port was in use."""
         for frontend in list(self._failed):
             del self._failed[frontend]
             self._scopes.pop(frontend, None)

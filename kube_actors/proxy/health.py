@@ -41,7 +41,7 @@ class Health(NamedTuple):
 
 
 class HealthPorts:
-    """Listens at ``address``, on TCP sockets that ``make`` gives; ``apply`` is level-triggered."""
+    """Serves health check node ports at ``address``; ``make`` creates the TCP sockets."""
 
     def __init__(self, tasks: TaskGroup, address: str, make: Callable[[], socket.socket]) -> None:
         self._tasks, self._address, self._make = tasks, address, make
@@ -52,7 +52,7 @@ class HealthPorts:
         )
 
     def apply(self, said: Mapping[int, Health]) -> None:
-        """Open what is new and close what is gone."""
+        """Set the health to report per port, opening new ports and closing removed ones."""
         self._said = said
         for port in self._scopes.keys() - said.keys():
             self._scopes.pop(port).cancel()

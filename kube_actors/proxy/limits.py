@@ -5,10 +5,10 @@ import attrs
 
 @attrs.frozen
 class Limits:
-    """Times in seconds; counts are per frontend of one node's proxy.
+    """Connection limits, per frontend of one node's proxy, and timeouts in seconds.
 
     A TCP client beyond ``connections_max`` waits in the kernel's backlog; a UDP session beyond
-    ``sessions_max`` ends the one that was idle longest.
+    ``sessions_max`` evicts the one that has been idle longest.
     """
 
     connections_max: int = 1024

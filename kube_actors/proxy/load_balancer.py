@@ -1,8 +1,8 @@
 """Load balancer that exposes LoadBalancer Services and node ports to the host.
 
-The pool is the cluster's block of loopback addresses and needs no allocation: 240.N.x.y is reached
-at 127.N.x.y. Services that already have loopback addresses are reached at those. Loopback has a
-single IPv6 address, so IPv6 Services are also reached over IPv4.
+Ingress IPs come from the cluster's block of loopback addresses and need no allocation: the cluster
+IP 240.N.x.y maps to 127.N.x.y. Services that already have loopback addresses are reached at those.
+Loopback has a single IPv6 address, so IPv6 Services are also reached over IPv4.
 """
 
 import math
@@ -43,7 +43,7 @@ def _exposed(service: Object) -> Object:
 
 
 def _ingress(address: str) -> str:
-    """Return the ingress address; IPv6 Services have no IPv4 counterpart and use the pod range."""
+    """Return a cluster IP's loopback ingress IP; IPv6 ones map into the pod range instead."""
     return str(IPv4Address(int(IPv4Address(on_loopback(address))) ^ (":" in address) << 13))
 
 
@@ -95,7 +95,7 @@ async def run_load_balancer(
 
 
 async def run_simulated_load_balancer(actor: Actor, apiservers: Sequence[Address]) -> None:
-    """Give each LoadBalancer Service a made-up address, at which nothing listens; never returns."""
+    """Give each LoadBalancer Service a simulated, unreachable ingress IP; never returns."""
     client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
     indexes = {"pending": lambda service: ("",) * bool(service)}
     services, news = Informer(client, "services", project=_pending, indexes=indexes), anyio.Event()
@@ -115,7 +115,7 @@ async def run_simulated_load_balancer(actor: Actor, apiservers: Sequence[Address
 
 
 def _pending(service: Object) -> Object:
-    """Keep a Service only while it waits for a simulated address."""
+    """Project a Service to itself if it still needs a simulated ingress IP, otherwise to ``{}``."""
     annotations = service["metadata"].get("annotations") or {}
     if not _is_ours(service) or annotations.get(f"{SIMULATE_PREFIX}load-balancer") == "pending":
         return {}

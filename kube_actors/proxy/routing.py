@@ -1,9 +1,9 @@
-"""From Services and EndpointSlices to routes: which address and port leads to which pods. Pure.
+"""Computes routes (frontend address and port to backend pods) from Services and EndpointSlices.
 
-Rules are kube-proxy's: only ready endpoints take traffic; when a service has none, those that are
-terminating but still serve do (KEP-1669); a ``Local`` traffic policy keeps to this node's pods;
-hints count when every ready endpoint has them and one is for here (KEP-2433); headless and
-ExternalName services have no route.
+The functions are pure and follow kube-proxy. Only ready endpoints get traffic; if there are none,
+terminating endpoints that still serve do (KEP-1669). A ``Local`` traffic policy uses only this
+node's pods. Topology hints apply if every ready endpoint has them and one names this node or zone
+(KEP-2433). Headless and ExternalName Services have no route.
 """
 
 from collections.abc import Container, Iterable
@@ -16,7 +16,7 @@ from kube_actors.api import Object, ip_family, ipv6_counterpart, is_remote
 
 @attrs.frozen
 class ServicePort:
-    """One port of a Service; ``node_port`` 0 means none, ``name`` "" the only one."""
+    """One port of a Service; ``node_port`` is 0 if unset, and a sole port may have no ``name``."""
 
     name: str
     protocol: str
@@ -26,12 +26,12 @@ class ServicePort:
 
 @attrs.frozen
 class ServiceInfo:
-    """A Service as far as routes read it.
+    """The fields of a Service that routing needs.
 
-    ``cluster_ips`` is empty for headless and ExternalName services. ``affinity_s`` is how long a
-    client keeps its backend while idle, 0 without affinity. ``internal_local`` and
-    ``external_local`` keep traffic to this node's pods. ``balancer_ips`` are those of its load
-    balancers that a node may answer for.
+    ``cluster_ips`` is empty for headless and ExternalName Services. ``affinity_s`` is the session
+    affinity timeout, 0 without affinity. ``internal_local`` and ``external_local`` mean that the
+    traffic policy is ``Local``. ``balancer_ips`` are the load balancer ingress IPs that a node may
+    route directly (``ipMode`` is not ``Proxy``).
     """
 
     namespace: str
@@ -51,7 +51,8 @@ class ServiceInfo:
 class EndpointInfo:
     """One address of an endpoint, its conditions and hints; ``node`` is "" when it is not known.
 
-    ``needs_cni`` marks a pod whose address is made up unless its node has a CRI engine's network.
+    ``needs_cni`` marks a pod whose address is simulated, unless its node uses a CRI engine's
+    network.
     """
 
     address: str
@@ -66,7 +67,7 @@ class EndpointInfo:
 
 @attrs.frozen
 class SliceInfo:
-    """An EndpointSlice; ``ports`` are (name, protocol, number), ``service`` is its label's."""
+    """An EndpointSlice; ``ports`` are (name, protocol, number), ``service`` names its Service."""
 
     namespace: str
     name: str
@@ -77,7 +78,7 @@ class SliceInfo:
 
 @attrs.frozen(order=True, cache_hash=True)
 class Frontend:
-    """Where clients connect: one bound socket."""
+    """The address, port and protocol at which clients connect to a Service."""
 
     address: str
     port: int
@@ -203,10 +204,10 @@ def make_routes(
     zone: str = "",
     balancers: bool = False,
 ) -> dict[Frontend, Route]:
-    """Build this node's whole table; the first service by name wins a disputed frontend.
+    """Build this node's routing table; on a frontend conflict, the first Service by name wins.
 
-    ``slices_of`` maps (namespace, service name) to its slices. ``node_address`` "" means that no
-    node ports are opened. ``zone`` is this node's. ``balancers`` takes their addresses too.
+    ``slices_of`` maps (namespace, service name) to its slices. An empty ``node_address`` disables
+    node ports. ``zone`` is this node's zone. ``balancers`` adds routes for load balancer IPs.
     """
     routes: dict[Frontend, Route] = {}
     for service in sorted(services, key=lambda s: (s.namespace, s.name)):
@@ -216,7 +217,7 @@ def make_routes(
         outer = service.external_ips + service.balancer_ips * balancers
         for port in service.ports:
             ways = [(each, port.port, service.internal_local) for each in service.cluster_ips]
-            # Only the cluster itself asks for these, and kube-proxy gives that every endpoint.
+            # Only in-cluster clients use these addresses; kube-proxy gives them all endpoints.
             ways += [(each, port.port, False) for each in outer]
             for family in families if port.node_port and node_address else ():
                 own = ipv6_counterpart(node_address) if family == "IPv6" else node_address

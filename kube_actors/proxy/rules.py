@@ -18,7 +18,7 @@ _IN_NAMES = str.maketrans(":", "-", "[]")
 
 
 def empty(pod_cidr: str) -> list[str]:
-    """Return the table of a node without any Service, for the family of ``pod_cidr``."""
+    """Return the commands that create a node's empty Service table for ``pod_cidr``'s family."""
     ip = family_of(pod_cidr)
     ours, key = f"{ip} kube-proxy", f"{ip} daddr . meta l4proto . th dport"
     key_type = f"{_TYPES[ip]} . inet_proto . inet_service"
@@ -44,7 +44,7 @@ def empty(pod_cidr: str) -> list[str]:
 
 def changed(old: Routes, new: Routes) -> list[Frontend]:
     """Return the frontends whose route has changed."""
-    # Most entries are identical and in the same position, and hashing a frontend costs a call.
+    # Compare by position and identity first: most entries are unchanged, and hashing is slower.
     pairs = zip_longest(old.items(), new.items(), fillvalue=(None, None))
     moved = [(f, g, now) for (f, was), (g, now) in pairs if f is not g or was is not now]
     others = [g for _, g, now in moved if g and (was := old.get(g)) is not now and was != now]
@@ -53,7 +53,7 @@ def changed(old: Routes, new: Routes) -> list[Frontend]:
 
 
 def change(frontend: Frontend, old: Route | None, new: Route | None) -> Iterator[str]:
-    """Return the commands that bring one frontend from a route to another."""
+    """Yield the nftables commands that change a frontend's route from ``old`` to ``new``."""
     protocol, ip = frontend.protocol.lower(), family_of(frontend.address)
     ours = f"{ip} kube-proxy"
     key = f"{frontend.address} . {protocol} . {frontend.port}"

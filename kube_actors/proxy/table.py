@@ -20,7 +20,7 @@ from kube_actors.proxy.rules import is_address
 
 SETTLE_S = 0.005
 OURS = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless"
-"""What kube-proxy selects: Services that no other proxy serves."""
+"""kube-proxy's label selector: excludes objects labeled as headless or for another proxy."""
 
 
 def _zone(node: Object) -> tuple[str, str]:
@@ -31,7 +31,7 @@ def _zone(node: Object) -> tuple[str, str]:
 class RoutingTable:
     """A node's routes: call ``start``, then alternate ``routes`` and ``changed``.
 
-    Zones and load balancers matter only if the node is ``apart``, with its own network.
+    Zones and load balancer IPs are used only with ``apart``: the node has its own network.
     """
 
     def __init__(self, client: Client, node: str, node_address: str, *, apart: bool) -> None:
@@ -68,7 +68,7 @@ class RoutingTable:
             await view.wait_synced()
 
     async def changed(self) -> None:
-        """Wait for a change since ``routes``, then briefly more to batch a rollout's bursts."""
+        """Wait for a change since the last ``routes`` call, then pause briefly to batch bursts."""
         await self._news.wait()
         await anyio.sleep(SETTLE_S)
 

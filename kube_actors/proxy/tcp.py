@@ -1,9 +1,9 @@
 """Userspace TCP proxy for one frontend: accepts, picks a backend and relays with half-close.
 
-If a backend refuses, the next is tried: nothing has been sent yet, so the client does not notice.
-Connections outlive a route change (as with kube-proxy) and, up to the drain time, the frontend. A
-connection that both ends did not close cleanly is reset, so that no client mistakes a partial
-response for a complete one.
+If a backend refuses the connection, the next is tried: nothing has been sent yet, so the client
+does not notice. Connections survive a route change (as with kube-proxy), and the removal of the
+frontend for up to the drain time. A connection that was not closed cleanly by both ends is reset,
+so that no client mistakes a partial response for a complete one.
 """
 
 import logging
@@ -37,10 +37,10 @@ async def serve_tcp(
     clock: Callable[[], float],
     bound: Callable[[OSError | None], None],
 ) -> None:
-    """Listen until cancelled; accepted connections run in ``connections`` and survive this.
+    """Accept until cancelled; connections run in the task group ``connections`` and outlive it.
 
     Every node's proxy binds the same virtual address with SO_REUSEPORT, and the kernel spreads new
-    connections among them. ``bound`` is told once: None, or why the address cannot be bound.
+    connections among them. ``bound`` is called once, with None or the bind error.
     """
     try:
         listener = await anyio.create_tcp_listener(
@@ -88,7 +88,7 @@ async def _carry(
     limits: Limits,
     clock: Callable[[], float],
 ) -> bool:
-    """Carry one connection; False when no backend took it, or it broke."""
+    """Relay one connection; return False if no backend accepted it or it broke."""
     peer = str(client.extra(SocketAttribute.remote_address)[0])
     for backend in balancer.order(route, peer, clock()):
         upstream = await _connect(backend, limits.connect_timeout_s)
@@ -124,7 +124,7 @@ def _reset(stream: ByteStream) -> None:
 
 
 async def splice(left: ByteStream, right: ByteStream) -> bool:
-    """Carry bytes both ways until both ends have finished; False when one broke."""
+    """Relay bytes both ways until both sides reach EOF; return False if either side broke."""
     whole = True
 
     async def pump(source: ByteStream, sink: ByteStream) -> None:

@@ -1,7 +1,7 @@
-"""One UDP frontend: a session per client address, each with its own socket to one backend.
+"""Userspace UDP proxy for one frontend: each client gets a session with its own backend socket.
 
-A session ends after it has been idle, or when its backend leaves the route: datagrams carry no
-connection that would be worth draining. The number of sessions is bounded; the oldest idle goes.
+A session ends after an idle timeout, or as soon as its backend leaves the route, since UDP has no
+connection to drain. The number of sessions is bounded; the longest idle is evicted.
 """
 
 import os
@@ -37,7 +37,7 @@ async def serve_udp(
     clock: Callable[[], float],
     bound: Callable[[OSError | None], None],
 ) -> None:
-    """Relay datagrams until cancelled; ``bound`` is told once how binding went."""
+    """Relay datagrams until cancelled; ``bound`` is called once, with None or the bind error."""
     try:
         socket = await anyio.create_udp_socket(
             local_host=frontend.address, local_port=frontend.port, reuse_port=True
@@ -102,7 +102,7 @@ async def _session(
 
 async def _send(end: UDPSocket | ConnectedUDPSocket, packet: bytes, to: Client) -> None:
     if not packet:
-        # Before Python 3.13 asyncio takes an empty datagram for nothing to send.
+        # Before Python 3.13, asyncio silently drops empty datagrams.
         with raw_socket(fileno=os.dup(end.extra(SocketAttribute.raw_socket).fileno())) as raw:
             raw.sendto(packet, to)
     elif isinstance(end, UDPSocket):
@@ -120,8 +120,8 @@ async def _answers(
         except (anyio.ClosedResourceError, anyio.EndOfStream):
             return
         except (OSError, anyio.BrokenResourceError):
-            # ICMP "port unreachable" surfaces here. A client that goes on sending would keep a
-            # session alive that nobody listens to.
+            # ICMP "port unreachable" surfaces here. End the session, or a client that keeps sending
+            # would keep it alive without a backend.
             if sessions.get(client) is session:
                 await _end(sessions, client)
             return
@@ -129,7 +129,7 @@ async def _answers(
         try:
             await _send(socket, packet, client)
         except (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError):
-            # A datagram may get lost; the frontend lives on.
+            # UDP may lose datagrams, so keep relaying.
             continue
 
 

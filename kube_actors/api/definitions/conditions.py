@@ -6,7 +6,7 @@ Condition = dict[str, Any]
 
 
 def condition(status: Any, type_: str) -> Condition | None:
-    """Find a condition in a status, None if it is not there."""
+    """Return the condition of this type from a status, or None."""
     found = (status or {}).get("conditions") or ()
     return next((each for each in found if each.get("type") == type_), None)
 

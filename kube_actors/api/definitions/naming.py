@@ -22,7 +22,7 @@ _PROTECTED = ("k8s.io", "kubernetes.io")
 
 
 def accept_names(definitions: Sequence[Object], now: str) -> list[Object]:
-    """Return the statuses that a group's definitions should have, in the order given."""
+    """Compute the status (accepted names, conditions) of each CRD of a group, in input order."""
     order = sorted(
         range(len(definitions)),
         key=lambda at: (
@@ -103,9 +103,10 @@ def is_protected(group: str) -> bool:
 
 
 def approval(definition: Object) -> tuple[str, str]:
-    """Return how far a protected group's definition is approved, and why.
+    """Return the approval state of a CRD in a protected group, and a message that explains it.
 
-    One of Approved, Unapproved (said so on purpose), Missing and Invalid (annotation).
+    The state follows from the approval annotation: Approved, Unapproved (stated explicitly),
+    Missing or Invalid.
     """
     given = (definition["metadata"].get("annotations") or {}).get(APPROVAL) or ""
     needed = f"protected groups must have approval annotation {quote(APPROVAL)}"
@@ -121,7 +122,7 @@ def approval(definition: Object) -> tuple[str, str]:
 
 
 def approval_condition(definition: Object, status: Object, now: str) -> Object:
-    """Return ``status`` with the condition that only definitions of protected groups have."""
+    """Set the API approval condition in ``status`` if the CRD's group is protected."""
     if not is_protected(definition["spec"]["group"]):
         return status
     state, reason = approval(definition)

@@ -11,7 +11,7 @@ from kube_actors.api.definitions.versions import version_order
 from kube_actors.api.kinds import Custom, Definition, Kind, Object, ScalePaths
 
 CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
-"""The finalizer that keeps a definition until its objects are gone."""
+"""The finalizer that keeps a CRD until all its custom resources are deleted."""
 
 
 def _schema(definition: bytes, version: str) -> Object:
@@ -23,9 +23,9 @@ def _schema(definition: bytes, version: str) -> Object:
 
 
 def served_kinds(stored: bytes) -> tuple[Kind, ...]:
-    """Return the kinds of a definition's served versions, the preferred one first.
+    """Return one kind per served version of a CRD, the preferred version first.
 
-    There are none until its names are accepted. ``stored`` is its JSON.
+    ``stored`` is the CRD's JSON. The result is empty until the CRD's names are accepted.
     """
     return _kinds(orjson.loads(stored), partial(_schema, stored))
 

@@ -7,10 +7,10 @@ _STAGES = {"alpha": 0, "beta": 1, None: 2}
 
 
 def version_order(name: str) -> tuple[int, int, int, int, tuple[int, ...]]:
-    """Return a key by which the version that is preferred comes first.
+    """Return a sort key that puts the preferred API version first.
 
-    Stable ones come before betas and these before alphas, newer before older; what is named
-    otherwise comes last, by its letters. See apimachinery's ``CompareKubeAwareVersionStrings``.
+    Stable versions precede betas, betas precede alphas, and newer precede older. Other names come
+    last, alphabetically. See apimachinery's ``CompareKubeAwareVersionStrings``.
     """
     found = _VERSION.fullmatch(name)
     if found is None:

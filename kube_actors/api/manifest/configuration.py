@@ -10,7 +10,7 @@ T = TypeVar("T")
 
 
 class InvalidConfiguration(ValueError):
-    """A configuration cannot be used; the message says what is wrong in it, and where."""
+    """A configuration is invalid; the message names the problem and its location."""
 
 
 def load_configuration(path: Path, made: Callable[[Any], T]) -> T:

@@ -1,7 +1,7 @@
-"""A manifest: several documents, JSON or YAML, lists among them, as one flat list of objects.
+"""Manifest loading: flattens JSON or YAML documents, Lists included, into one list of objects.
 
-Every object must say its ``apiVersion`` and ``kind``; the items of a typed list such as ``PodList``
-inherit theirs from it, as they do on the wire. As in kubectl, the last of two equal keys wins.
+Every object must specify ``apiVersion`` and ``kind``; the items of a typed list such as ``PodList``
+inherit both from the list, as in API responses. As in kubectl, the last duplicate key wins.
 """
 
 from collections.abc import Iterator
@@ -25,7 +25,7 @@ MANIFEST_SUFFIXES = (".yaml", ".yml", ".json")
 
 
 class ManifestObject:
-    """An object of a manifest, and where it is written."""
+    """An object from a manifest, with its source location."""
 
     def __init__(self, value: Object, document: Document, keys: tuple[str | int, ...]) -> None:
         self.value, self._document, self._keys = value, document, keys
@@ -85,7 +85,7 @@ def _as_malformed() -> Iterator[None]:
 
 
 def load_manifest(path: Path) -> list[ManifestObject]:
-    """Read a file, or the manifest files of a directory in the order of their names.
+    """Load the objects of a file, or of a directory's manifest files sorted by name.
 
     Raises ``OSError``, and ``MalformedManifest`` naming the file and the line.
     """
@@ -95,7 +95,7 @@ def load_manifest(path: Path) -> list[ManifestObject]:
 
 
 def flatten_manifest(value: Any) -> list[ManifestObject]:
-    """Give the objects of one document that is JSON data already; raises ``MalformedManifest``."""
+    """Return the objects of an already parsed document; raises ``MalformedManifest``."""
     with _as_malformed():
         return _objects([Document(value, "", 0, "")])
 
@@ -107,5 +107,5 @@ def parse_manifest(text: str | bytes) -> list[Object]:
 
 
 def parse_yaml(text: str | bytes) -> list[Object]:
-    """Do the same as ``parse_manifest``."""
+    """Parse a manifest; an alias of ``parse_manifest``."""
     return parse_manifest(text)

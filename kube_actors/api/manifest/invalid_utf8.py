@@ -18,19 +18,19 @@ _UNPAIRED = re.compile(rb"\\u(?:%b(?!\\u%b)|(?<!\\u%b\\u)%b)" % (_HIGH, _LOW, _H
 def valid_utf8(data: bytes) -> str:
     """Decode UTF-8 with one U+FFFD per invalid byte; Python's ``replace`` has one per sequence."""
     # Each invalid byte becomes ED B2 xx or ED B3 xx, and then the lone continuation byte xx.
-    # Unlike an error handler or a regular expression, this takes no call per invalid byte.
+    # Unlike an error handler or a regular expression, this needs no call per invalid byte.
     marked = data.decode(errors="surrogateescape").encode(errors="surrogatepass")
     return marked.replace(b"\xed\xb2", b"").replace(b"\xed\xb3", b"").decode(errors="replace")
 
 
 def _valid_json(data: bytes) -> bytes:
-    # An escaped backslash begins no escape: it is hidden as bytes that UTF-8 never has.
+    # An escaped backslash does not start an escape, so mask it with bytes that are never in UTF-8.
     hidden = valid_utf8(data).encode().replace(b"\\\\", b"\xff\xff")
     return _UNPAIRED.sub(rb"\\ufffd", hidden).replace(b"\xff\xff", b"\\\\")
 
 
 def decode_json_body(data: bytes, *, find_duplicates: bool = True) -> Decoded:
-    """Decode a request or webhook response like ``decode_json``, replacing invalid text."""
+    """Decode a request or webhook response like ``decode_json``, replacing invalid Unicode."""
     try:
         return decode_json(data, find_duplicates=find_duplicates)
     except MalformedManifest:
@@ -40,7 +40,7 @@ def decode_json_body(data: bytes, *, find_duplicates: bool = True) -> Decoded:
 
 
 def load_json(data: bytes) -> Any:
-    """Parse like ``orjson.loads``, replacing invalid text. Raises ``orjson.JSONDecodeError``."""
+    """Parse like ``orjson.loads``, replacing invalid Unicode. Raises ``JSONDecodeError``."""
     try:
         return orjson.loads(data)
     except orjson.JSONDecodeError:

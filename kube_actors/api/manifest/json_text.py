@@ -17,20 +17,20 @@ from kube_actors.api.copy_on_write import readonly
 from kube_actors.api.errors import STRICT_ERRORS_MAX, StatusError
 from kube_actors.api.manifest.value_limit import check_nodes
 
-# orjson writes at most 254 levels, and the object must be written again.
+# orjson serializes at most 254 levels, and a decoded object must be serializable again.
 DEPTH_MAX = 200
 
 
 @frozen(slots=False)
 class MalformedManifest(StatusError):
-    """The text cannot be read; ``line`` and ``column`` count from 1, 0 when unknown."""
+    """The input cannot be parsed; ``line`` and ``column`` count from 1, and are 0 if unknown."""
 
     line: int = 0
     column: int = 0
 
 
 def malformed(message: str, line: int = 0, column: int = 0) -> MalformedManifest:
-    """Make the 400 for text that cannot be read at this place."""
+    """Build the 400 error for input that cannot be parsed at this line and column."""
     return MalformedManifest(400, "BadRequest", message, line=line, column=column)
 
 
@@ -38,7 +38,7 @@ def malformed(message: str, line: int = 0, column: int = 0) -> MalformedManifest
 class Decoded:
     """A value and the paths of duplicate fields, such as ``spec.containers[0].name``.
 
-    Paths of more than a thousand characters are cut.
+    Paths longer than a thousand characters are truncated.
     """
 
     value: Any
@@ -46,7 +46,7 @@ class Decoded:
 
 
 class _Object(dict[str, Any]):
-    """A JSON object that knows which of its keys came twice."""
+    """A JSON object that records its duplicate keys."""
 
     __slots__ = ("twice",)
     twice: list[str]
@@ -70,7 +70,7 @@ def _keep_pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 Trail = tuple["Trail", str] | None
-"""The steps to a value, last one first. The path is formatted only when it is reported."""
+"""The path to a value as a linked list, last step first; formatted only when it is reported."""
 
 
 def _written(trail: Trail) -> str:
@@ -82,7 +82,7 @@ def _written(trail: Trail) -> str:
 
 
 def _walk(root: Any) -> Iterator[str]:
-    """Yield the paths of the keys that came twice, in document order."""
+    """Yield the paths of duplicate keys, in document order."""
     waiting: list[tuple[Trail, Any]] = [(None, root)]
     while waiting:
         trail, value = waiting.pop()

@@ -8,7 +8,7 @@ _ESCAPED = [(char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029
 
 
 def kept_json(value: Any, option: int = 0) -> bytes:
-    """Encode as ``orjson.dumps`` does, into bytes that take no more than their length."""
+    """Encode like ``orjson.dumps``, but into bytes without over-allocated memory."""
     return bytes(memoryview(orjson.dumps(value, option=option)))
 
 

@@ -7,14 +7,14 @@ exceed a limit is counted, in chunks, so that counting never blocks for long.
 
 from kube_actors.api.errors import StatusError, too_large
 
-# Real objects stay far below: the largest CRDs have some ten thousand of either.
+# Real objects stay far below both limits: the largest CRDs reach about ten thousand.
 CONTAINERS_MAX = 50_000
 NODES_MAX = 100_000
 _PIECE_BYTES = 1 << 16
 
 
 def too_many_nodes() -> StatusError:
-    """Make the 413 for a text that makes more values than one body may."""
+    """Build the 413 error for a request body with too many values."""
     return too_large(f"limit is {NODES_MAX} values, {CONTAINERS_MAX} of them objects and lists")
 
 
@@ -31,9 +31,9 @@ def check_nodes(data: bytes) -> None:
 
 
 def _check_exactly(data: bytes) -> None:
-    """Count again without what stands inside of strings."""
+    """Recount, ignoring brackets and commas inside strings."""
     if b"\\" in data:
-        # What is left of an escaped text has the same quotes at its ends, and none within.
+        # Remove escaped backslashes and quotes, so that every remaining quote delimits a string.
         data = data.replace(b"\\\\", b"").replace(b'\\"', b"")
     containers = commas = 0
     inside = 0

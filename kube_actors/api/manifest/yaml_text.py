@@ -1,5 +1,4 @@
-"""YAML bodies of the API, read by Kubernetes' rules (``kube_actors.serialization``) and written
-back.
+"""YAML encoding and decoding of API bodies, by the rules in ``kube_actors.serialization``.
 
 Errors have the API's status codes and kube-apiserver's wording.
 """
@@ -14,7 +13,7 @@ from kube_actors.api.manifest.json_text import Decoded, MalformedManifest, decod
 from kube_actors.api.manifest.value_limit import NODES_MAX, too_many_nodes
 from kube_actors.serialization import InputError, TooManyValues, load_yaml, needs_yaml_quotes
 
-# A number with a point or an exponent, where one may stand in JSON: YAML makes integers of some.
+# Matches JSON numbers with a decimal point or an exponent; YAML parses some of them as integers.
 _FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb":(?<=\":)", rb",", rb"\[")]
 
 
@@ -56,7 +55,7 @@ _Dumper.add_representer(str, _represent_text)
 
 
 def dump_yaml(value: Any) -> str:
-    """Write a JSON value as a YAML document, in the order of its keys."""
+    """Serialize a JSON value as a YAML document, preserving key order."""
     text: str = yaml.dump(
         value, Dumper=_Dumper, sort_keys=False, allow_unicode=True, width=1_000_000
     )

@@ -1,6 +1,7 @@
-"""OpenAPI documents, one per group version or all in one, made from the data that decoding uses.
+"""OpenAPI v3 documents (one per group version) and the OpenAPI v2 document.
 
-So what is published is what is checked. Paths and schemas are files of their own.
+They are built from the schema data that decoding uses, so the published schemas are the enforced
+ones. ``paths`` and ``schemas`` build the two main parts of a document.
 """
 
 from kube_actors.api.openapi import documents

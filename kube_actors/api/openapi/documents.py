@@ -1,8 +1,8 @@
 """OpenAPI v3 documents, one per group version, made from the same data that decoding uses.
 
-They are as complete as kubectl needs for explain, apply, diff and validation: schemas with
-their Kubernetes extensions, and paths whose operations name their kind and their parameters.
-Documents are built when asked for and kept as bytes; the index costs nothing to make.
+They contain what kubectl needs for explain, apply, diff and validation: schemas with their
+Kubernetes extensions, and operations with their kind and parameters. Documents are built on demand
+and cached as bytes; the index does not need them to be built.
 """
 
 import hashlib
@@ -44,7 +44,7 @@ def _entry(kinds: Kinds, group: Group, version: str, path: str) -> Document:
 
 @lru_cache(maxsize=256)
 def _digest(members: tuple[Kind, ...]) -> str:
-    # A built-in's schema never changes while we run; a custom kind's name says which it is.
+    # Built-in schemas never change, and a custom kind's schema name includes its CRD generation.
     said = [[kind.schema, kind.api_version, kind.plural, kind.subresources] for kind in members]
     return hashlib.sha256(orjson.dumps([VERSION, said])).hexdigest()[:32].upper()
 

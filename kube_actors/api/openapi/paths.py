@@ -1,7 +1,7 @@
-"""The paths of an OpenAPI v3 document: which operations a resource has and what they take.
+"""The ``paths`` of an OpenAPI v3 document: each resource's operations and their parameters.
 
-kubectl reads three things from here: which kind a path is about, whether a PATCH knows the
-``fieldValidation`` and ``dryRun`` parameters, and which patch types it accepts.
+kubectl reads three things here: the kind of a path, whether PATCH supports the ``fieldValidation``
+and ``dryRun`` parameters, and which patch types it accepts.
 """
 
 import re
@@ -279,7 +279,7 @@ def tag_of(group: str) -> str:
 
 
 def title_of(group: str) -> str:
-    """Return what a group is called within an operation's id."""
+    """Return a group's name as it appears in an ``operationId``."""
     return _title(tag_of(group))
 
 

@@ -1,4 +1,4 @@
-"""The schemas of an OpenAPI v3 document, with prose for ``kubectl explain`` where there is some."""
+"""The schemas of an OpenAPI v3 document, with field descriptions for ``kubectl explain``."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -20,12 +20,12 @@ _PRESERVE = "x-kubernetes-preserve-unknown-fields"
 
 
 def reference(name: str) -> Schema:
-    """Refer to a schema among the document's components."""
+    """Return a ``$ref`` to a schema in the document's components."""
     return {"$ref": f"#/components/schemas/{name}"}
 
 
 def component_name(kind: Kind) -> str:
-    """Return a kind's name among the components: a custom one's is its group reversed."""
+    """Return a kind's schema name; that of a custom kind starts with its reversed group."""
     if kind.definition is None:
         return kind.schema
     labels = [*reversed(kind.group.split(".")), kind.version, kind.kind]
@@ -33,7 +33,7 @@ def component_name(kind: Kind) -> str:
 
 
 def components(members: Iterable[Kind], also: Iterable[str] = ()) -> Schema:
-    """Return all schemas that these kinds and those named ``also`` need, by name."""
+    """Return, by name, all schemas needed by these kinds and by the schemas named in ``also``."""
     found: Schema = {}
     pending = [*_ALWAYS, *also]
     known = definitions()
@@ -77,7 +77,7 @@ def _translated(schema: Mapping[str, Any], prose: Mapping[str, str]) -> Schema:
     if isinstance(schema.get("$ref"), str):
         rest = {key: value for key, value in schema.items() if key != "$ref"}
         target = reference(schema["$ref"])
-        # A reference hides whatever stands beside it.
+        # OpenAPI ignores the siblings of a $ref, so wrap it in allOf.
         return {**rest, "allOf": [target]} if rest else target
     if schema.get("x-kubernetes-int-or-string"):
         return {"oneOf": [{"type": "integer"}, {"type": "string"}], "format": "int-or-string"}
@@ -137,7 +137,7 @@ def _unfolded(schema: Mapping[str, Any]) -> Schema:
 
 
 def _every_object(metadata: Schema) -> Schema:
-    """Return the fields that all objects have; what is said of them is the same everywhere."""
+    """Return the schemas of ``apiVersion``, ``kind`` and ``metadata``, with descriptions."""
     prose = descriptions(_CONFIG_MAP)
     fields = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}, "metadata": metadata}
     return {name: _described(schema, prose.get(name)) for name, schema in fields.items()}

@@ -44,9 +44,10 @@ _PRODUCED = ("application/json", "application/yaml", "application/vnd.kubernetes
 
 
 def swagger(kinds: Kinds, others: tuple[bytes, ...] = ()) -> bytes:
-    """Return the JSON body of ``/openapi/v2``, some megabytes; it is kept until kinds change.
+    """Return the JSON body of ``/openapi/v2`` (several MB), cached until the kinds change.
 
-    ``others`` are documents of ``paths`` and ``definitions`` to take in; of two alike ours counts.
+    ``others`` are JSON documents whose ``paths`` and ``definitions`` are merged in; on a name clash
+    the local entry wins.
     """
     return _swagger(tuple(kind for kind in kinds.all() if kind.definition is not None), others)
 
@@ -118,7 +119,7 @@ def _page(tag: str, name: str, schema: str, said: str) -> Document:
 
 
 def _joined(first: bytes, second: bytes) -> bytes:
-    """Return two JSON objects as one; the first has members."""
+    """Merge two serialized JSON objects; the first must not be empty."""
     return first if second == b"{}" else b"%b,%b" % (first[:-1], second[1:])
 
 
@@ -168,7 +169,7 @@ def _custom(told: Mapping[str, Any]) -> Document:
 
 
 def _schema(told: Mapping[str, Any]) -> Document:
-    """Return a schema of v3 as v2 has it."""
+    """Convert an OpenAPI v3 schema to v2."""
     target = told if "$ref" in told else next(iter(told.get("allOf", ())), {})
     if isinstance(target.get("$ref"), str):
         kept = {key: value for key, value in told.items() if key != "allOf"}
@@ -178,7 +179,7 @@ def _schema(told: Mapping[str, Any]) -> Document:
         # A quantity, or a port by number or name.
         return {**found, "type": "string"}
     if told.get("nullable") or told.get(_PRESERVE):
-        # Clients take a type for all that there may be.
+        # v2 clients would reject nulls and unknown fields, so drop these constraints.
         for key in ("properties", "items"):
             found.pop(key, None)
         if told.get("nullable") or found.get("type") in ("array", "object"):

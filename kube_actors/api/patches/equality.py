@@ -5,7 +5,7 @@ from typing import Any
 
 
 def same(left: Any, right: Any) -> bool:
-    """Compare deeply, as JSON."""
+    """Check whether two JSON values are deeply equal."""
     if isinstance(left, dict):
         return (
             isinstance(right, dict)

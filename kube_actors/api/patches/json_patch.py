@@ -1,9 +1,9 @@
-"""JSON Patch (RFC 6902), copying only the containers along the paths of its operations, each once.
+"""JSON Patch (RFC 6902) with copy-on-write: only modified containers are copied, each once.
 
-All operations apply or none does. Kubernetes' bounds hold: 10,000 operations, and copies that add
-up to no more than 3 MiB; and to no more values than one body may hold. So do the liberties of its
-library (evanphx/json-patch v4): ``replace`` sets a field that is not there, ``test`` finds null
-there, a value left out is null, and a negative index counts from the end.
+A patch applies atomically. Kubernetes' limits hold: 10,000 operations and 3 MiB of copied data.
+Copies are also limited to the number of values allowed in a request body. Deviations from the RFC
+follow Kubernetes' library (evanphx/json-patch v4): ``replace`` sets a missing field, ``test``
+treats a missing field as null, an omitted value is null, and a negative index counts from the end.
 """
 
 import re
@@ -68,13 +68,13 @@ def _get(doc: Any, path: Path) -> Any:
 class _Document:
     """A document under edit: a container is copied when it is first changed, and never again.
 
-    A copy for each operation would make of ten thousand small ones the work of ten thousand
-    documents.
+    Copying per operation would make ten thousand small operations cost ten thousand document
+    copies.
     """
 
     def __init__(self, root: Any) -> None:
         self.root = root
-        # By identity; the copies are kept here, or another object could get the number of one.
+        # Keyed by id(). Holding the copies keeps their ids from being reused by other objects.
         self._copies: dict[int, Any] = {}
 
     def _own(self, container: Any) -> Any:
@@ -85,7 +85,7 @@ class _Document:
         return made
 
     def _container(self, path: Path, operation: str) -> Any:
-        """Return the container that ``path`` leads into, ready to be changed."""
+        """Return a writable copy of the container that holds the last step of ``path``."""
         if not isinstance(self.root, dict | list):
             raise _missing(path, operation)
         self.root = doc = self._own(self.root)
@@ -178,7 +178,7 @@ def json_patch(doc: Any, operations: Any) -> Any:
     try:
         return _applied(_Document(doc), operations)
     except RecursionError:
-        # Operation upon operation can nest a document deeper than any text may.
+        # A series of operations can nest a document deeper than the parser would allow.
         raise bad_request("json patch: the document is nested too deeply") from None
 
 
@@ -203,7 +203,7 @@ def _applied(document: _Document, operations: list[Any]) -> Any:
                     raise too_large(f"copies of a JSON patch exceed {COPIED_VALUES_MAX} values")
                 if copied > COPIED_BYTES_MAX:
                     raise too_large(f"copies of a JSON patch exceed {COPIED_BYTES_MAX} bytes")
-                # A copy of its own: what is shared could not be changed in place.
+                # Add a deep copy, because later operations modify containers in place.
                 document.add(path, orjson.loads(text))
             case "move":
                 document.move(_parse(operation.get("from"), "from"), path)

@@ -13,13 +13,13 @@ from kube_actors.api.patches.equality import identity, same
 
 
 def no_merge_key(element: Any, merge_key: str) -> StatusError:
-    """Make the error for an element that lacks the merge key of its list."""
+    """Build the error for an element that lacks the merge key of its list."""
     where = shortened(printed(element))
     return unexpected(f"map: {where} does not contain declared merge key: {merge_key}")
 
 
 def element_key(element: Any, merge_key: str) -> Any:
-    """The merge key's value, or the element itself in a list of scalars (``merge_key`` "")."""
+    """Return an element's merge key value, or the element itself if ``merge_key`` is empty."""
     if not merge_key:
         return element
     if not isinstance(element, dict):
@@ -71,7 +71,7 @@ class Positions:
 
 
 def check_elements(*lists: list[Any]) -> type | None:
-    """Return the one type that all elements have; raises on mixed types and on lists of lists."""
+    """Return the common type of all elements; raises on mixed types and on lists of lists."""
     kind: type | None = None
     for elements in lists:
         for element in elements:
@@ -85,7 +85,7 @@ def check_elements(*lists: list[Any]) -> type | None:
 
 
 def unique(elements: list[Any]) -> list[Any]:
-    """Keep the first of each value, in order; values are compared as JSON."""
+    """Remove duplicates, keeping first occurrences in order; values are compared as JSON."""
     kept: dict[Hashable, Any] = {}
     for element in elements:
         kept.setdefault(identity(element), element)
@@ -111,13 +111,13 @@ def _deletions_last(elements: list[Any]) -> tuple[list[Any], list[Any]]:
 
 
 def normalize(elements: list[Any], order: list[Any], merge_key: str) -> list[Any]:
-    """Sort by ``order``; elements that delete come last."""
+    """Sort elements by their position in ``order``; ``$patch: delete`` elements come last."""
     kept, deletions = _deletions_last(elements)
     return _sorted_by(kept, order, merge_key) + deletions
 
 
 def in_order(merged: list[Any], wanted: list[Any], live: list[Any], merge_key: str) -> list[Any]:
-    """Order ``merged``: elements in ``wanted`` as there, the others as in ``live``."""
+    """Sort ``merged``: elements in ``wanted`` follow its order, the others follow ``live``."""
     from_patch: list[Any] = []
     from_server: list[Any] = []
     positions = Positions(wanted, merge_key)

@@ -1,4 +1,4 @@
-"""How the fields of a kind merge: which lists are keyed, which are atomic, which retain keys.
+"""Strategic merge rules of a kind: which lists are keyed, which are atomic, which retain keys.
 
 The rules are the ``patchStrategy`` and ``patchMergeKey`` of Kubernetes' types, read from the schema
 data. A custom kind has none: strategic merge is not offered for it.
@@ -19,7 +19,7 @@ _KEY = "x-kubernetes-patch-merge-key"
 
 @frozen
 class FieldRule:
-    """``strategy`` is "merge", "replace" or "" (the default of the field's type)."""
+    """The merge rule of one field; ``strategy`` is "merge", "replace" or "" (the default)."""
 
     strategy: str = ""
     merge_key: str = ""
@@ -31,7 +31,7 @@ _DEFAULT = FieldRule()
 
 @frozen(eq=False)
 class MergeRules:
-    """The rules of one object's fields; made by ``merge_rules`` or, in tests, from a schema."""
+    """The merge rules of an object's fields; built by ``merge_rules`` or from a test schema."""
 
     definitions: Mapping[str, Mapping[str, Any]]
     schema: Mapping[str, Any]
@@ -47,7 +47,7 @@ class MergeRules:
         return found if isinstance(found, Mapping) else {}
 
     def rule(self, field: str) -> FieldRule:
-        """How ``field`` itself merges."""
+        """Return the merge rule of ``field`` itself."""
         found = self._property(field)
         strategies = [each for each in str(found.get(_STRATEGY, "")).split(",") if each]
         if not strategies:
@@ -56,7 +56,7 @@ class MergeRules:
         return FieldRule(named[0] if named else "", found.get(_KEY, ""), "retainKeys" in strategies)
 
     def inside(self, field: str) -> "MergeRules":
-        """The rules of the object that ``field`` holds, or of the elements of its list."""
+        """Return the rules for the object in ``field``, or for its elements if it is a list."""
         found = self._resolved(self._property(field))
         if found.get("type") == "array" or "items" in found:
             found = self._resolved(found.get("items") or {})

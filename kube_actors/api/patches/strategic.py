@@ -1,8 +1,8 @@
 """Strategic merge patch: a merge patch that knows which lists are sets or maps by key.
 
-Directives in the patch: ``$patch`` (replace, delete), ``$setElementOrder/<list>``,
-``$deleteFromPrimitiveList/<list>`` and ``$retainKeys``; the meaning of each is that of
-apimachinery's ``strategicpatch``, and so are the errors: some are a 500, as there.
+The directives are ``$patch`` (replace, delete), ``$setElementOrder/<list>``,
+``$deleteFromPrimitiveList/<list>`` and ``$retainKeys``. Their meaning and the errors follow
+apimachinery's ``strategicpatch``, so some errors are a 500.
 """
 
 from collections.abc import Hashable
@@ -40,10 +40,10 @@ def _bad_directive(directive: Any, patch: Any) -> Exception:
 
 
 def _cleaned(value: Any) -> Any:
-    """A patch's value as it is stored where nothing was: without directives, without nulls.
+    """Strip directives and nulls from a patch value that has no live value to merge with.
 
-    Kubernetes leaves some of them in and drops them when it decodes the result; they never mean
-    anything in an object.
+    Kubernetes leaves some of them in and drops them when it decodes the result; they have no
+    meaning in an object.
     """
     if isinstance(value, dict):
         return {
@@ -94,7 +94,7 @@ def _retained(made: Json, patch: Json) -> Json:
 
 
 def _ordered_lists(made: Json, patch: Json, rules: MergeRules) -> set[str]:
-    """Merge every list that comes with an order; give the patch's keys that are done."""
+    """Merge every list that has a ``$setElementOrder``; return the patch keys handled."""
     done = {RETAIN_KEYS}
     for key, order in patch.items():
         if not key.startswith(SET_ORDER):
@@ -181,7 +181,8 @@ def _list(live: list[Any], patch: list[Any], rules: MergeRules, rule: FieldRule)
         else:
             merged[index] = _objects(merged[index], element, rules)
             if rule.merge_key not in merged[index]:
-                # A null took the key away: another element may be the first that has it.
+                # A null removed the merge key, so rebuild the index: another element may have the
+                # same key.
                 positions = Positions(merged, rule.merge_key)
     return in_order(merged, patch, live, rule.merge_key)
 
@@ -189,7 +190,7 @@ def _list(live: list[Any], patch: list[Any], rules: MergeRules, rule: FieldRule)
 def _special_elements(
     live: list[Any], patch: list[Any], merge_key: str
 ) -> tuple[list[Any], list[Any]]:
-    """Carry out elements that delete an element or replace the whole list."""
+    """Apply ``$patch: delete`` and ``replace`` elements; return the remaining live and patch."""
     plain: list[Any] = []
     doomed: set[Hashable] = set()
     replaces = False
@@ -220,9 +221,9 @@ def _special_elements(
 
 
 def _live_order(live: list[Any], patch: list[Any], merge_key: str) -> list[Any]:
-    """The live order, in which additions stand where deletions made room.
+    """Return the live order, with one new element appended for each deleted element.
 
-    So new elements come after the server's own when others leave, as kube-apiserver has it.
+    As in kube-apiserver, new elements then sort after the existing ones when others are deleted.
     """
     if not merge_key or not patch:
         return live
@@ -234,7 +235,7 @@ def _live_order(live: list[Any], patch: list[Any], merge_key: str) -> list[Any]:
 
 
 def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:
-    """The patch's elements must be in the order's list, in that order; deletions are exempt."""
+    """Raise unless the patch's elements appear in ``order``, in sequence; deletions are exempt."""
     if not order or not patch:
         return
     place = 0

@@ -13,8 +13,8 @@ from kube_actors.api.patterns.syntax import Assert, Choice, Node, Repeat, Take
 from kube_actors.api.patterns.syntax import Sequence as Parts
 
 PLACES_MAX = 20_000
-# What one text may lead to: so many different states, with so many places in all. Making them
-# takes up to 50 ms; to meet one again costs nothing.
+# Limits per input: distinct DFA states visited, and the total of their NFA states. Building that
+# many takes up to 50 ms; revisiting a state is free.
 _STATES_MAX = 1_500
 _WORK_MAX = 60_000
 _STEPS_MAX = 20_000
@@ -35,8 +35,9 @@ class _NfaState(NamedTuple):
 class _State(dict[str, "_State"]):
     """A DFA state, with transitions computed on first use.
 
-    ``places`` are NFA states by priority; ``before`` is the last character, as far as assertions
-    need it; ``complete`` means a match ended before it; ``met_in`` is the last run to visit.
+    ``places`` are NFA states by priority. ``before`` is the class of the previous character, for
+    assertions. ``complete`` means that a match ended before that character. ``met_in`` is the
+    number of the last run that visited this state.
     """
 
     __slots__ = ("automaton", "before", "complete", "met_in", "places")
@@ -106,7 +107,7 @@ class Automaton:
             inner = self._build(node.part, loop)
             ways = _NfaState((inner, after) if node.greedy else (after, inner))
             self._places[loop] = ways
-            # None at all is a way of its own, so that a part may be empty and still be repeated.
+            # Zero repetitions get their own branch, so that a part that matches empty can repeat.
             start = self._add(ways) if node.least == 0 else inner
             times = node.least - 1
         else:
@@ -147,7 +148,7 @@ class Automaton:
         return found
 
     def _state(self, places: tuple[int, ...], before: str, *, complete: bool = False) -> _State:
-        # Assertions tell apart no more than this.
+        # Assertions only distinguish start of input, newline, word and non-word characters.
         kind = before if before in ("", "\n") else "a" if is_word(before) else " "
         key = places, kind, complete
         state = self._states.get(key)
@@ -156,7 +157,7 @@ class Automaton:
         return state
 
     def step(self, state: _State, char: str) -> _State:
-        """Work out where ``char`` leads; an empty one is the end of the text."""
+        """Compute the DFA state after ``char``; an empty ``char`` means end of input."""
         reached = self._reached(state.places, state.before, char)
         places = [
             place.next[0]
@@ -174,7 +175,7 @@ class Automaton:
     def _over(self, text: Iterable[str], before: str) -> Iterator[_State]:
         """Yield the state after each character; raises ``RegexTooExpensive``.
 
-        Whether it does depends on the text alone, not on what was met in earlier ones.
+        The work limit depends only on this input, not on states cached by earlier runs.
         """
         state, run = self._begin(before), self._runs
         states = work = 0
@@ -201,7 +202,7 @@ class Automaton:
         return state[""].complete
 
     def run(self, text: Iterable[str], before: str, after: str) -> int:
-        """Return after how many characters the pattern is last complete, -1 if it never is.
+        """Return the number of characters consumed when the last match ends, or -1 if none.
 
         ``before`` and ``after`` are the characters around ``text``, if any. Raises
         ``RegexTooExpensive``.

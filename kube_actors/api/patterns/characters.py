@@ -12,7 +12,7 @@ _SPECIAL_FOLDS = {"k": "\u212a", "\u212a": "kK", "s": "\u017f", "\u017f": "sS"}
 
 @frozen
 class Characters:
-    """Characters in ranges, or of which one of ``tests`` holds; or all others, if ``negated``."""
+    """A character set defined by ``ranges`` and predicate ``tests``; ``negated`` inverts it."""
 
     ranges: tuple[tuple[str, str], ...] = ()
     tests: tuple[Test, ...] = ()
@@ -29,7 +29,7 @@ class Characters:
 
 
 def _folds(char: str) -> str:
-    """Return a character in both cases, as far as each is one character."""
+    """Return the case variants of a character, omitting multi-character ones."""
     variants = [char, char.lower(), char.upper(), *_SPECIAL_FOLDS.get(char.lower(), "")]
     return "".join(dict.fromkeys(each for each in variants if len(each) == 1))
 
@@ -77,7 +77,7 @@ def is_word(char: str) -> bool:
 
 
 def named(name: str) -> Characters | None:
-    """Return ``[:name:]``; a caret before the name means all others."""
+    """Return the POSIX class ``[:name:]``, or None if unknown; a leading caret negates it."""
     ranges = _NAMED.get(name.removeprefix("^"))
     return None if ranges is None else Characters(ranges, negated=name.startswith("^"))
 

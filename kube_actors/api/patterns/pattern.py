@@ -14,7 +14,7 @@ _SCANNED_MAX = 1_000_000
 
 @define(eq=False, slots=False)
 class Pattern:
-    """A pattern; its methods raise ``RegexTooExpensive``."""
+    """A compiled regular expression; its methods may raise ``RegexTooExpensive``."""
 
     text: str
     _tree: Node = field(repr=False)
@@ -28,7 +28,7 @@ class Pattern:
         return Automaton(self._tree, reverse=True)
 
     def is_in(self, text: str) -> bool:
-        """Whether the pattern is anywhere in ``text``."""
+        """Check whether the pattern matches anywhere in ``text``."""
         return self._forward.is_in(text)
 
     def find(self, text: str, start: int = 0) -> tuple[int, int] | None:
@@ -37,14 +37,14 @@ class Pattern:
         if length < 0:
             return None
         end = start + length
-        # The match ends here; the longest way back from here is where it began.
+        # The match ends here; the longest backward match from here gives its start.
         back = self._backward.run(
             reversed(text[start:end]), text[end : end + 1], text[start - 1 : start]
         )
         return end - back, end
 
     def find_all(self, text: str, most: int = -1) -> list[str]:
-        """Return the matches, one after another; empty ones only where none has just ended."""
+        """Return successive matches, skipping an empty match directly after another match."""
         found: list[str] = []
         at, last_end, scanned = 0, -1, 0
         while at <= len(text) and len(found) != most:
@@ -64,7 +64,7 @@ class Pattern:
 
 @lru_cache(maxsize=1024)
 def compile_pattern(text: str) -> Pattern:
-    """Compile a pattern; raises ``MalformedPattern``. The same text gives the same pattern."""
+    """Compile a pattern, with caching; raises ``MalformedPattern``."""
     if len(text) > _CHARS_MAX:
         raise MalformedPattern("expression too large", text[:20] + "…")
     pattern = Pattern(text, parse(text))

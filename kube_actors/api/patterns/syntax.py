@@ -31,12 +31,12 @@ class MalformedPattern(ValueError):
 
 
 class Node:
-    """A part of a pattern."""
+    """A node of a pattern's syntax tree."""
 
 
 @frozen
 class Take(Node):
-    """One character out of a set."""
+    """Matches one character from a set."""
 
     characters: Characters
 
@@ -50,7 +50,7 @@ class Assert(Node):
 
 @frozen
 class Sequence(Node):
-    """One part after another."""
+    """A concatenation: matches its parts in order."""
 
     parts: tuple[Node, ...]
 
@@ -64,7 +64,7 @@ class Choice(Node):
 
 @frozen
 class Repeat(Node):
-    """A part ``least`` times or more, up to ``most``; as often as possible if ``greedy``."""
+    """A repetition of ``part``, ``least`` to ``most`` times (None means unbounded)."""
 
     part: Node
     least: int
@@ -93,7 +93,7 @@ _ASSERTIONS = {"A": "A", "z": "z", "b": "b", "B": "B"}
 
 
 def parse(pattern: str) -> Node:
-    """Return the tree of ``pattern``; raises ``MalformedPattern``."""
+    """Parse ``pattern`` into a syntax tree; raises ``MalformedPattern``."""
     parser = _Parser(pattern)
     tree = parser.choice(_Flags())
     if parser.rest:
@@ -109,7 +109,7 @@ class _Parser:
 
     @property
     def rest(self) -> str:
-        """The character that is next; empty at the end."""
+        """The next character, or an empty string at the end of the pattern."""
         return self._pattern[self._at : self._at + 1]
 
     def _match(self, expression: re.Pattern[str]) -> re.Match[str] | None:
@@ -122,7 +122,7 @@ class _Parser:
         raise MalformedPattern(reason, self._pattern[start : self._at if end is None else end])
 
     def choice(self, flags: _Flags) -> Node:
-        """Read alternatives up to a closing bracket or the end."""
+        """Parse alternatives up to a closing parenthesis or the end of the pattern."""
         self._depth += 1
         if self._depth > DEPTH_MAX:
             self._wrong("expression nests too deeply", 0, len(self._pattern))
@@ -145,7 +145,7 @@ class _Parser:
         return Choice((*choices, rest)) if choices else rest
 
     def _switched(self, flags: _Flags) -> _Flags | None:
-        """Read ``(?i)``, which holds for the rest of the group."""
+        """Parse a flag switch such as ``(?i)``, which applies to the rest of the group."""
         match = _GROUP.match(self._pattern, self._at)
         if match is None or match["end"] != ")":
             return None
@@ -186,7 +186,7 @@ class _Parser:
         return Take(one(found, folded=flags.fold) if isinstance(found, str) else found)
 
     def _quoted(self, flags: _Flags) -> list[Node]:
-        """Read ``\\Q...\\E``, where nothing has a meaning; its last part may be repeated."""
+        """Parse the literal text ``\\Q...\\E`` into one node per character."""
         if not self._pattern.startswith("\\Q", self._at):
             return []
         end = self._pattern.find("\\E", self._at)
@@ -244,7 +244,7 @@ class _Parser:
         return least, int(match[3][:9]) if match[3] else None
 
     def _escaped(self, start: int) -> str | Characters:
-        """Read what follows a backslash: a character, or a class of them."""
+        """Parse the escape after a backslash: a character or a character class."""
         char = self.rest
         if not char:
             raise MalformedPattern("trailing backslash at end of expression", "")
@@ -272,7 +272,7 @@ class _Parser:
         return char
 
     def _set(self, flags: _Flags, start: int) -> Characters:
-        """Read ``[...]`` after its first bracket."""
+        """Parse a character class ``[...]``, starting after its opening bracket."""
         negated = self.rest == "^"
         self._at += negated
         ranges: list[tuple[str, str]] = []

@@ -19,7 +19,7 @@ _ALIASES = ("configmaps", "replicationcontrollers", "resourcequotas", "secrets")
 _CLASS = ".storageclass.storage.k8s.io/"
 _DEVICES = ".deviceclass.resource.k8s.io/devices"
 _ALL_DEVICES = Quantity.of(32)
-"""What a claim to all devices of a class is counted as: no claim is given more."""
+"""The usage charged for a request for all devices of a class: the maximum per claim."""
 
 
 @frozen
@@ -49,7 +49,7 @@ def is_counted(kind: Kind) -> bool:
 
 @lru_cache(maxsize=4096)
 def meter(group_resource: str) -> QuotaEvaluator:
-    """Return the meter of a resource, as ``pods`` or ``deployments.apps``."""
+    """Return the quota evaluator of a resource such as ``pods`` or ``deployments.apps``."""
     found = _SPECIAL.get(group_resource)
     if found is not None:
         return found
@@ -61,7 +61,7 @@ def meter(group_resource: str) -> QuotaEvaluator:
 
 
 def resource_limited(name: str) -> str:
-    """Return the group resource that a limit of this name is about, "" for none that is known."""
+    """Return the group resource that a quota limit of this name applies to; "" if unknown."""
     if name.startswith("count/"):
         return name.removeprefix("count/")
     special = next((each for each, found in _SPECIAL.items() if found.covers(name)), "")
@@ -103,7 +103,7 @@ def _claim_usage(claim: Object, _now_s: float) -> Amounts:
         given = read_amounts((claim.get("status") or {}).get("allocatedResources")).get(
             "storage", asked
         )
-        # Whole bytes, which is how quotas must say it.
+        # Quota usage is reported in whole bytes.
         found["requests.storage"] = Quantity.of(max(asked, given).value(), asked.format)
     old = (metadata.get("annotations") or {}).get("volume.beta.kubernetes.io/storage-class")
     name = spec.get("storageClassName") if old is None else old

@@ -19,7 +19,7 @@ from kube_actors.api.validation import is_extended, is_native
 _MEASURED = ("cpu", "memory", "ephemeral-storage")
 _SIDES = tuple(f"{side}.{name}" for side in ("requests", "limits") for name in _MEASURED)
 _NAMES = frozenset(("count/pods", "pods", *_MEASURED, *_SIDES))
-# Every container must specify these, and only these; upstream regrets it.
+# If a quota limits one of these, every container must specify it (a legacy rule upstream).
 _NEEDED = frozenset(
     name for each in ("cpu", "memory") for name in (each, f"requests.{each}", f"limits.{each}")
 )
@@ -62,7 +62,7 @@ def _is_over(pod: Object, now_s: float) -> bool:
     due, grace_s = metadata.get("deletionTimestamp"), metadata.get("deletionGracePeriodSeconds")
     if not due or grace_s is None:
         return False
-    # One that is stuck, as on a node that is lost, must not keep its successor out.
+    # A pod stuck terminating, e.g. on a lost node, must not block its replacement.
     return now_s > datetime.fromisoformat(due).timestamp() + float(grace_s)
 
 

@@ -9,7 +9,7 @@ from kube_actors.api.kinds import Object
 
 @frozen
 class Term:
-    """One scope; ``operator`` and ``values`` choose by the names of classes."""
+    """One quota scope; ``operator`` and ``values`` select class names, e.g. of PriorityClasses."""
 
     scope: str
     operator: str = "Exists"
@@ -17,7 +17,7 @@ class Term:
 
 
 def scopes_of(quota: Object) -> tuple[Term, ...]:
-    """Return a quota's scopes: those it lists, and those of its selector."""
+    """Return a quota's scopes from both ``spec.scopes`` and ``spec.scopeSelector``."""
     spec = quota.get("spec") or {}
     chosen = (spec.get("scopeSelector") or {}).get("matchExpressions") or ()
     return (

@@ -12,7 +12,7 @@ from kube_actors.api.quotas.scopes import Term, scopes_of
 def recounted(
     quota: Object, found: Mapping[str, int | Sequence[Object]], now_s: float
 ) -> dict[str, str]:
-    """Return ``status.used`` of a quota.
+    """Compute ``status.used`` of a quota.
 
     ``found`` maps each group resource that the quota limits to its objects, or to their count if
     only that matters. Resources that are not tracked are omitted.

@@ -1,7 +1,7 @@
-"""When a schedule is due, in a time zone.
+"""Computes the due times of a cron schedule in a time zone.
 
-Days on which clocks change are as for Kubernetes (robfig/cron): a time that a day does not have is
-skipped, one that it has twice is due twice.
+Daylight saving changes are handled as in Kubernetes (robfig/cron): a skipped local time is never
+due, and a repeated one is due twice.
 """
 
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ _YEARS_MAX = 5
 
 @frozen
 class Every:
-    """Due again and again after ``delay_s``, whole seconds, at least one."""
+    """An ``@every`` schedule: due every ``delay_s`` seconds (at least 1)."""
 
     delay_s: int
 
@@ -23,16 +23,16 @@ class Every:
         return float(int(since_s) + self.delay_s)
 
     def latest_between(self, since_s: float, until_s: float, zone: tzinfo) -> float | None:
-        """Return the last due time in (since, until], None without one."""
+        """Return the last due time in (since, until], or None if there is none."""
         times = int((until_s - int(since_s)) // self.delay_s)
         return float(int(since_s) + times * self.delay_s) if times > 0 else None
 
 
 @frozen
 class Schedule:
-    """The minutes, hours, days, months and weekdays (0 is Sunday) at which it is due.
+    """A cron schedule: the minutes, hours, days, months and weekdays (0 is Sunday) it matches.
 
-    ``either_day``: both day fields are restricted, and one of them suffices.
+    ``either_day`` is set if both day fields are restricted; then matching either one is enough.
     """
 
     minutes: tuple[int, ...]
@@ -64,7 +64,7 @@ class Schedule:
         return None
 
     def _times(self, day: date, hour: int, zone: tzinfo) -> Iterator[float]:
-        """Return the due times of an hour: none twice, none that the clock jumps over."""
+        """Yield the distinct unix times due in a local hour, omitting those that DST skips."""
         for minute in self.minutes:
             last = None
             for fold in (0, 1):
@@ -81,7 +81,7 @@ class Schedule:
         if first_s is None or first_s > until_s:
             return None
         low_s, high_s, found_s = first_s, until_s, first_s
-        # Due times are minutes apart: halve until only one fits.
+        # Binary search. Due times are at least a minute apart, so a 30 s range holds only one.
         while high_s - low_s > 30:
             middle_s = (low_s + high_s) / 2
             later_s = self.next_after(middle_s, zone)

@@ -10,7 +10,7 @@ _CHARACTERS_MAX = 200
 
 
 def duration_s(text: str) -> float:
-    """Return the seconds, which may be negative. Raises ValueError, in Go's words."""
+    """Parse a Go duration into seconds, possibly negative. Raises ValueError with Go's message."""
     rest = text[1:] if text[:1] in "+-" else text
     parts = _PART.findall(rest[:_CHARACTERS_MAX])
     if rest != "0" and (not parts or "".join(map("".join, parts)) != rest):

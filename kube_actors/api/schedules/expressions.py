@@ -32,7 +32,7 @@ _FIELDS: tuple[tuple[int, int, Mapping[str, int]], ...] = (
 
 
 class BadSchedule(ValueError):
-    """The expression cannot be read; the message is Kubernetes'."""
+    """The cron expression or time zone is invalid; the message matches Kubernetes'."""
 
 
 def zone_of(name: str | None) -> tzinfo:
@@ -46,7 +46,7 @@ def zone_of(name: str | None) -> tzinfo:
 
 
 def parse_schedule(text: str) -> Schedule | Every:
-    """Read an expression; raises BadSchedule."""
+    """Parse a cron expression; raises BadSchedule."""
     if text.startswith("@every "):
         return Every(_every_s(text.removeprefix("@every "), text))
     if text.startswith("@") and text not in _MACROS:

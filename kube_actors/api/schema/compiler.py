@@ -35,17 +35,17 @@ def go_name(definition: str) -> str:
 
 
 class Compiler:
-    """Compiles definitions by name, each once."""
+    """Compiles named schema definitions and caches the results."""
 
     def __init__(self, definitions: Mapping[str, Schema], zeros: Mapping[str, Zeros]) -> None:
         self._definitions, self._zeros = definitions, zeros
         self._nodes: dict[str, Node] = {}
         self._open: dict[str, list[Node]] = {}
-        # Clusters in several threads share a compiler, and must not see each other's open nodes.
+        # Clusters in different threads share a compiler and must not see half-compiled nodes.
         self._lock = threading.RLock()
 
     def named(self, name: str) -> Node:
-        """Return the node of a definition; a definition may refer to itself."""
+        """Return the compiled node of a definition, which may be recursive."""
         found = self._nodes.get(name)
         if found is not None:
             return found
@@ -62,7 +62,7 @@ class Compiler:
         return node
 
     def node(self, schema: Schema, name: str = "") -> Node:
-        """Compile one schema; ``name`` is its definition's, empty for an inline one."""
+        """Compile one schema; ``name`` is its definition name, or empty if it is inline."""
         if isinstance(schema.get("$ref"), str):
             return self.named(schema["$ref"])
         if schema.get("x-kubernetes-int-or-string"):
@@ -94,7 +94,7 @@ class Compiler:
         }
         nullable = frozenset(key for key, child in properties.items() if child.get("nullable"))
         keeps = bool(schema.get(_PRESERVE))
-        # A null is replaced by the default, except where null is a value of its own.
+        # A null is replaced by the default, unless the field is nullable.
         replaced = frozenset(defaults) - nullable
         omitted = self._zeros.get(name, Zeros()).omitted
         clean = _clean_object(children, tuple(defaults), replaced, keeps, omitted)
@@ -199,7 +199,7 @@ def _clean_object(
     keeps: bool,
     omitted: frozenset[str],
 ) -> Clean:
-    # Strings and booleans are compared by type here, without a call: half of a pod is these.
+    # Check strings and booleans inline by type, saving a call: they are half of a pod's fields.
     exact = {key: node.exact for key, node in children.items() if node.exact is not None}
     checks = {key: node.clean for key, node in children.items() if node.exact is None}
     exact_of: Callable[[str], type | None] = exact.get

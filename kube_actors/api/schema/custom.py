@@ -22,7 +22,7 @@ _COMPOUND = (dict, list)
 
 
 class Shape(NamedTuple):
-    """``leaf`` says that any scalar is clean; ``default`` is None where there is none."""
+    """A compiled CRD schema node; ``leaf`` marks a scalar, and ``default`` is None if unset."""
 
     clean: Clean
     walk: Walk
@@ -43,7 +43,7 @@ def _bare(value: Any) -> bool:
 
 
 def _strip(value: Any, place: FieldPath, report: Report) -> Any:
-    """Take everything out of a value of which no field is known."""
+    """Prune all fields from a value whose schema declares none."""
     if type(value) is dict:
         for key in value:
             report.strange(place, key)
@@ -63,7 +63,7 @@ _KEPT = Shape(lambda value: True, _as_it_is)
 
 
 def compiled(definition: Definition, builtin: Compiler) -> Node:
-    """Return the node of a whole object; ``builtin`` knows the metadata that all share."""
+    """Return the compiled, cached schema of a custom kind; ``builtin`` supplies ObjectMeta."""
     found: Node | None = definition.derived.get("structure")
     if found is None:
         shape = _object({**definition.tree, _EMBEDDED: True}, builtin.named(OBJECT_META), False)
@@ -203,7 +203,7 @@ def _walk_object(
 
 
 def without_defaults(definition: Definition) -> Definition:
-    """Return a schema that prunes as this one does, and fills nothing in."""
+    """Return a definition that prunes like this one but applies no defaults."""
     found: Definition | None = definition.derived.get("undefaulted")
     if found is None:
         found = Definition(partial(undefaulted, definition.tree))

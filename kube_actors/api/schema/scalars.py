@@ -36,11 +36,11 @@ class FieldPath:
         self._above, self._field, self._step = above, field, step
 
     def field(self, struct: str, name: str) -> "FieldPath":
-        """Go to a field of an object whose Go type is ``struct``."""
+        """Return the path extended by a field of an object whose Go type is ``struct``."""
         return FieldPath(struct, self, name, f".{name}")
 
     def within(self, suffix: str) -> "FieldPath":
-        """Go to an element: ``[0]`` shows in the path, not in what Go's decoder says."""
+        """Return the path extended by an index or map key, which Go's error messages omit."""
         return FieldPath(self.struct, self, "", suffix)
 
     def _trail(self) -> "list[FieldPath]":
@@ -58,7 +58,7 @@ class FieldPath:
 
     @property
     def path(self) -> str:
-        """The path with indexes and keys; a very long one is cut."""
+        """The path with indexes and keys, truncated if it is very long."""
         return shortened("".join(place._step for place in self._trail()).removeprefix("."))
 
 
@@ -75,7 +75,7 @@ class Report:
         self.errors: list[str] = []
 
     def strange(self, place: FieldPath, key: str) -> None:
-        """Note that the object at ``place`` has no field ``key``."""
+        """Record ``key`` as an unknown field of the object at ``place``."""
         if len(self.unknown) < STRICT_ERRORS_MAX:
             self.unknown.append(place.field("", key).path)
 
@@ -87,7 +87,7 @@ class Report:
     def mismatch(
         self, value: Any, place: FieldPath, go_type: str, *, with_number: bool = True
     ) -> None:
-        """Note a value of the wrong type in the words of Go's ``encoding/json``."""
+        """Record a type mismatch, worded as in Go's ``encoding/json``."""
         if self.errors:
             return
         found = described(value, with_number=with_number)
@@ -103,7 +103,7 @@ Walk = Callable[[Any, FieldPath, Report], Any]
 
 
 class Node(NamedTuple):
-    """A compiled schema. ``zero`` makes what stands for null inside a list or map."""
+    """A compiled schema. ``zero`` returns the value that replaces null in a list or map."""
 
     clean: Clean
     walk: Walk
@@ -113,7 +113,7 @@ class Node(NamedTuple):
 
 
 def described(value: Any, *, with_number: bool = True) -> str:
-    """Name a JSON value as Go's decoder does."""
+    """Describe a JSON value's type as Go's decoding errors do."""
     if value is True or value is False:
         return "bool"
     if isinstance(value, str):
@@ -311,7 +311,7 @@ ANYTHING = Node(_always, _as_it_is, "interface {}", lambda: None)
 
 
 def leaf(kind: str, format_: str) -> Node:
-    """Return the leaf for a JSON schema type and format."""
+    """Return the scalar node for a JSON schema type and format."""
     if kind == "string":
         special = {"byte": BASE64, "date-time": TIME, "micro-time": MICRO_TIME}
         return special.get(format_) or (QUANTITY if format_ == "quantity" else STRING)

@@ -42,8 +42,8 @@ def _node(kind: Kind) -> Node:
 def validate_structure(kind: Kind, obj: Any, *, strict: bool | str = "Warn") -> Structure:
     """Check, prune and default ``obj`` in one pass; ``obj`` itself is not changed.
 
-    ``strict`` is the fieldValidation of the request: ``"Ignore"`` (or False) leaves the unknown
-    fields unlisted. Nothing is raised: ``decoding_error`` makes the error of what is found.
+    ``strict`` is the request's fieldValidation; with ``"Ignore"`` (or False), unknown fields are
+    not listed. Nothing is raised: pass the result to ``decoding_error``.
     """
     return _checked(_node(kind), obj, strict)
 
@@ -69,7 +69,7 @@ def _unhandled(kind: Kind, why: str) -> errors.StatusError:
 
 
 def decoding_error(kind: Kind, found: Structure) -> errors.StatusError | None:
-    """Return the 400 for wrong types, None if there are none. Go's decoder tells the first."""
+    """Return a 400 for the first decoding error, as Go's decoder does, or None."""
     return _unhandled(kind, found.errors[0]) if found.errors else None
 
 

@@ -11,10 +11,10 @@ def aggregated_rules(
     selectors: Iterable[Object],
     others: Iterable[tuple[str, Mapping[str, str], list[Object]]],
 ) -> list[Object]:
-    """Return the rules of the role ``name``: each once, by selector, then by the role's name.
+    """Return the aggregated rules of ClusterRole ``name``, without duplicates.
 
-    ``others`` are name, labels and rules of every ClusterRole; the role itself does not count.
-    Source: pkg/controller/clusterroleaggregation.
+    ``others`` holds the name, labels and rules of every ClusterRole; the role itself is skipped.
+    Rules are ordered by selector, then by role name. Source: pkg/controller/clusterroleaggregation.
     """
     ordered = sorted((other for other in others if other[0] != name), key=lambda other: other[0])
     found: list[Object] = []

@@ -60,7 +60,7 @@ _ZERO_WHEN_ABSENT = frozenset({"status.replicas", "status.successful"})
 
 @frozen
 class Term:
-    """One ``field=value`` or ``field!=value``."""
+    """One field selector term: ``field=value`` or ``field!=value``."""
 
     field: str
     value: str
@@ -73,18 +73,18 @@ class Term:
 
 @frozen
 class FieldSelector:
-    """All terms must hold."""
+    """A parsed field selector; it matches if all its terms do."""
 
     terms: tuple[Term, ...] = ()
 
     def matches(self, fields: Mapping[str, str]) -> bool:
-        """``fields`` as ``fields_of`` gives them."""
+        """Check whether an object's fields, as returned by ``fields_of``, match all terms."""
         return all(
             (fields.get(each.field, "") == each.value) is not each.negated for each in self.terms
         )
 
     def required(self, field: str) -> str | None:
-        """The one value ``field`` must have, if the selector demands one."""
+        """Return the value that the selector requires ``field`` to equal, or None."""
         for each in self.terms:
             if each.field == field and not each.negated:
                 return each.value
@@ -92,7 +92,7 @@ class FieldSelector:
 
     @property
     def empty(self) -> bool:
-        """Whether it restricts nothing."""
+        """True if the selector has no terms and so matches everything."""
         return not self.terms
 
     def __str__(self) -> str:
@@ -122,7 +122,7 @@ _TERM = re.compile(r"(.*?)(!=|==|=)(.*)\Z", re.DOTALL)
 
 
 def parse_field_selector(text: str) -> FieldSelector:
-    """Parse; raises a 400 ``StatusError``. Whether the fields exist is for ``check_fields``."""
+    """Parse a field selector; raises a 400 ``StatusError``. ``check_fields`` checks the names."""
     terms = []
     parts = [match[0] for match in islice(_TERMS.finditer(text), TERMS_MAX + 1)]
     if len(parts) > TERMS_MAX:
@@ -138,7 +138,7 @@ def parse_field_selector(text: str) -> FieldSelector:
 def check_fields(
     kind: Named, selector: FieldSelector, *, declared: tuple[str, ...] | None = None
 ) -> None:
-    """Raise a 400 ``StatusError`` unless ``kind`` can be selected by every field.
+    """Raise a 400 ``StatusError`` if the selector uses a field that ``kind`` does not support.
 
     ``declared`` are a custom resource's ``selectableFields`` without their leading dot.
     """
@@ -210,7 +210,7 @@ def _readers(group: str, plural: str, declared: tuple[str, ...]) -> tuple[tuple[
 def fields_of(
     kind: Named, obj: Mapping[str, Any], *, declared: tuple[str, ...] = ()
 ) -> dict[str, str]:
-    """Return every selectable field of ``obj`` as text."""
+    """Return every selectable field of ``obj`` as a string."""
     meta = obj.get("metadata") or {}
     found = {
         "metadata.name": str(meta.get("name", "")),

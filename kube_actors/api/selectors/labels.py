@@ -1,8 +1,8 @@
-"""Label selectors: the text of ``-l`` and the ``LabelSelector`` object, as one matcher.
+"""Label selectors: one matcher for both the ``-l`` string syntax and ``LabelSelector`` objects.
 
-A selector is a conjunction of requirements sorted by key, so that the same selector has one text.
-The grammar is that of apimachinery's ``labels.Parse``; ``>`` and ``<`` are accepted because the
-same matcher serves node affinity.
+A selector is a conjunction of requirements, sorted by key so that equal selectors print alike. The
+grammar is that of apimachinery's ``labels.Parse``; ``>`` and ``<`` are accepted because the same
+matcher serves node affinity.
 """
 
 import re
@@ -19,7 +19,7 @@ from kube_actors.api.names import label_value, qualified_name
 
 
 class Operator(StrEnum):
-    """How a requirement compares, as selectors are written; ``=`` and ``==`` are alike."""
+    """The operator of a label requirement; ``=`` and ``==`` are equivalent."""
 
     IN = "in"
     NOT_IN = "notin"
@@ -44,7 +44,7 @@ _INTEGER = re.compile(r"[+-]?[0-9]+\Z")
 
 @frozen
 class Requirement:
-    """One term. ``values`` are sorted; make it with ``requirement``, which validates."""
+    """One label requirement, with sorted ``values``. Use ``requirement`` to build and validate."""
 
     key: str
     operator: Operator
@@ -80,13 +80,13 @@ class Requirement:
 
 @frozen
 class LabelSelector:
-    """All requirements must hold; ``nothing`` matches no object at all (an absent selector)."""
+    """A label selector: ANDed requirements. ``nothing`` marks a nil selector, matching nothing."""
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False
 
     def matches(self, labels: Mapping[str, str] | None) -> bool:
-        """Whether labels meet every requirement; None counts as no labels."""
+        """Check whether labels meet every requirement; None counts as no labels."""
         if self.nothing:
             return False
         found = labels or {}
@@ -94,14 +94,12 @@ class LabelSelector:
 
     @property
     def demands(self) -> list[Requirement]:
-        """The requirements that need a label with one of their ``values``; an index can
-        serve them.
-        """
+        """The equality and ``in`` requirements, which a label index can look up."""
         return [each for each in self.requirements if each.operator in _POSITIVE]
 
     @property
     def empty(self) -> bool:
-        """It restricts nothing."""
+        """True if the selector matches everything."""
         return not self.requirements and not self.nothing
 
     def __str__(self) -> str:
@@ -133,7 +131,7 @@ def _operator_causes(operator: Operator, values: Sequence[str]) -> Iterator[Caus
 
 
 def requirement(key: str, operator: Operator, values: Iterable[str] = ()) -> Requirement:
-    """Make a term; raises a 400 ``StatusError`` that lists every fault."""
+    """Build a validated requirement; raises a 400 ``StatusError`` that lists every problem."""
     ordered = tuple(sorted(set(values)))
     causes = []
     if faults := qualified_name(key):
@@ -152,7 +150,7 @@ def _selector(requirements: Iterable[Requirement]) -> LabelSelector:
 
 
 def from_labels(labels: Mapping[str, str]) -> LabelSelector:
-    """A selector of exactly these labels (a Service's ``spec.selector``); empty selects all."""
+    """Build an equality selector from a map, e.g. a Service's ``selector``; empty matches all."""
     return _selector(Requirement(key, Operator.EQUALS, (value,)) for key, value in labels.items())
 
 
@@ -165,7 +163,7 @@ _OBJECT_OPERATORS = {
 
 
 def from_label_selector(selector: Mapping[str, Any] | None) -> LabelSelector:
-    """Read a ``LabelSelector`` object: None selects nothing, ``{}`` selects everything."""
+    """Parse a ``LabelSelector`` object: None selects nothing, ``{}`` selects everything."""
     if selector is None:
         return NOTHING
     terms = [
@@ -197,7 +195,7 @@ TOKENS_MAX = 2000
 
 
 class _Parser:
-    """Recursive descent over tokens; the end of the text is an empty symbol."""
+    """Recursive descent parser for label selectors; an empty token marks the end of input."""
 
     def __init__(self, text: str) -> None:
         found = islice(_TOKEN.finditer(text), TOKENS_MAX + 1)
@@ -286,7 +284,7 @@ class _Parser:
                 values.append(text)
                 expects_value = False
             elif text in {",", ")"} and not word:
-                # An empty place between commas or parentheses is the empty value.
+                # Nothing between commas or parentheses means the empty string.
                 if expects_value:
                     values.append("")
                 expects_value = True
@@ -299,5 +297,5 @@ class _Parser:
 
 
 def parse_label_selector(text: str) -> LabelSelector:
-    """Parse ``app=web,tier in (a, b),!canary``; raises a 400 ``StatusError`` saying where."""
+    """Parse a selector like ``app=web,tier in (a, b),!canary``; raises a 400 ``StatusError``."""
     return _Parser(text).parse() if text else EVERYTHING

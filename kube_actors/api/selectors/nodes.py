@@ -45,7 +45,7 @@ class NodeTerm:
 
 
 def node_term(term: Mapping[str, Any], weight: int = 0) -> NodeTerm:
-    """Read a ``NodeSelectorTerm``."""
+    """Parse a ``NodeSelectorTerm``; an empty or invalid term matches no node."""
     expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
     if not expressions and not fields:
         return NodeTerm(NOTHING, (), weight)
@@ -54,7 +54,7 @@ def node_term(term: Mapping[str, Any], weight: int = 0) -> NodeTerm:
             requirement(each["key"], _OPERATORS[each["operator"]], each.get("values") or ())
             for each in expressions
         ]
-        # A node's name is no label value: it may be longer.
+        # Skip label value validation: a node name may be longer than a label value.
         named = [
             Requirement(each["key"], _OPERATORS[each["operator"]], tuple(each.get("values") or ()))
             for each in fields
@@ -65,7 +65,7 @@ def node_term(term: Mapping[str, Any], weight: int = 0) -> NodeTerm:
 
 
 def required_terms(spec: Mapping[str, Any]) -> tuple[NodeTerm, ...] | None:
-    """Read the terms of which a pod requires one; None when it requires none."""
+    """Parse a pod's required node affinity terms (ORed); return None if it has none."""
     affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
     required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution")
     if required is None:

@@ -13,9 +13,10 @@ SELECTED_NODE = "volume.kubernetes.io/selected-node"
 
 @frozen
 class Claim:
-    """A PersistentVolumeClaim; ``volume`` is the name of the one it has or asks for.
+    """A PersistentVolumeClaim; ``volume`` names the volume that it is bound to or requests.
 
-    ``owner`` is the uid of the pod that it was made for, ``size`` in bytes.
+    ``owner`` is the uid of its controlling owner (the pod it was created for). ``size`` is in
+    bytes.
     """
 
     namespace: str
@@ -36,12 +37,12 @@ class Claim:
 
     @property
     def one_pod(self) -> bool:
-        """Whether one pod alone may use it at a time."""
+        """True if only one pod may use the claim at a time (ReadWriteOncePod)."""
         return "ReadWriteOncePod" in self.modes
 
 
 def project_claim(claim: Object) -> Claim:
-    """Keep of a core/v1 PersistentVolumeClaim what scheduling needs."""
+    """Extract the fields that scheduling needs from a core/v1 PersistentVolumeClaim."""
     metadata, spec = claim["metadata"], claim.get("spec") or {}
     phase = (claim.get("status") or {}).get("phase")
     annotations = metadata.get("annotations") or {}
@@ -67,7 +68,7 @@ def project_claim(claim: Object) -> Claim:
 
 
 def size_of(amounts: Mapping[str, str] | None) -> int:
-    """Read from capacities or requests how many bytes there are or are asked for; 0 for none."""
+    """Return the ``storage`` entry of a capacity or requests map in bytes; 0 if it is absent."""
     found = (amounts or {}).get("storage")
     return parse_quantity(found).value() if found else 0
 
@@ -78,7 +79,7 @@ def capacity_of(size: int) -> dict[str, str]:
 
 
 def attributes_classes(obj: Object) -> tuple[str, ...]:
-    """Name the VolumeAttributesClasses that a claim or a volume wants, has, or is on its way to."""
+    """Return the desired, current and target VolumeAttributesClass names of a claim or volume."""
     status = obj.get("status") or {}
     names = (
         (obj.get("spec") or {}).get("volumeAttributesClassName"),

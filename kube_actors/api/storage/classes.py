@@ -13,7 +13,7 @@ PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 @frozen
 class StorageClass:
-    """``waits`` for the first consumer; ``topologies`` are where it can make volumes, or None."""
+    """A StorageClass; ``waits`` means WaitForFirstConsumer, no ``topologies`` means anywhere."""
 
     name: str
     provisioner: str
@@ -22,7 +22,7 @@ class StorageClass:
 
 
 def project_class(storage_class: Object) -> StorageClass:
-    """Keep of a storage.k8s.io/v1 StorageClass what scheduling needs."""
+    """Extract the fields that scheduling needs from a storage.k8s.io/v1 StorageClass."""
     topologies = storage_class.get("allowedTopologies")
     terms = [
         {

@@ -11,9 +11,10 @@ from kube_actors.api.storage.claims import Claim, size_of
 
 @frozen
 class Volume:
-    """A PersistentVolume as of a ``revision``; ``terms`` say on which nodes it is, None for all.
+    """A PersistentVolume at one ``revision``; ``terms`` is its node affinity, None for any node.
 
-    ``driver`` and ``handle`` are those of a CSI volume. ``claimed`` says whose it is or will be.
+    ``driver`` and ``handle`` identify a CSI volume. ``claimed`` is the namespace, name and uid from
+    its ``claimRef``.
     """
 
     name: str
@@ -32,7 +33,7 @@ class Volume:
 
     @property
     def kept_for(self) -> str:
-        """``namespace/name`` of the only claim that it can suit, "" if it is free."""
+        """The ``namespace/name`` of the claim that the volume is reserved for; "" if it is free."""
         return "/".join(self.claimed[:2]) if self.claimed else ""
 
     def suits(self, claim: Claim) -> bool:
@@ -65,12 +66,12 @@ class Volume:
         return "" if set(claim.modes) <= set(self.modes) else "incompatible accessMode"
 
     def reaches(self, labels: Mapping[str, str], node_name: str) -> bool:
-        """Check whether a node can mount it."""
+        """Check whether the volume's node affinity allows this node."""
         return self.terms is None or any(term.matches(labels, node_name) for term in self.terms)
 
 
 def project_volume(volume: Object) -> Volume:
-    """Keep of a core/v1 PersistentVolume what scheduling needs."""
+    """Extract the fields that scheduling needs from a core/v1 PersistentVolume."""
     metadata, spec = volume["metadata"], volume.get("spec") or {}
     required = (spec.get("nodeAffinity") or {}).get("required")
     csi, claimed = spec.get("csi") or {}, spec.get("claimRef")
@@ -97,9 +98,10 @@ def project_volume(volume: Object) -> Volume:
 
 
 def smallest(volumes: Iterable[Volume], *, fewest_modes: bool = False) -> Volume | None:
-    """Choose of volumes that suit a claim: one that is kept for it, else the smallest.
+    """Choose among volumes that match a claim: a pre-bound one if any, otherwise the smallest.
 
-    Kubernetes' controller, unlike its scheduler, first looks among those of the ``fewest_modes``.
+    ``fewest_modes`` ranks by the number of access modes before size, as Kubernetes' volume
+    controller does and its scheduler does not.
     """
 
     def rank(volume: Volume) -> tuple[bool, int, int, str]:

@@ -1,4 +1,4 @@
-"""Stored objects as this release would store them.
+"""Normalizes stored objects with the current release's pruning and defaults.
 
 kube-apiserver applies its defaults whenever it reads an object from etcd. Here stored bytes are
 served unchanged, so code that compares an old object with a new one normalizes it first: an earlier
@@ -11,6 +11,6 @@ from kube_actors.api.schema import validate_structure
 
 
 def normalized(kind: Kind, obj: Object) -> Object:
-    """Return ``obj`` pruned and defaulted; unchanged if it does not have its kind's structure."""
+    """Return ``obj`` pruned and defaulted, or unchanged if it fails to decode."""
     found = validate_structure(kind, obj, strict=False)
     return obj if found.errors else apply_defaults(kind, found.obj)

@@ -10,7 +10,7 @@ _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
 def fresh(pod: Object) -> Object:
-    """Return a new pod with its first status, and its labels in selectors that ask for them."""
+    """Set a new pod's initial status, and merge its ``matchLabelKeys`` into the selectors."""
     status = {"phase": "Pending", "qosClass": quality_of_service(pod)}
     spec = _with_label_keys(pod["spec"], pod["metadata"].get("labels") or {})
     if (notes := pod["metadata"].get("annotations")) and spec.get("os") != {"name": "windows"}:
@@ -70,19 +70,19 @@ def _with_gated_condition(pod: Object) -> Object:
 
 
 def only_ephemeral_containers(new: Object, old: Object) -> Object:
-    """Take the ephemeral containers of ``new`` and the rest of ``old``."""
+    """Return ``old`` with the metadata and ephemeral containers of ``new``."""
     containers = (new.get("spec") or {}).get("ephemeralContainers") or []
     spec = {**(old.get("spec") or {}), "ephemeralContainers": containers}
     return {**old, "metadata": new["metadata"], "spec": spec}
 
 
 def only_resources(new: Object, old: Object) -> Object:
-    """Take the containers' resources of ``new``, in place, and the rest of ``old``."""
+    """Return ``old`` with the metadata and resources of ``new``, for an in-place resize."""
     spec, asked = old.get("spec") or {}, new.get("spec") or {}
     for name in ("containers", "initContainers"):
         before, after = spec.get(name) or [], asked.get(name) or []
         if [each.get("name") for each in before] != [each.get("name") for each in after]:
-            # Adding, removing or renaming is for validation to refuse.
+            # Validation will reject added, removed or renamed containers.
             return new
         merged = [_resized(one, other) for one, other in zip(before, after, strict=True)]
         spec = replaced(spec, name, merged) if merged else spec

@@ -16,7 +16,7 @@ from kube_actors.api.strategy import pods as strategy_pods
 from kube_actors.api.strategy.services import kept_allocations, with_families
 from kube_actors.api.validation import own_labels
 
-# Kinds whose generation counts. A custom kind with a status subresource counts too.
+# Kinds that maintain metadata.generation. Custom kinds always do.
 _GENERATION = {
     ("", "Pod"),
     ("", "PodTemplate"),
@@ -40,7 +40,7 @@ _GENERATION = {
     ("scheduling.k8s.io", "PriorityClass"),
     ("storage.k8s.io", "CSIDriver"),
 }
-# Kinds without a spec: these of their own fields count instead.
+# Kinds without a spec, and the fields whose changes increment their generation.
 _COUNTED_FIELDS: dict[str, tuple[str, ...]] = {
     "EndpointSlice": ("addressType", "endpoints", "ports", "metadata.labels"),
     "MutatingWebhookConfiguration": ("webhooks",),
@@ -53,7 +53,7 @@ _COUNTED_FIELDS: dict[str, tuple[str, ...]] = {
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
 _SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 
-# Kinds whose status endpoint leaves labels, or the whole metadata, as they are stored.
+# Kinds whose status subresource cannot change labels, or any metadata.
 _LABELS_KEPT = {("apps", "Deployment")}
 _METADATA_KEPT = {
     ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy"),
@@ -80,7 +80,7 @@ def _fresh_status(kind: Kind, obj: Object) -> Object:
 
 
 def prepare_for_create(kind: Kind, obj: Object) -> Object:
-    """Return ``obj`` as it enters validation: status reset, generation 1.
+    """Prepare a new object for validation: reset its status and set generation 1.
 
     ``metadata`` must have its name, namespace, uid and creationTimestamp already. Fields that
     only the server sets (selfLink, deletion) are dropped.
@@ -132,7 +132,7 @@ def _job_selector(obj: Object) -> Object:
     selector = spec.get("selector") or {}
     matched = {"batch.kubernetes.io/controller-uid": metadata["uid"]}
     selector = {**selector, "matchLabels": matched | selector.get("matchLabels", {})}
-    # A Job without labels has got its template's as a default, and upstream they are one map.
+    # A Job without labels defaults to its template's labels; upstream, both share one map.
     if metadata.get("labels", given) == given:
         metadata = {**metadata, "labels": labels}
     return {
@@ -143,7 +143,7 @@ def _job_selector(obj: Object) -> Object:
 
 
 def _stored_versions(obj: Object) -> Object:
-    """Add the storage version to those that objects may be stored at."""
+    """Add a CRD's storage version to its ``status.storedVersions``."""
     status = obj.get("status") or {}
     versions = status.get("storedVersions") or []
     storage = [each["name"] for each in obj["spec"].get("versions") or () if each.get("storage")]
@@ -153,7 +153,7 @@ def _stored_versions(obj: Object) -> Object:
 
 
 def _template_generation(new: Object, old: Object | None = None) -> Object:
-    """Count the changes of a DaemonSet's template, in the annotation that was a field once."""
+    """Count changes to a DaemonSet's template in the template generation annotation."""
     count = 1
     if old is not None:
         said = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "")
@@ -164,7 +164,7 @@ def _template_generation(new: Object, old: Object | None = None) -> Object:
 
 
 def _data_sources(new: Object, old: Object | None = None) -> Object:
-    """Keep a claim's ``dataSource`` and ``dataSourceRef`` in sync; the former allows two kinds."""
+    """Sync a claim's ``dataSource`` (a PVC or VolumeSnapshot only) and ``dataSourceRef``."""
     spec = new["spec"]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
         spec = dropped(spec, "dataSourceRef")
@@ -193,11 +193,11 @@ _CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
 
 
 def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = "") -> Object:
-    """Return ``new`` as it enters validation, given the stored ``old``.
+    """Prepare an updated object for validation, given the stored object ``old``.
 
-    ``subresource`` "" is the main resource. ``status`` takes only the status and, of the
-    metadata, labels, annotations, owners and finalizers, some kinds less. ``approval``,
-    ``ephemeralcontainers``, ``resize`` and ``finalize`` take only what they are named for.
+    An empty ``subresource`` means the main resource. ``status`` updates only the status, labels,
+    annotations, owners and finalizers (less metadata for some kinds). ``approval``,
+    ``ephemeralcontainers``, ``resize`` and ``finalize`` update only their own fields.
     """
     new = replaced(new, "metadata", _kept_metadata(new, old, subresource))
     if subresource == "status":
@@ -226,11 +226,11 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
 def _kept_metadata(new: Object, old: Object, subresource: str) -> Tree:
     metadata, before = new.get("metadata") or {}, old.get("metadata") or {}
     if subresource == "status" and new.get("kind") == "Pod":
-        # Kubelets once wrote back what they had seen, and so undid what others had changed.
+        # Old kubelets wrote back stale copies of these fields and undid other clients' changes.
         others = ("ownerReferences", "deletionTimestamp")
         metadata = {**dropped(metadata, *others), **only(before, *others)}
-    # Times are always what is stored. A uid or grace that was contradicted stays: validation
-    # then says that it is immutable.
+    # Stored timestamps always win. A changed uid or grace period is left in, so that validation
+    # rejects it as immutable.
     for key in ("creationTimestamp", "deletionTimestamp"):
         if before.get(key):
             metadata = {**metadata, key: before[key]}
@@ -271,7 +271,7 @@ def _with_generation(kind: Kind, new: Object, old: Object) -> Object:
 
 def _counted(kind: Kind, obj: Object) -> Any:
     if kind.definition is not None:
-        # A status that is no subresource counts like everything else.
+        # Without a status subresource, status changes increment the generation too.
         return dropped(obj, "metadata")
     fields = _COUNTED_FIELDS.get(kind.kind)
     metadata = obj.get("metadata") or {}
@@ -308,7 +308,7 @@ _UPDATE: dict[tuple[str, str], Callable[[Object, Object], Object]] = {
 
 
 def graceful_deletion_s(kind: Kind, obj: Object, asked_s: int | None) -> int:
-    """Return how long deletion waits for the kubelet: 0 removes the object at once."""
+    """Return the grace period of a deletion in seconds; 0 removes the object at once."""
     if kind.group or kind.kind != "Pod":
         return 0
     spec, status = obj.get("spec") or {}, obj.get("status") or {}

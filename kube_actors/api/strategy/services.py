@@ -21,7 +21,7 @@ def _ip_families(spec: Tree) -> Tree:
     own = addresses == ["None"] and not spec.get("selector")
     spec = filled(spec, {"ipFamilyPolicy": "RequireDualStack" if own else "SingleStack"})
     if not given:
-        # Whoever gives out addresses knows which families the cluster has.
+        # The IP allocator fills in the families, since it knows which ones the cluster has.
         return spec
     if own and len(given) == 1 and spec["ipFamilyPolicy"] != "SingleStack":
         given = [*given, "IPv6" if given == ["IPv4"] else "IPv4"]
@@ -29,9 +29,7 @@ def _ip_families(spec: Tree) -> Tree:
 
 
 def kept_allocations(new: Object, old: Object) -> Object:
-    """Return ``new`` with omitted allocations carried over, and those it no longer needs
-    dropped.
-    """
+    """Carry over allocated IPs and ports that an update omits, and drop those no longer needed."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     spec = _without_fields_of_old_type(spec, before)
     new = replaced(new, "spec", spec)
@@ -40,11 +38,11 @@ def kept_allocations(new: Object, old: Object) -> Object:
     if spec.get("type") == "ExternalName" or before.get("type") == "ExternalName":
         return with_families(new)
     spec = filled(spec, only(before, "ipFamilyPolicy", "ipFamilies"))
-    # An old client that knows nothing of addresses leaves them as they are.
+    # An update that omits the cluster IP keeps the allocated addresses.
     if not spec.get("clusterIP") and before.get("clusterIP"):
         spec = {**spec, **only(before, "clusterIP", "clusterIPs")}
     elif spec.get("clusterIPs") == before.get("clusterIPs") and "clusterIP" in before:
-        # A client that knows of one address only: the other field follows it.
+        # A single-stack client sets only clusterIP, so update clusterIPs to match.
         spec = {**spec, "clusterIPs": [spec["clusterIP"], *(before.get("clusterIPs") or [])[1:]]}
     elif spec.get("clusterIP") and not spec.get("clusterIPs"):
         spec = {**spec, "clusterIPs": [spec["clusterIP"]]}
@@ -57,7 +55,7 @@ def kept_allocations(new: Object, old: Object) -> Object:
 
 
 def _without_fields_of_old_type(spec: Tree, before: Tree) -> Tree:
-    """Drop what only the old type had, unless it was changed: then validation refuses it."""
+    """Drop fields that only the old type uses; changed ones stay for validation to reject."""
     outside = {"NodePort", "LoadBalancer"}
     lost: list[str] = []
     if before.get("type") != "ExternalName" and spec.get("type") == "ExternalName":

@@ -1,6 +1,7 @@
 """Table output for ``kubectl get``: a ``meta.k8s.io/v1`` Table with Kubernetes' columns.
 
-Pure: objects and a time in, a Table out. Each family of kinds has one file of printers.
+The functions are pure: they take objects and the current time and return a Table. Each family of
+kinds has its own module of printers.
 """
 
 from kube_actors.api.tables.durations import human_duration

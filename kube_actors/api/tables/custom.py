@@ -1,4 +1,4 @@
-"""The columns that a CustomResourceDefinition gives its kind; the age where it gives none.
+"""Table printer for a CRD's ``additionalPrinterColumns``; the default column is Age.
 
 Cells are those of apiextensions-apiserver's ``tableconvertor``.
 """
@@ -20,7 +20,7 @@ _AGE = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"
 
 
 def printer_of_custom(custom: Custom) -> Printer:
-    """Return the kind's printer. A path that is not understood shows no column, nor those after."""
+    """Build a custom kind's printer. An invalid JSONPath drops its column and all later ones."""
     found, cells = list(columns("Name")), list[Cell]((_name,))
     for given in custom.columns or (_AGE,):
         try:
@@ -76,7 +76,7 @@ def _date(value: Any, now_s: float) -> str | None:
 
 
 def _text(value: Any, _now_s: float) -> str:
-    """Write a value as JSONPath prints it: a text as it is, all else as JSON."""
+    """Format a value as JSONPath prints it: strings unchanged, everything else as JSON."""
     if value is None:
         return "<no value>"
     return value if isinstance(value, str) else orjson.dumps(value, option=_SORTED).decode()

@@ -1,4 +1,4 @@
-"""Ages as people read them: ``42s``, ``3m7s``, ``5h12m``, ``8d``, ``2y31d``."""
+"""Human-readable ages, as kubectl prints them: ``42s``, ``3m7s``, ``5h12m``, ``8d``, ``2y31d``."""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -13,7 +13,7 @@ def _two(first: int, unit: str, second: int, lesser: str) -> str:
 
 
 def human_duration(duration_s: float) -> str:
-    """Two or three significant figures; up to two seconds of the future count as now."""
+    """Format a duration with two or three significant digits; -1 s (clock skew) is ``0s``."""
     seconds = int(duration_s)
     if seconds < -1:
         return "<invalid>"
@@ -39,7 +39,7 @@ def human_duration(duration_s: float) -> str:
 
 
 def parse_time(text: Any) -> float | None:
-    """Unix seconds of an RFC 3339 time, None if it is none."""
+    """Parse an RFC 3339 timestamp into unix seconds; return None if it is invalid."""
     if not isinstance(text, str) or not text:
         return None
     try:
@@ -52,11 +52,11 @@ def parse_time(text: Any) -> float | None:
 
 
 def since(text: Any, now_s: float) -> str:
-    """How long ago a time was."""
+    """Format the time elapsed since a timestamp; ``<unknown>`` if it is invalid."""
     moment_s = parse_time(text)
     return UNKNOWN if moment_s is None else human_duration(now_s - moment_s)
 
 
 def age(obj: dict[str, Any], now_s: float) -> str:
-    """How long ago an object was made."""
+    """Format the time elapsed since an object was created."""
     return since((obj.get("metadata") or {}).get("creationTimestamp"), now_s)

@@ -36,18 +36,18 @@ def name(obj: Object) -> str:
 
 
 def number(found: Mapping[str, Any], field: str, default: int = 0) -> int:
-    """Return a count; a missing one or null is ``default``."""
+    """Return an integer field, or ``default`` if it is missing or null."""
     value = found.get(field)
     return default if value is None else int(value)
 
 
 def labels_text(labels: Mapping[str, str] | None) -> str:
-    """``a=b,c=d`` by key, ``<none>`` if there are none."""
+    """Format labels as ``a=b,c=d``, sorted by key; ``<none>`` if there are none."""
     return ",".join(f"{key}={value}" for key, value in sorted((labels or {}).items())) or NONE
 
 
 def selector_text(selector: Mapping[str, Any] | None) -> str:
-    """A LabelSelector as one would type it."""
+    """Format a LabelSelector in the syntax of ``kubectl -l``."""
     try:
         return str(from_label_selector(selector)) or NONE
     except StatusError:
@@ -61,7 +61,7 @@ def pod_template(obj: Object) -> Object:
 
 
 def containers_and_images(pod: Object) -> tuple[str, str]:
-    """Names and images of the containers of a pod or pod template."""
+    """Return the comma-separated container names and images of a pod or pod template."""
     found = spec(pod).get("containers") or ()
     names = ",".join(str(each.get("name", "")) for each in found)
     images = ",".join(str(each.get("image", "")) for each in found)
@@ -69,7 +69,7 @@ def containers_and_images(pod: Object) -> tuple[str, str]:
 
 
 def cut_short(listed: Sequence[str], most: int, empty: str = NONE) -> str:
-    """The first ``most``, and how many more there are."""
+    """Join the first ``most`` items, and append ``+ N more...`` if there are more."""
     if not listed:
         return empty
     shown = ",".join(listed[:most])
@@ -77,7 +77,7 @@ def cut_short(listed: Sequence[str], most: int, empty: str = NONE) -> str:
 
 
 def has_condition(obj: Object, type_: str) -> bool:
-    """Check whether the status says that a condition is True."""
+    """Check whether the object has a condition of this type with status True."""
     return any(
         each.get("type") == type_ and each.get("status") == "True"
         for each in status(obj).get("conditions") or ()

@@ -1,4 +1,4 @@
-"""The JSONPath of a printer column, with a bound on its work: any author of a CRD chooses it."""
+"""JSONPath evaluation for printer columns, with a work limit because CRD authors are untrusted."""
 
 from collections.abc import Callable
 from typing import Any

@@ -21,7 +21,7 @@ _ROLE = "kubernetes.io/role"
 
 
 def node_status(node: Object) -> str:
-    """``Ready``, ``NotReady`` or ``Unknown``, and whether it takes pods."""
+    """Return a node's STATUS: Ready, NotReady or Unknown, plus SchedulingDisabled if cordoned."""
     words = [
         "Ready" if each.get("status") == "True" else "NotReady"
         for each in status(node).get("conditions") or ()
@@ -79,7 +79,7 @@ def _event_source(obj: Object) -> str:
 
 
 def _event(obj: Object, now_s: float) -> list[Any]:
-    """Core events and those of ``events.k8s.io``, whose fields have other names."""
+    """Return the cells of a core or ``events.k8s.io`` Event; their field names differ."""
     first = obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime")
     last = obj.get("lastTimestamp") or obj.get("deprecatedLastTimestamp") or first
     count = number(obj, "count") or number(obj, "deprecatedCount") or 1
@@ -137,7 +137,7 @@ def _runtime_class(obj: Object, now_s: float) -> list[Any]:
 
 
 def _usage(obj: Object, now_s: float) -> list[Any]:
-    """What metrics-server shows: a pod's containers together."""
+    """Return the cells of node or pod metrics; a pod's containers are summed."""
     used = [each.get("usage") or {} for each in obj.get("containers") or (obj,)]
     amounts = [
         str(sum((parse_quantity(each.get(resource, "0")) for each in used), parse_quantity("0")))

@@ -37,7 +37,7 @@ def _restarted_s(container: Object) -> float | None:
 
 
 def _ending(terminated: Object) -> str:
-    """Why a container ended; its signal or exit code if nobody said why."""
+    """Return a container's termination reason, or else its signal or exit code."""
     if terminated.get("reason"):
         return str(terminated["reason"])
     if terminated.get("signal"):
@@ -54,7 +54,7 @@ def _sidecars(pod: Object) -> dict[str, None]:
 
 
 def _read_init_containers(pod: Object, tally: _Tally) -> None:
-    """Look until one that is not done yet: that one tells how far initialization is."""
+    """Tally init containers up to the first unfinished one, which sets the ``Init:`` status."""
     sidecars = _sidecars(pod)
     total = len(spec(pod).get("initContainers") or ())
     for index, container in enumerate(status(pod).get("initContainerStatuses") or ()):

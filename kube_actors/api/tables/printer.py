@@ -12,7 +12,7 @@ Conditions = Callable[[Object], list[Object]]
 
 @frozen
 class Column:
-    """``priority`` 0 always shows, 1 with ``-o wide``."""
+    """A table column; ``priority`` 0 is always shown, 1 only with ``-o wide``."""
 
     name: str
     type: str = "string"
@@ -32,7 +32,7 @@ class Column:
 
 
 def columns(*specs: str) -> tuple[Column, ...]:
-    """Read specs such as ``Ready``, ``Current:integer`` and, shown only when wide, ``+Node``."""
+    """Build columns from specs such as ``Ready``, ``Current:integer`` or ``+Node`` (wide only)."""
     made = []
     for spec in specs:
         name, _, type_ = spec.removeprefix("+").partition(":")
@@ -47,14 +47,14 @@ def _no_conditions(_obj: Object) -> list[Object]:
 
 @frozen
 class Printer:
-    """``conditions`` mark whole rows, such as those of completed pods."""
+    """The table printer of a kind; ``conditions`` returns row conditions such as Completed."""
 
     columns: Sequence[Column]
     cells: Cells
     conditions: Conditions = _no_conditions
 
     def definitions(self) -> list[Object]:
-        """Return the definitions of all columns, also of those shown only when wide."""
+        """Return the definitions of all columns, including the wide-only ones."""
         return [each.definition() for each in self.columns]
 
     def row(self, obj: Object, now_s: float) -> Object:

@@ -26,7 +26,7 @@ _PRINTERS: dict[tuple[str, str], Printer] = {
 
 
 def printer_of(kind: Kind) -> Printer:
-    """The kind's own columns, or name and age."""
+    """Return the table printer of a kind; the fallback prints name and age."""
     if kind.custom is not None and kind.definition is not None:
         known: Printer | None = kind.definition.derived.get("printer")
         if known is None:

@@ -1,4 +1,4 @@
-"""Objects as a Table: cells are computed from the object alone and a given time.
+"""Converts objects to a Table; cells depend only on the object and the given time.
 
 Columns of priority 1 show with ``-o wide``. A kind without columns gets its name and age.
 """
@@ -34,8 +34,8 @@ def to_table(
 ) -> Object:
     """Return the Table of one object, several, or a List.
 
-    ``now_s`` is unix time for ages; ``include_object`` what each row carries: Metadata, Object or
-    None. ``printer`` is for custom kinds with columns of their own.
+    ``now_s`` is the unix time for computing ages. ``include_object`` selects what each row embeds:
+    Metadata, Object or None. ``printer`` overrides the kind's own printer.
     """
     items, meta = _items(objects)
     chosen = printer or printer_of(kind)

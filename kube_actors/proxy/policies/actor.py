@@ -1,4 +1,4 @@
-"""Watches policies, pods and namespaces, and gives each node its table when that has changed."""
+"""NetworkPolicy actor: watches policies, pods and namespaces, and updates each node's nftables."""
 
 from collections.abc import Mapping, Sequence
 from functools import partial

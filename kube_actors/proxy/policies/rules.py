@@ -22,7 +22,7 @@ _SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "fro
 
 @frozen
 class Peer:
-    """A pod as policies see it; ``ports`` are name, protocol and number."""
+    """A pod as seen by NetworkPolicies; ``ports`` are (name, protocol, number) of named ports."""
 
     address: IPv4Address | IPv6Address | None
     namespace: str
@@ -51,7 +51,7 @@ class Policies:
     family: str = "ip"
 
     def rules(self, *pod_cidrs: str) -> list[str]:
-        """Return the commands that give a node its tables, one for each family."""
+        """Return the nftables commands that build a node's policy tables, one per IP family."""
         return [line for cidr in pod_cidrs for line in self._of(family_of(cidr))._table(cidr)]
 
     def _of(self, family: str) -> "Policies":
@@ -79,7 +79,7 @@ class Policies:
                     lines += (
                         f"{match} accept" for match in self._matches(side, rule, namespace, chosen)
                     )
-            # A pod runs before the API has its address: until then it is taken to be isolated.
+            # Allow known unselected pods. A pod whose IP is not in the API yet stays isolated.
             lines += (f"{match} accept" for match in _among(own, free))
         return table(f"{self.family} network-policy", chains)
 
@@ -99,7 +99,7 @@ class Policies:
         whom = [] if rule.get(field) else [""]
         for said in rule.get(field) or ():
             if block := said.get("ipBlock"):
-                # Python takes any text for a zone, and one may have been stored.
+                # Python accepts any string as an IPv6 zone, so make a stored CIDR with "%" invalid.
                 with suppress(ValueError):
                     cidr, *but = (
                         _BLOCKS[self.family](e.replace("%", "!"), strict=False)
