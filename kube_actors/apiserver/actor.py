@@ -1,8 +1,8 @@
-"""The apiserver actor: ``apiserver/N`` serves ``ApiRequest`` calls and watch streams.
+"""The apiserver actor, ``apiserver/N``, which serves API calls and watches to other actors.
 
-Requests run as child tasks, at most ``in_flight_max`` at once; further ones get a 429. The actor
-channel vouches for the caller's identity. The HTTP endpoint is built on the same ``Server``, which
-a caller obtains through ``serving``.
+Requests run as child tasks, at most ``in_flight_max`` at once; further ones get a 429. The identity
+that an actor's message states needs no credential. The HTTP endpoint shares this actor's state, the
+``Server`` object, which ``run_apiserver`` hands to its ``serving`` callback.
 """
 
 import ssl
@@ -95,7 +95,7 @@ def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -
 
 
 def build_server(actor: Actor, config: ApiServerConfig, store: Store | None) -> Server:
-    """Return the server of ``actor``, with an empty cache."""
+    """Build an apiserver's shared state: store client, empty watch cache, authorizer and so on."""
 
     def kind_of(group: str, plural: str) -> errors.Named:
         kinds: list[Kind] = [

@@ -20,7 +20,11 @@ def digest(body: bytes, *terms: str) -> bytes:
 
 
 class NoOpApplyCache:
-    """An apiserver's last ``INTENTS_MAX`` no-op applies, each with the state that it matched."""
+    """Remembers the last ``INTENTS_MAX`` server-side applies that changed nothing.
+
+    An apply is identified by the digest of its request, called ``intent``. It is kept with the
+    revisions that the object and its CRD had at the time.
+    """
 
     def __init__(self) -> None:
         self._met: OrderedDict[bytes, _State] = OrderedDict()
@@ -30,7 +34,11 @@ class NoOpApplyCache:
         return intent in self._met
 
     def is_met(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> bool:
-        """Check whether the apply is a known no-op at ``revision``, with the CRD at ``pins``."""
+        """Check whether this apply is known to change nothing while the object is at ``revision``.
+
+        ``pins`` state the revision of a custom resource's CRD, which must also be the same as
+        before.
+        """
         return self._met.get(intent) == (revision, pins)
 
     def meet(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> None:

@@ -110,7 +110,7 @@ class Audit:
             self._trail.annotate(_REASON, reason)
 
     def brought(self, request: Request) -> None:
-        """Record the request again, now that its body has been read."""
+        """Keep the request now that its body has been read, so that the body can be logged."""
         self._request = request
 
     def annotate(self, name: str, value: str) -> None:
@@ -310,7 +310,7 @@ def _is_long_list(target: Target, answer: AnyAnswer) -> bool:
 
 
 def _is_astray(body: Any) -> bool:
-    """Check whether a body of a secret kind was sent to another resource's path."""
+    """Check whether a body may hold secrets by its own ``kind``, whatever path it was sent to."""
     return isinstance(body, dict) and body.get("kind") in _ASTRAY
 
 

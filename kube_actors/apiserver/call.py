@@ -31,13 +31,17 @@ def unheard(key: str, value: str) -> None:
 
 @attrs.define(kw_only=True, eq=False)
 class Call:
-    """A resource request. ``kind`` is the kind in the path, ``storage`` its storage version.
+    """Everything that a verb handler needs to serve one request for a resource.
 
-    Custom resources go through ``conversion``, and ``pins`` guard writes against a concurrent
-    change of their CRD. ``heavy`` marks a body that is expensive to process. ``annotate`` adds an
-    audit annotation. For a subresource with its own kind, such as Scale, ``shown`` converts objects
-    for admission, and ``taken`` is that kind if they can be mutated. ``waited`` accumulates the
-    time spent waiting for others. ``options`` are the DeleteOptions.
+    ``kind`` is the kind in the path, and ``storage`` the same kind at its storage version. For
+    custom resources, ``conversion`` converts between versions, and ``pins`` are transaction
+    conditions that fail if the CRD has changed meanwhile.
+
+    Some subresources, such as Scale, have a kind of their own. For those, ``shown`` converts an
+    object to what admission sees, and ``taken`` is that kind if admission may mutate it.
+
+    ``heavy`` marks a body that is expensive to process. ``annotate`` adds an audit annotation.
+    ``waited`` accumulates the time spent waiting for others. ``options`` are the DeleteOptions.
     """
 
     server: Server
@@ -69,7 +73,11 @@ class Call:
         return self.target.name
 
     def readable(self) -> tuple[ResourceCache, int]:
-        """Return the cache to read from, once it is current, and its revision."""
+        """Return the watch cache of the requested resource, and the revision that it reflects.
+
+        Call this once the cache has caught up. For an injected stale read, the result is a view of
+        the past.
+        """
         server, revision = self.server, self.request.as_of
         cache = server.cached(self.kind)
         return (as_of(cache, revision), revision) if revision else (cache, server.cache.revision)
@@ -92,18 +100,20 @@ class Call:
             raise KindChanged(self.server.cache.revision)
 
     async def caught_up(self, judged_at: int) -> bool:
-        """Wait until the cache has all acknowledged writes; return whether it passed ``judged_at``.
+        """Wait until the cache has all acknowledged writes; return whether it has moved on.
 
-        The cache may lack a recent write, for example one through another master, so no request is
-        rejected on cached state before this.
+        ``judged_at`` is the cache's revision to compare with. The cache may lack a recent write,
+        for example one through another master, so this is called before a request is rejected on
+        cached state.
         """
         await self.server.read_index.wait()
         return self.server.cache.revision > judged_at
 
     async def confirmed(self, decide: Callable[[], T]) -> T:
-        """Run ``decide`` on the cache; if it rejects, retry once the cache has ``caught_up``.
+        """Call ``decide``, a check that reads the cache; do not let a stale cache reject a request.
 
-        ``decide`` must have no side effects when it raises ``StatusError``.
+        If the check raises ``StatusError`` and the cache turns out to have been behind, it runs
+        once more. It must therefore have no side effects when it raises.
         """
         try:
             return decide()
@@ -151,9 +161,10 @@ class Call:
         return ApiServerResponse(status, body, warnings=recorded(self.warnings))
 
     async def aside(self, work: Callable[[], T], stored: bytes = b"") -> T:
-        """Run pure ``work``, in the worker thread if the body or ``stored`` is large.
+        """Call the pure function ``work``, in the worker thread if it would stall the event loop.
 
-        If CEL expressions exceed the inline budget, ``work`` is rerun in the thread, so it must
+        It starts there if the request body or the ``stored`` object is large. Otherwise it starts
+        on the loop, and is rerun in the thread if its CEL expressions cost too much; so it must
         have no side effects before them. Its exceptions propagate.
         """
         if self.heavy or (stored and is_heavy(stored)):

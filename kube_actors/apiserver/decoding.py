@@ -41,7 +41,10 @@ def check_size(request: Request, limit: int) -> None:
 
 
 def check_small(request: Request, name: str) -> None:
-    """Raise ``StatusError`` 413 if the body exceeds the limit for small types like ``name``."""
+    """Raise ``StatusError`` 413 if a body that should be small, such as DeleteOptions, is large.
+
+    ``name`` is the body's type, for the message.
+    """
     if len(request.body) > HEAVY_BYTES:
         raise errors.too_large(f"limit is {HEAVY_BYTES} for a {name}")
 
@@ -107,9 +110,10 @@ def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
 
 
 def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
-    """Return the body of a subresource with a ``kind`` of its own, such as Scale.
+    """Decode the body of a subresource that has a kind of its own, such as Scale.
 
-    Raises like ``decode_definition``. Unknown fields are handled according to ``fieldValidation``.
+    Unknown fields are handled according to ``fieldValidation``. Raises ``StatusError`` like
+    ``decode_definition``: 400, 413 or 415.
     """
     found = _small(request, kind.schema, validation := field_validation(request))
     if validation == "Strict" and (error := strict_error(kind, found.unknown, ())):
@@ -154,7 +158,10 @@ def structured(
     warnings: list[str],
     duplicates: tuple[str, ...] = (),
 ) -> Object:
-    """Check structure, prune and default; raises ``StatusError`` 400."""
+    """Return the object checked against its schema, with unknown fields pruned and defaults set.
+
+    ``validation`` is the request's ``fieldValidation``. Raises ``StatusError`` 400.
+    """
     found: Structure = validate_structure(kind, obj, strict=validation)
     error = decoding_error(kind, found)
     if error is None and validation == "Strict":

@@ -20,9 +20,11 @@ def parse_revision(text: str) -> int:
 
 
 async def catch_up(server: Server, version: str) -> tuple[str, ...]:
-    """Wait until the cache satisfies ``version`` ("", "0" or N); return stale-read warnings.
+    """Wait until the watch cache is as fresh as a read's resourceVersion (``version``) demands.
 
-    Raises ``StatusError`` 504 for a revision that is not reached in time.
+    "" demands the most recent state, "0" any state, and N at least revision N. Return a warning for
+    the client if the most recent state could not be confirmed. Raises ``StatusError`` 504 for a
+    revision that is not reached in time.
     """
     if version == "0":
         return ()

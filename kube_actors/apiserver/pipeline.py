@@ -1,4 +1,4 @@
-"""The request pipeline (handler chain) that both transports use.
+"""The request pipeline (handler chain), which serves both HTTP requests and calls from actors.
 
 It parses the target, authenticates, authorizes, and only then reads the body. The verb handler then
 admits, defaults, validates, runs the store transaction and responds. Every failure becomes a
@@ -104,7 +104,8 @@ _OWN_OBJECT = frozenset(("status", "approval", "ephemeralcontainers", "resize"))
 async def handle(server: Server, request: Request, bring: Bring | None = None) -> AnyAnswer:
     """Serve one request; never raises, except on cancellation.
 
-    With ``bring``, the body of ``request`` has not been read yet.
+    If the request's body has not been read yet, pass ``bring``: a function that reads it, called
+    once the request is authorized.
     """
     target = _target(server, request)
     audit = begin_audit(server, request, target)
@@ -317,7 +318,10 @@ def _handler(target: Target, call: Call) -> Handler:
 
 
 def attributes(target: Target, query: Query) -> Attributes:
-    """Return the authorization attributes; a list or watch of one name is checked for that name."""
+    """Return the attributes by which a request is authorized.
+
+    A list or watch whose field selector names a single object is authorized for that name.
+    """
     if not target.is_resource:
         return Attributes(target.verb, path=target.path)
     fields = _NO_FIELDS

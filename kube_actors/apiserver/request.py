@@ -1,4 +1,4 @@
-"""The pipeline's request and response types, shared by both transports."""
+"""The pipeline's request and response types, the same for HTTP clients and for actors."""
 
 from collections import deque
 from collections.abc import (
@@ -59,9 +59,10 @@ ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 @readonly
 class Credentials:
-    """A request's credentials: a user vouched for by channel or certificate, or a bearer token.
+    """What a request presents to authenticate: an already known user, or a bearer token.
 
-    ``bearer`` is None without a token, and "" for an empty one.
+    ``user`` comes from a client certificate or from a calling actor. ``bearer`` is None without a
+    token, and "" for an empty one.
     """
 
     user: User | None = None
@@ -140,7 +141,10 @@ def _plain(text: str) -> str:
 
 
 def _first_choices(accept: str) -> str:
-    """Truncate an Accept header: even an anonymous client's is cached, at 100 times its size."""
+    """Truncate an Accept header to bound memory use.
+
+    Parsed headers are cached, even for anonymous clients, and take 100 times their size.
+    """
     if len(accept) <= _ACCEPT_CHARS_MAX and accept.count(",") < _CHOICES_MAX:
         return accept
     return ",".join(accept[:_ACCEPT_CHARS_MAX].split(",")[:_CHOICES_MAX])
@@ -182,10 +186,11 @@ class ApiServerResponse:
 
 @attrs.frozen
 class ChunkedResponse:
-    """A long 200 response whose chunks are generated lazily, once.
+    """A long 200 response whose chunks are generated as they are sent; it can be read only once.
 
-    ``held_bytes`` estimates the memory that it alone holds until then. ``rewrite`` transforms each
-    chunk before it is sent, so that slow work can run off the event loop.
+    ``held_bytes`` estimates the memory that stays in use only because the response is unsent.
+    ``rewrite`` transforms each chunk before it is sent, so that slow work can run off the event
+    loop.
     """
 
     pieces: Iterator[bytes] = attrs.field(repr=False)
@@ -217,7 +222,7 @@ class BufferedChunks:
 
 @attrs.frozen
 class WatchResponse:
-    """An open watch; the transport must call ``end`` when it is done."""
+    """The response to a watch request. Whoever sends its events must call ``end`` afterwards."""
 
     watcher: Watcher | ErrorWatcher
     timeout_s: float
@@ -264,10 +269,11 @@ class StreamingSession(Protocol):
 
 @attrs.frozen
 class SessionResponse:
-    """A streaming session that starts when ``talk`` is entered, which may raise ``StatusError``.
+    """The response to an exec, attach or port-forward request, which needs a connection upgrade.
 
-    It needs a connection upgrade. For a client without one, entering ``look`` reports any other
-    error without starting a session. ``streams`` are those that the client requested. For
+    Entering the context manager ``talk`` starts the session, and may raise ``StatusError``. If the
+    client asked for no upgrade, enter ``look`` instead: it raises any other error of the request
+    without starting a session. ``streams`` names the streams that the client requested. For
     port-forward, ``dial`` opens one session per connection, and ``ports`` come from the query.
     """
 
@@ -283,9 +289,10 @@ class SessionResponse:
 
 @attrs.frozen
 class Relayed:
-    """A proxied response; ``pieces`` is None if it cannot have a body.
+    """A backend's response, as it is passed on to the client of a proxied request.
 
-    After a 101, ``pieces`` are the upgraded protocol's bytes, and ``say`` sends bytes back.
+    ``pieces`` yields the body, and is None if the response cannot have one. After a 101 it yields
+    the upgraded protocol's bytes, and the function ``say`` sends bytes to the backend.
     """
 
     status: int

@@ -89,7 +89,10 @@ class Server:
         return self.kinds.storage(kind)
 
     def conversion(self, kind: Kind, warnings: list[str] | None = None) -> Conversion:
-        """Return a converter of a custom kind's stored objects, for one request or watch."""
+        """Return a converter between a custom resource's stored and requested versions.
+
+        It serves one request or watch.
+        """
         since = self.served.clean_since(kind)
         warnings = [] if warnings is None else warnings
         return Conversion(kind, self.storage_kind(kind), since, self.webhooks, self.uid, warnings)

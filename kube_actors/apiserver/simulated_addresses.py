@@ -1,4 +1,7 @@
-"""Find the simulated pod, node or Service that has an IP address, for the connection guard."""
+"""Find the simulated pod, node or Service that has an IP address.
+
+The guard on the apiserver's outgoing connections uses this to recognise simulated addresses.
+"""
 
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,8 +1,9 @@
-"""GuaranteedUpdate: optimistic read-modify-write of one object, retried when a guard fails.
+"""GuaranteedUpdate: optimistic read-modify-write of one object, retried on a conflict.
 
-A decision function maps the stored state to a ``Plan`` without side effects; it may wait for the
-worker thread. It may start from the cache, which can be stale, so every rejection, no-op and dry
-run is confirmed by a fresh read, as in Kubernetes.
+The caller supplies a decision function, which looks at the stored object and returns the write to
+make (a ``Plan``). It has no side effects, but may wait for the worker thread. Its first input may
+come from the cache, which can be stale, so every rejection, no-op and dry run is confirmed by a
+fresh read, as in Kubernetes. A "guard" is a comparison in a store transaction.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
@@ -63,10 +64,13 @@ class KindChanged(Exception):
 
 @readonly(kw_only=True)
 class Plan:
-    """A planned write: put ``value`` or delete, with further operations and guards in one txn.
+    """A write to make to one object: store ``value``, or delete the object.
 
-    For a deletion, ``value`` is returned to the caller in place of the stored one. ``pins`` are
-    guards that a retry cannot fix. An ``applied`` value must keep its ``managedFields``.
+    ``also`` are further operations in the same transaction. ``guards`` are further conditions,
+    whose failure causes a retry. ``pins`` are conditions that the CRD is unchanged, whose failure
+    restarts the request. For a deletion, ``value`` is returned to the caller in place of the stored
+    one. ``applied`` marks a server-side apply, whose ``managedFields`` must not be dropped to save
+    space.
     """
 
     value: bytes = attrs.field(default=b"", repr=False)
@@ -78,17 +82,20 @@ class Plan:
 
 
 def unchanged(key: bytes, revision: int) -> Compare:
-    """Return a guard that ``key`` was last written at ``revision`` (0: it does not exist)."""
+    """Return a txn condition that ``key`` was last written at ``revision`` (0: does not exist)."""
     return Compare(key, CompareTarget.MOD, CompareResult.EQUAL, revision)
 
 
 def absent(key: bytes) -> Compare:
-    """Return a guard that ``key`` does not exist, for a creation."""
+    """Return a txn condition that ``key`` does not exist, for a creation."""
     return Compare(key, CompareTarget.CREATE, CompareResult.EQUAL, 0)
 
 
 def none_since(first: bytes, end: bytes, revision: int) -> Compare:
-    """Return a guard that no existing key in [first, end) was written after ``revision``."""
+    """Return a txn condition that every key in [first, end) is unchanged since ``revision``.
+
+    Deleted keys go unnoticed.
+    """
     return Compare(first, CompareTarget.MOD, CompareResult.LESS, revision + 1, range_end=end)
 
 
@@ -98,7 +105,11 @@ def is_too_large(error: InvalidRequest) -> bool:
 
 
 def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
-    """Drop ``managedFields`` if ``error`` is a size error, as kube-apiserver does; else raise."""
+    """Return an encoded object without ``managedFields``, to retry a write that was too large.
+
+    kube-apiserver does the same. Raises ``error``, the store's rejection, if it is not about size
+    or if there is nothing to drop.
+    """
     if is_too_large(error):
         obj = decode_value(value, 0)
         if obj["metadata"].pop("managedFields", None):
@@ -107,12 +118,19 @@ def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
 
 
 def pinned(pins: tuple[Compare, ...]) -> tuple[Range, ...]:
-    """Return the reads that show whether a failed transaction failed on one of ``pins``."""
+    """Return a read of each key in ``pins``, the conditions that a CRD is unchanged.
+
+    They go into a transaction's failure branch, to show whether the CRD was why it failed.
+    """
     return tuple(Range(pin.key, keys_only=True) for pin in pins)
 
 
 def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
-    """Raise ``KindChanged`` if a failed transaction's last responses show that a pin failed."""
+    """Raise ``KindChanged`` if a transaction failed because a CRD had changed.
+
+    ``pins`` are the conditions on the CRD. The last responses in ``done`` must be reads of their
+    keys.
+    """
     for pin, found in zip(pins, done.responses[len(done.responses) - len(pins) :], strict=True):
         assert isinstance(found, Ranged)
         if not found.kvs or unchanged(pin.key, found.kvs[0].mod_revision) != pin:
@@ -138,7 +156,7 @@ async def transact(server: Server, txn: Txn) -> TxnDone:
 
 
 def _nested(operations: tuple[_Operation, ...], width: int) -> tuple[_Operation, ...]:
-    """Group operations, in order, into at most ``width``."""
+    """Nest the operations, in order, in sub-transactions until at most ``width`` are at the top."""
     while len(operations) > width:
         starts = range(0, len(operations), _FAN_OUT)
         operations = tuple(Txn((), operations[at : at + _FAN_OUT]) for at in starts)
@@ -173,11 +191,13 @@ async def change(
     dry_run: bool = False,
     known: Stored | None = None,
 ) -> Stored:
-    """Run ``decide`` and commit its plan (None: no change), retrying; return the new state.
+    """Update or delete one object by read-modify-write, retrying on conflicts; return its new
+    state.
 
-    For a deletion that is the last state, with the deletion's revision. ``decide`` must not keep or
-    modify its argument, which is first ``known`` or the cached state. Raises ``StatusError`` (404,
-    or what ``decide`` raises).
+    ``decide`` gets the stored object and returns the write to make, or None for no change. It must
+    not keep or modify its argument, which at first is ``known`` or else the cached object. A
+    deletion returns the last state, with the deletion's revision. Raises ``StatusError`` (404, or
+    what ``decide`` raises).
     """
     entry = server.cached(kind).get(namespace, name)
     cached = Stored(entry.value, entry.revision) if entry is not None else None

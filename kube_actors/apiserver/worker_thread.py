@@ -59,9 +59,10 @@ class WorkerThread:
         return await run_aside(partial(_uncollected, work), self._limiter)
 
     def ask(self, question: Callable[[], T]) -> T:
-        """Run ``question`` on the event loop, from either thread, to read state that the loop owns.
+        """Call the function ``question`` on the event loop and return its result, from either
+        thread.
 
-        Its exceptions propagate.
+        This lets a job read state that the loop owns. Exceptions propagate.
         """
         if threading.get_ident() == self._loop_thread:
             return question()

@@ -8,7 +8,10 @@ _WHY = f"admin access to devices requires the `{_LABEL}: true` label on the cont
 
 
 def admit(cache: WatchCache, kind: Kind, namespace: str, obj: Object, old: Object | None) -> None:
-    """Check a new claim or template, or a claim's new allocation; raises ``StatusError`` 422."""
+    """Raise ``StatusError`` 422 if a ResourceClaim uses ``adminAccess`` in an unlabelled namespace.
+
+    New claims and claim templates are checked, and so is a claim's new allocation.
+    """
     if old is None:
         spec, path = obj["spec"].get("spec", obj["spec"]), "spec.devices.requests"
         asking = [each.get("exactly") or {} for each in spec["devices"].get("requests") or ()]

@@ -92,7 +92,10 @@ def restrict_attesting(
 
 
 def _attested(bundle: Object) -> tuple[object, ...]:
-    """Return the attested fields. Owners and finalizers are exempt, for the garbage collector."""
+    """Return the fields of a trust bundle whose change needs the ``attest`` permission.
+
+    Owners and finalizers are left out, so that the garbage collector can change them.
+    """
     metadata = bundle["metadata"]
     return bundle["spec"], metadata.get("labels"), metadata.get("annotations")
 

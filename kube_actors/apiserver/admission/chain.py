@@ -52,10 +52,10 @@ class Admission:
 
 @attrs.frozen
 class Plugin:
-    """An admission plugin: ``admit`` mutates the object or raises ``StatusError``.
+    """An admission plugin, whose function ``admit`` mutates the object or raises ``StatusError``.
 
-    It runs for creations of ``resource`` (a group resource, "" for all), and for updates of the
-    subresources in ``updates`` ("" is the object itself).
+    It runs when an object of ``resource`` (a group resource, "" for all) is created. It also runs
+    for updates of the subresources listed in ``updates``, where "" is the object itself.
     """
 
     name: str

@@ -22,10 +22,10 @@ OUT_OF_BUDGET = (
 def values_of(
     request: AdmissionRequest, matched: Kind, obj: Object | None, old: Object | None
 ) -> dict[str, Any]:
-    """Return the variables of every expression, for a request that matched as ``matched``.
+    """Return the CEL variables that every policy or webhook expression can use.
 
-    ``obj`` and ``old`` are the objects at that version. The caller adds ``authorizer``, ``params``
-    and ``namespaceObject``.
+    ``matched`` is the kind and version under which the rules matched the request; ``obj`` and
+    ``old`` are at that version. The caller adds ``authorizer``, ``params`` and ``namespaceObject``.
     """
     return {
         "object": obj,
@@ -104,7 +104,11 @@ class Conditions:
         )
 
     def match(self, values: Mapping[str, Any]) -> bool:
-        """Check that all hold; raises ``MatchConditionError`` if some fail and none is false."""
+        """Check whether all conditions are true.
+
+        If one cannot be evaluated and no other is false, raises ``MatchConditionError``, or returns
+        False under ``failurePolicy: Ignore``.
+        """
         left, failures = CONDITIONS_COST_MAX, []
         for each in self.conditions:
             if each.program is None:

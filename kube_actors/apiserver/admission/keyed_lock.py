@@ -11,7 +11,10 @@ from kube_actors.apiserver.cache import Entry
 
 @attrs.define(eq=False)
 class KeyedLockEntry:
-    """One key's lock. ``known`` has the entries that earlier holders saw, as the cache may lag."""
+    """The lock of one key, with the objects that its holders pass on to the next (``known``).
+
+    Those objects may be newer than what the watch cache has.
+    """
 
     known: dict[str, Entry] = attrs.field(factory=dict)
     lock: anyio.Lock = attrs.field(factory=anyio.Lock)

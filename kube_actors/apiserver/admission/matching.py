@@ -46,12 +46,19 @@ class AdmissionRequest:
 
     @property
     def is_exempt(self) -> bool:
-        """True for webhook and policy configurations, which must always stay removable."""
+        """True if the request skips webhooks and policies because it is for their configuration.
+
+        Those objects must always stay removable.
+        """
         return self.kind.group == _GROUP
 
     @property
     def is_exempt_from_policies(self) -> bool:
-        """True also for authentication and authorization reviews, which are never stored."""
+        """True if the request skips admission policies.
+
+        That holds for webhook and policy configurations, and for authentication and authorization
+        reviews, which are never stored.
+        """
         return self.is_exempt or self.kind.group in _OF_REVIEWS
 
 

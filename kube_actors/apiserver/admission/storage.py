@@ -14,7 +14,10 @@ _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
 def default_class(cache: WatchCache, claim: Object) -> None:
-    """Set the default StorageClass (the first by name) unless the claim has one, even ""."""
+    """Give a PVC the default StorageClass (the first by name) if it omits ``storageClassName``.
+
+    An explicit "" is kept.
+    """
     spec = claim.setdefault("spec", {})
     if "storageClassName" in spec:
         return
@@ -26,7 +29,10 @@ def default_class(cache: WatchCache, claim: Object) -> None:
 
 
 def admit_growth(cache: WatchCache, kind: Kind, claim: Object, old: Object) -> None:
-    """Apply PersistentVolumeClaimResize to a bound claim; raises ``StatusError`` 403."""
+    """Raise ``StatusError`` 403 if a bound PVC grows and its StorageClass allows no expansion.
+
+    This is the PersistentVolumeClaimResize plugin.
+    """
     asked, had = (size_of(each["spec"]["resources"].get("requests")) for each in (claim, old))
     if asked <= had or old["status"].get("phase") != "Bound":
         return

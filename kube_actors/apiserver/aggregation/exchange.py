@@ -40,7 +40,10 @@ class Response:
 
     @asynccontextmanager
     async def relayed(self, method: str) -> AsyncIterator[Relayed]:
-        """Yield this response as a ``Relayed``, without hop-by-hop headers; HEAD has no body."""
+        """Yield this response as it is passed on to the client, without hop-by-hop headers.
+
+        The response to a HEAD request gets no body.
+        """
         headers = [e for e in self.fields if e[0] not in OF_ONE_HOP or e[0] == b"content-length"]
         async with aclosing(self._body()) as pieces:
             body = None if method == "HEAD" else pieces
@@ -58,8 +61,8 @@ class Response:
 def is_websocket(request: Request) -> bool:
     """Check whether the request asks for a WebSocket upgrade.
 
-    A request with a body does not count: without its length, the body would be parsed as another
-    request.
+    A request with a body does not count. An upgrade is forwarded without Content-Length, so the
+    backend would parse the body as another request.
     """
     asked = dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
     return asked and request.method == "GET" and not request.body
@@ -81,9 +84,10 @@ def forwarded_headers(request: Request) -> Headers:
 async def exchange(
     host: str, port: int, name: str, context: ssl.SSLContext | None, request: bytes
 ) -> AsyncIterator[Response]:
-    """Send a request to the server ``name``; yield its response or raise ``BackendUnreachable``.
+    """Send a raw HTTP request to ``host`` and ``port``, and yield the response.
 
-    Without a ``context`` the connection is not encrypted.
+    ``name`` is the server's name for TLS. Without a TLS ``context`` the connection is not
+    encrypted. Raises ``BackendUnreachable``.
     """
     try:
         connection = HttpConnection(await connect_tcp(host, port))

@@ -19,9 +19,10 @@ SIMULATED = "Simulated"
 
 @attrs.frozen
 class Remote:
-    """A group version behind a Service; ``ca_bundle`` is PEM, empty for the system's CAs.
+    """An API group version that an extension API server serves, as its APIService describes it.
 
-    ``available`` and ``simulated`` mirror the conditions of those names and do not affect equality.
+    ``ca_bundle`` is PEM, empty for the system's CAs. ``available`` and ``simulated`` mirror the
+    APIService's conditions of those names and do not affect equality.
     """
 
     group: str

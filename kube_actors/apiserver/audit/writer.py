@@ -23,7 +23,7 @@ _QUEUE_BYTES_MAX = 64 << 20
 
 
 class Count(Protocol):
-    """Increments a Prometheus counter."""
+    """A function that increments a Prometheus counter."""
 
     def __call__(
         self, name: str, labels: tuple[tuple[str, str], ...] = (), amount: float = 1.0

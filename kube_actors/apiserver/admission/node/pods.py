@@ -72,7 +72,10 @@ def _referred(pod: Object) -> Iterator[tuple[str, Iterator[Any]]]:
 
 
 def check_changed_pod(node: str, subresource: str, new: Object, old: Object) -> None:
-    """Allow only status updates of the node's own pods that keep labels and claim statuses."""
+    """Reject a node's pod update unless it is a status update of one of its own pods.
+
+    Even that must leave the labels and the resource claim statuses unchanged.
+    """
     if subresource != "status":
         text = (
             f'unexpected operation "UPDATE", node "{node}" can only create and delete mirror pods'

@@ -19,11 +19,11 @@ def restrict_token(
     spec: Object,
     may_ask: Callable[[str], bool],
 ) -> None:
-    """Raise ``StatusError`` 403 or 404 for a token that a node may not have.
+    """Raise ``StatusError`` 403 or 404 if the user is a node that may not request this token.
 
-    ``account`` is the service account's namespace and name, and ``spec`` the TokenRequest's.
-    ``may_ask`` checks whether RBAC lets the node request an audience that no volume of the pod
-    uses.
+    ``account`` is the service account's namespace and name, and ``spec`` is the TokenRequest's
+    spec. An audience that none of the pod's volumes uses needs an RBAC permission, which
+    ``may_ask`` checks.
     """
     if user.node is None:
         return

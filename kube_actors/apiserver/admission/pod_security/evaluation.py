@@ -87,9 +87,10 @@ def _images(pod: Object) -> list[list[str]]:
 def evaluate_namespace(
     labels: Mapping[str, str], old: Mapping[str, str] | None
 ) -> tuple[tuple[Cause, ...], LevelVersion | None]:
-    """Return the errors in a namespace's labels, and the level to check its pods against.
+    """Check the Pod Security labels of a new or updated namespace.
 
-    Errors that the ``old`` labels already had are tolerated.
+    Return their errors, and the level to check the existing pods against (None if no check is
+    needed). Errors that the previous labels, ``old``, already had are tolerated.
     """
     new = policy_of(labels)
     if old is None:
@@ -105,9 +106,10 @@ def evaluate_namespace(
 
 
 def violations(namespace: str, demand: LevelVersion, pods: Iterable[Object]) -> tuple[str, ...]:
-    """Return warnings about the pods that violate ``demand``, one per set of reasons.
+    """Return warnings about the pods that violate the Pod Security level ``demand``.
 
-    The first pod of each owner is checked before its siblings.
+    Pods with the same violations share a warning. The number of pods checked is limited, so one pod
+    of each owner is checked before its siblings.
     """
     ordered: list[Object] = []
     others: list[Object] = []

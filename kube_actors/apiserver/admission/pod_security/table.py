@@ -107,6 +107,6 @@ def checks(demand: LevelVersion) -> tuple[Check, ...]:
 
 
 def findings(demand: LevelVersion, metadata: Object, spec: Object) -> tuple[Finding, ...]:
-    """Return a pod's violations of ``demand``; empty if it complies."""
+    """Return a pod's violations of the Pod Security level ``demand``; empty if it complies."""
     found = (check(metadata, spec) for check in checks(demand))
     return tuple(each for each in found if each is not None)

@@ -48,7 +48,7 @@ def containers_of(spec: Object) -> Iterator[dict[str, Any]]:
 
 
 def in_containers(spec: Object, look: Look) -> Offenders:
-    """Apply ``look`` to every container."""
+    """Return the containers in which the function ``look`` finds a violation, with their values."""
     containers: list[str] = []
     values: set[str] = set()
     for container in containers_of(spec):
@@ -60,7 +60,7 @@ def in_containers(spec: Object, look: Look) -> Offenders:
 
 
 def in_contexts(spec: Object, look: Look) -> Offenders:
-    """Apply ``look`` to the security contexts of the pod and of every container."""
+    """Return the pod and containers in whose security context ``look`` finds a violation."""
     own = look(spec.get("securityContext") or {})
     found = in_containers(spec, lambda container: look(container.get("securityContext") or {}))
     values = tuple(sorted({*found.values, *(own or ())}))

@@ -64,7 +64,11 @@ class Bound(Generic[P]):
 
 @frozen
 class Invocation(Generic[P]):
-    """One policy call: on an object at the version of ``kind``, with an optional ``param``."""
+    """One evaluation of a policy that a request calls for, through one of the policy's bindings.
+
+    ``kind`` is the version at which the policy sees the object. ``param`` is the parameter object,
+    if the policy has one.
+    """
 
     policy: P
     binding: Binding

@@ -106,7 +106,7 @@ class MutationDenial:
 
 
 def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[MutationDenial]:
-    """Return the denial for a misconfigured policy, unless it ignores failures."""
+    """Return the denial for a misconfigured policy, or none under ``failurePolicy: Ignore``."""
     if found.policy.ignores_failure:
         return []
     return [MutationDenial.by(found.policy, found.binding, found.message, "Forbidden")]
@@ -126,7 +126,7 @@ def check(request: AdmissionRequest, refusals: Sequence[MutationDenial]) -> None
 
 @frozen
 class Mutated:
-    """The result of one invocation; ``met`` is true if its match conditions held."""
+    """The object after one mutating policy ran; ``met`` is true if its match conditions held."""
 
     obj: Object
     met: bool

@@ -55,7 +55,7 @@ class Validation:
 
 @frozen(eq=False)
 class ValidatingPolicy:
-    """A compiled policy."""
+    """A ValidatingAdmissionPolicy with its CEL expressions compiled."""
 
     name: str
     criteria: MatchCriteria

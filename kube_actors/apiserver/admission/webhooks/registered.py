@@ -16,9 +16,10 @@ _TIMEOUT_S = 10
 
 @frozen(eq=False)
 class Webhook:
-    """One webhook of a configuration; ``client`` is its ``clientConfig``.
+    """One webhook of a webhook configuration; ``client`` is its ``clientConfig``.
 
-    ``annotations`` are the configuration's, which script the webhook if its pods are simulated.
+    ``annotations`` are those of the configuration. If the webhook's pods are simulated, they say
+    how it responds.
     """
 
     configuration: str

@@ -25,7 +25,10 @@ _GO_TYPES = {str: "string", bool: "bool", list: "array", dict: "object", int: "n
 
 
 class InvalidWebhookResponse(Exception):
-    """The webhook's response is invalid; the message follows ``failed calling webhook "…": ``."""
+    """A webhook's response is invalid.
+
+    The client sees the message after the prefix ``failed calling webhook "…": ``.
+    """
 
 
 @frozen
