@@ -12,7 +12,7 @@ Address = NewType("Address", str)
 
 
 def covering(address: str) -> list[str]:
-    """Return every prefix that covers ``address``, from itself up to the empty one."""
+    """Return every path prefix of ``address``: ``a/b`` gives ``a/b``, ``a`` and ""."""
     found = [address]
     while address:
         address = address.rpartition("/")[0]

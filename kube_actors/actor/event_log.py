@@ -26,7 +26,10 @@ def log_event(
 
 
 def event_of(component: str, event: str, **fields: Any) -> dict[str, Any]:
-    """Return the ``extra`` dict of an event, for a log record with a custom message."""
+    """Build the ``extra`` argument that attaches an event's name and fields to a log record.
+
+    Use it instead of ``log_event`` when the record needs a message of its own.
+    """
     return {"component": component, "event": event, "fields": fields}
 
 

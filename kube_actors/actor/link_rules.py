@@ -45,7 +45,10 @@ NO_FAULT = Fault()
 
 
 class Rules(Generic[T]):
-    """Ordered rules that assign a value to links, by source group and target group."""
+    """A table that says which value, such as a fault, applies to each network link.
+
+    Each rule matches a group of senders and a group of receivers, given as address prefixes.
+    """
 
     def __init__(self, default: T) -> None:
         self._default = default

@@ -80,14 +80,15 @@ class MemoryNetwork:
     # The Network interface.
 
     def loses(self, one: Address, other: Address) -> bool:
-        """Check whether the link is cut, dropping or corrupting in either direction."""
+        """Check whether an injected fault can lose messages between two addresses, either way."""
         if self._calm:
             return False
         return self._link(one, other).loses or self._link(other, one).loses
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
-        """Bind an address to a port, whose timers deliver delayed envelopes; ValueError
-        if taken.
+        """Register ``deliver`` as the callback for messages sent to ``address``.
+
+        ``timers`` is used to schedule delayed messages. Raises ValueError if the address is taken.
         """
         if address in self._ports:
             raise ValueError(f"the address {address} is taken")
@@ -137,7 +138,7 @@ class MemoryNetwork:
     def release(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
-        """Deliver what was held, in its order."""
+        """Undo ``hold``: deliver the queued messages in order and let traffic flow again."""
         self._rule(self._holds, a, b, False, both)
 
     def set_fault(
@@ -170,7 +171,7 @@ class MemoryNetwork:
         self._changed()
 
     def heal(self) -> None:
-        """Undo every cut, hold and fault; what is held or under way arrives."""
+        """Remove all injected faults. Messages that are queued or in flight are delivered."""
         self._cuts.clear()
         self._holds.clear()
         self._faults.clear()

@@ -131,7 +131,7 @@ class Metrics:
         return f"# HELP {name} {meaning}", f"# TYPE {name} {kind}"
 
     def message(self) -> MetricsText:
-        """Return the reply to ``ReadMetrics``."""
+        """Return the current metrics as an actor message, to answer a scrape request."""
         return MetricsText(Blob(self.exposition().encode()))
 
 

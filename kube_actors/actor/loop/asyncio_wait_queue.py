@@ -1,4 +1,4 @@
-"""asyncio backend for wait queues (``WaitQueue``) and ``Slot``, built on bare futures."""
+"""The asyncio implementation of the wait queue and one-shot future, built on bare futures."""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -8,7 +8,7 @@ from kube_actors.actor.loop.wait_queue import Slot, WaitQueue
 
 
 class AsyncioWaitQueue:
-    """Wait queue with one future per waiting task, created by ``new``."""
+    """A FIFO queue of waiting asyncio tasks. ``new`` creates the future that each one waits on."""
 
     __slots__ = ("_new", "_waiting")
 
@@ -55,7 +55,10 @@ class AsyncioWaitQueue:
 
 
 class AsyncioLibrary:
-    """The running asyncio loop; raises RuntimeError where none runs."""
+    """Provides time, sleep, futures and wait queues on the running asyncio loop.
+
+    The constructor raises RuntimeError if no loop is running.
+    """
 
     def __init__(self) -> None:
         loop = asyncio.get_running_loop()
@@ -72,5 +75,5 @@ class AsyncioLibrary:
         return AsyncioWaitQueue(self._new)
 
     def begin_task(self, run: Callable[[], Coroutine[Any, Any, None]], /) -> object:
-        """Start a plain task; asyncio itself refers to it weakly."""
+        """Start a detached task. Keep the result, because asyncio holds only a weak reference."""
         return asyncio.ensure_future(run())

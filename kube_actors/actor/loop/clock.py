@@ -48,7 +48,10 @@ class Clock:
         return cls(time.time())
 
     def at(self, address: str) -> "Clock":
-        """Return the clock of the machine that an actor runs on: this one, unless simulated."""
+        """Return the wall clock that the actor at ``address`` sees.
+
+        Here all actors share this clock. A simulation can give each machine its own.
+        """
         return self
 
     def monotonic(self) -> float:
@@ -58,8 +61,8 @@ class Clock:
     def steady(self) -> float:
         """Return this machine's monotonic time in seconds, for waits that other machines rely on.
 
-        Only differences matter. Simulated clock drift affects this value, while timers follow
-        ``monotonic``. On a real machine the two are equal.
+        Only differences matter. In a simulation this value drifts with the machine's clock, whereas
+        ``monotonic``, which timers use, does not. On a real machine the two are equal.
         """
         return loop_time()
 
@@ -75,7 +78,10 @@ class Clock:
         return self.now()
 
     def on_step(self, listener: Callable[[], None]) -> AbstractContextManager[None]:
-        """Call ``listener`` whenever ``now`` jumps while the block lasts; this clock never does."""
+        """Return a context manager that calls ``listener`` whenever the wall clock jumps.
+
+        This base class never jumps, so it never calls the listener.
+        """
         return nullcontext()
 
     def timestamp(self) -> str:

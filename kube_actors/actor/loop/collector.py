@@ -23,7 +23,10 @@ BLOCKS_MIN = 1_000_000
 
 @contextmanager
 def short_collections() -> Iterator[None]:
-    """Freeze surviving objects while the block runs; only for a process that we own entirely."""
+    """Keep garbage collection pauses short inside the block, by freezing surviving objects.
+
+    This affects the whole process, so do not use it when embedded in another program.
+    """
     collector = _Collector()
     gc.callbacks.append(collector.collected)
     young, middle, _ = gc.get_threshold()
@@ -39,7 +42,7 @@ def short_collections() -> Iterator[None]:
 
 
 def growing() -> AbstractContextManager[None]:
-    """Collect rarely while the block runs; for code that allocates many long-lived objects."""
+    """Make garbage collection rare in a ``with`` block that creates many long-lived objects."""
     return _THRESHOLD.at_least(_GROWING)
 
 

@@ -1,4 +1,4 @@
-"""The default clock of a cluster: it follows the steps of the machine's wall clock."""
+"""The default clock of a cluster, which jumps whenever the machine's wall clock jumps."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -22,11 +22,12 @@ def _wall_time() -> float | None:
 
 
 class HostClock(Clock):
-    """Advances with the event loop, and steps whenever ``time.time`` does.
+    """A wall clock that advances with the event loop and also follows jumps of ``time.time``.
 
-    That happens after a suspend, when the clock is set, and when a test patches it. A frozen wall
-    clock is stepped to once and then left behind, because nothing would ever become due. A step is
-    measured against the monotonic clock, so virtual time is not taken for one.
+    Jumps happen after a suspend, when the clock is set, and when a test patches it. If a test
+    freezes the time, this clock jumps there once and keeps running, or nothing would ever become
+    due. Jumps are measured against the real monotonic clock, so virtual time is not mistaken for
+    one.
     """
 
     __slots__ = ("_listeners", "_offset_s", "_wall_s")
@@ -39,7 +40,7 @@ class HostClock(Clock):
         super().__init__(self._wall_s)
 
     def now(self) -> float:
-        """Return Unix time in seconds; the first call after a step notifies ``on_step``."""
+        """Return Unix time in seconds. If the wall clock has jumped, notify the listeners first."""
         wall_s = _wall_time()
         if wall_s is not None and wall_s != self._wall_s:
             self._wall_s = wall_s
@@ -52,7 +53,10 @@ class HostClock(Clock):
         return Clock.now(self)
 
     def certificate_time(self) -> float:
-        """Return ``now``, or the real time while Python's is patched: OpenSSL goes by that."""
+        """Return the Unix time from which a newly issued certificate is valid.
+
+        If a test has patched ``time.time``, this is the real time, which OpenSSL checks against.
+        """
         now_s = self.now()
         with suppress(OSError):
             if abs((real_s := real_time()) - self._wall_s) > _PATCHED_S:
@@ -61,7 +65,7 @@ class HostClock(Clock):
 
     @contextmanager
     def on_step(self, listener: Callable[[], None]) -> Iterator[None]:
-        """Call ``listener`` from within ``now`` after each step, while the block lasts."""
+        """Inside the block, call ``listener`` whenever ``now`` detects a wall clock jump."""
         self._listeners[listener] = None
         try:
             yield

@@ -34,7 +34,10 @@ class Reserve:
         self._kept: mmap.mmap | None = None
 
     def keep(self) -> bool:
-        """Hold the reserve if memory is available beyond it, else release it; return if held."""
+        """Allocate the reserve, and return whether it is now held.
+
+        It is released again if it would leave the process short of memory.
+        """
         with suppress(OSError, MemoryError):
             self._kept = self._kept or mmap.mmap(-1, ROOM_BYTES)
         if not has_room():

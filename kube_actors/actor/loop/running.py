@@ -1,4 +1,4 @@
-"""Detection of the running event loop backend; the only module in ``loop`` that knows both."""
+"""Detects whether asyncio or trio is running, and selects the matching loop primitives."""
 
 import sniffio
 

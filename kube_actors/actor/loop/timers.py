@@ -53,7 +53,10 @@ class Timers:
         return timer
 
     def add(self, delay_s: float, timer: Timer) -> None:
-        """Schedule a ``Timer`` subclass instance in ``delay_s`` seconds, avoiding a closure."""
+        """Schedule an existing timer to fire in ``delay_s`` seconds.
+
+        This is cheaper than ``after`` for subclasses of ``Timer``, which need no callback closure.
+        """
         when_s = self.now() + delay_s
         self._sequence += 1
         heapq.heappush(self._heap, (when_s, self._sequence, timer))

@@ -1,4 +1,4 @@
-"""trio backend for wait queues (``WaitQueue``) and ``Slot``, built on ``trio.lowlevel``."""
+"""The trio implementation of the wait queue and one-shot future, built on ``trio.lowlevel``."""
 
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
@@ -52,7 +52,7 @@ class TrioWaitQueue:
         self._waiting: list[trio.lowlevel.Task] = []
 
     async def wait(self) -> None:
-        """Wait until woken; a woken task of trio is not cancelled before it has run."""
+        """Wait until woken. No wake-up is lost: trio runs a woken task before cancelling it."""
         task = trio.lowlevel.current_task()
         self._waiting.append(task)
 
@@ -74,7 +74,7 @@ class TrioWaitQueue:
 
 
 class TrioLibrary:
-    """The running loop of trio."""
+    """Provides time, sleep, futures and wait queues on the running trio loop."""
 
     slot: Callable[[], Slot] = TrioSlot
     parking: Callable[[], WaitQueue] = TrioWaitQueue
@@ -83,7 +83,7 @@ class TrioLibrary:
         self.time = trio.current_time
 
     async def sleep(self, seconds: float, /) -> None:
-        """Wait for a time above 0, with one scope and no other layer."""
+        """Sleep for a positive number of seconds, with less overhead than ``trio.sleep``."""
         # What trio.sleep does, without the layers that the end of each wait must unwind.
         with trio.CancelScope(deadline=trio.current_time() + seconds):
             await trio.lowlevel.wait_task_rescheduled(_give_way)

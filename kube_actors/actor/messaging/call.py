@@ -11,7 +11,7 @@ from kube_actors.actor.loop import Library, Timer, Timers
 
 
 class Caller(Protocol):
-    """The part of ``Port`` that a ``Call`` uses."""
+    """What an outstanding call needs from the calling actor's network endpoint (``Port``)."""
 
     library: Library
     timers: Timers
@@ -21,7 +21,10 @@ class Caller(Protocol):
 
 
 class Call(Timer):
-    """An outstanding call with ID ``number``; it never expires if ``timeout_s`` is infinite."""
+    """A request that is waiting for its reply, and also the timer for its deadline.
+
+    ``number`` is its ID. It never expires if ``timeout_s`` is infinite.
+    """
 
     __slots__ = ("number", "port", "slot", "target", "timeout_s")
 

@@ -114,7 +114,10 @@ class Codec:
         return self._namespace[f"{verb}_{self._names[cls]}"]
 
     def index(self, cls: type) -> int:
-        """Return a class's number, queueing the class for compilation if it is new."""
+        """Return the number that identifies a message class in the generated code.
+
+        A class seen for the first time is queued for compilation.
+        """
         if cls not in self._names:
             self._numbered += 1
             self._names[cls] = self._numbered
@@ -129,7 +132,10 @@ class Codec:
         return name
 
     def union(self, members: tuple[type, ...]) -> str:
-        """Bind a tag-to-decoder table for the messages of a union and return its name."""
+        """Create the table in which generated code looks up a union member's decoder by its tag.
+
+        Returns the table's variable name in the generated code.
+        """
         table: dict[str, Decoder] = {}
         self._unions.append((table, members))
         return self.constant(table)
@@ -353,6 +359,9 @@ class _Source:
 
 
 def taker(blobs: Iterable[bytes]) -> tuple[Callable[[], bytes], Iterator[bytes]]:
-    """Return a function that returns the next blob, and its iterator to check for leftovers."""
+    """Return a function that hands a decoder the message's binary payloads one at a time.
+
+    The underlying iterator is returned too, so that the caller can check for unused ones.
+    """
     left = iter(blobs)
     return left.__next__, left

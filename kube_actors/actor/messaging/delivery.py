@@ -35,7 +35,7 @@ _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply
 
 
 class Receiver(Sender, Protocol):
-    """The part of ``Port`` that a ``Delivery`` uses."""
+    """What a received message needs from its actor's network endpoint in order to be answered."""
 
     def forget(self, delivery: "Delivery") -> None:
         """Stop tracking a delivery that is complete or cancelled."""
@@ -77,7 +77,7 @@ class Delivery:
 
     @property
     def expects(self) -> Literal["nothing", "reply", "stream"]:
-        """The expected response, depending on ``tell``, ``call`` or ``stream``."""
+        """What the sender is waiting for: nothing, a single reply, or a stream of replies."""
         return _EXPECTS[self._envelope.kind]
 
     @property
@@ -86,7 +86,7 @@ class Delivery:
         return self._envelope.source, self._envelope.number
 
     def read(self) -> None:
-        """Decode; raises MalformedMessage."""
+        """Deserialize the received bytes into ``message``. Raises MalformedMessage."""
         self._message = decode(self._envelope.frame)
 
     def forget_message(self) -> None:
@@ -108,7 +108,7 @@ class Delivery:
             self.answer(REPLY, frame)
 
     def fail(self, error: ActorError) -> None:
-        """Raise ``error`` at the caller; no-op when nothing is expected or it is gone."""
+        """Make the sender's call or stream raise ``error``; no-op if the sender is not waiting."""
         if self.closed:
             return
         if self._envelope.kind == STREAM:
@@ -179,11 +179,12 @@ class Delivery:
 
 
 class StreamWriter:
-    """Sending end of a stream, with credit-based flow control and retransmission.
+    """The sending end of a stream between actors, with flow control and retransmission.
 
-    The reader's credit bounds the items in flight and those kept for retransmission. The writer
-    reports its sequence number in every keepalive, and on a lossy link repeats that until it is
-    acknowledged. Items after the acknowledged one are resent, as is the end of the stream.
+    The reader grants credit: the number of items that it is ready to receive. That bounds the items
+    in flight and those kept for resending. Every keepalive carries the last sequence number sent,
+    and on a lossy link it is repeated until acknowledged. Unacknowledged items are resent, as is
+    the end of the stream.
     """
 
     __slots__ = (
@@ -217,7 +218,10 @@ class StreamWriter:
         return self._flow.limit - self._flow.sent if self._open else 0
 
     async def send(self, message: Any) -> None:
-        """Send one item, waiting for credit; BrokenResourceError when the reader is gone."""
+        """Send one item, waiting while the reader's flow-control window is full.
+
+        Raises BrokenResourceError if the reader is gone.
+        """
         while self._open and self._flow.sent >= self._flow.limit:
             if self._parking is None:
                 self._parking = self._port.library.parking()
@@ -226,7 +230,11 @@ class StreamWriter:
         await self._port.let_others_run()
 
     def send_nowait(self, message: Any) -> None:
-        """Send one item now; WouldBlock without credit, BrokenResourceError without a reader."""
+        """Send one item without waiting.
+
+        Raises WouldBlock if the reader's flow-control window is full, and BrokenResourceError if
+        the reader is gone.
+        """
         if not self._open:
             raise anyio.BrokenResourceError
         flow, port = self._flow, self._port
@@ -259,7 +267,7 @@ class StreamWriter:
             self._delivery.answer(KEEPALIVE, EMPTY, self._flow.sent)
 
     def allow(self, limit: int) -> None:
-        """Handle new credit: ``limit`` is the total number of items that may be sent."""
+        """Handle a flow-control update: the reader now allows ``limit`` items in total."""
         self.heard_s = self._port.time()
         if self._flow.allow(limit):
             self._again_s = min(self._again_s, AGAIN_S / 2)

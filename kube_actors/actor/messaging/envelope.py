@@ -68,10 +68,13 @@ class Envelope(NamedTuple):
 
 
 def unknown_stream(envelope: Envelope) -> Envelope:
-    """Return the reply to credit or an acknowledgement for an unknown stream."""
+    """Build the reply that tells a stream's reader that this actor has no such stream."""
     return Envelope(END, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)
 
 
 def unheard_stream(envelope: Envelope, lived_s: float) -> Envelope:
-    """Return the reply to a DOUBT about a stream whose opening request was lost."""
+    """Build the reply that tells a probing reader that its request for a stream never arrived.
+
+    ``lived_s`` is how long the replying actor has run since it last started.
+    """
     return Envelope(UNHEARD, envelope.target, envelope.source, envelope.number, EMPTY, lived_s)

@@ -15,7 +15,11 @@ _HEAD = struct.Struct("<III")
 
 
 class Frame(NamedTuple):
-    """A serialized message: a msgpack ``header``, and ``blobs`` in the order it refers to them."""
+    """A serialized message: its fields as msgpack in ``header``, and raw byte payloads in
+    ``blobs``.
+
+    The payloads are in the order in which the header refers to them.
+    """
 
     header: bytes
     blobs: tuple[bytes, ...] = ()
@@ -30,7 +34,7 @@ class Frame(NamedTuple):
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Frame":
-        """Read what ``to_bytes`` wrote; MalformedMessage when a single bit differs."""
+        """Parse the output of ``to_bytes``. Raises MalformedMessage if the data is corrupted."""
         if len(data) < _HEAD.size:
             raise MalformedMessage(f"a frame of {len(data)} bytes is too short")
         crc, count, size = _HEAD.unpack_from(data)

@@ -22,7 +22,10 @@ def only_stores(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
 
 
 def underlying(hint: Any) -> Any:
-    """Unwrap NewType and Annotated, except for Blob."""
+    """Strip ``NewType`` and ``Annotated`` wrappers from a type annotation.
+
+    ``Blob``, the NewType for raw byte payloads, is kept because it is serialized differently.
+    """
     while hint is not Blob:
         if isinstance(hint, typing.NewType):
             hint = hint.__supertype__

@@ -19,7 +19,7 @@ class Overflow(Enum):
 
 
 class Mailbox:
-    """Deliveries in the order of their arrival, at most ``size_max``."""
+    """An actor's FIFO queue of incoming messages, holding at most ``size_max`` of them."""
 
     __slots__ = ("_items", "_overflow", "accepted", "given_up", "size_max")
 

@@ -14,7 +14,7 @@ from kube_actors.actor.messaging.envelope import Envelope
 
 
 class Network(Protocol):
-    """Transport for envelopes, as ports see it."""
+    """The interface of a transport that carries messages between actor addresses."""
 
     @property
     def lossy(self) -> bool:
@@ -27,7 +27,10 @@ class Network(Protocol):
         """
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
-        """Bind an address to a port; raises ValueError if it is taken."""
+        """Register ``deliver`` as the callback for messages sent to ``address``.
+
+        Raises ValueError if the address is taken.
+        """
 
     def detach(self, address: Address) -> None:
         """Unbind an address; no-op if it is not bound."""

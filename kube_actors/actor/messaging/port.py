@@ -1,9 +1,9 @@
 """A running actor's network endpoint: its mailbox and its incoming and outgoing calls and streams.
 
-Delivery is a plain function call that fills the mailbox or wakes the task waiting for a reply. A
-port lives as long as one incarnation of its actor. Closing it immediately fails its incoming
-requests and cancels its outgoing ones. A paused port buffers traffic in both directions, as the
-kernel does for a stopped process.
+Delivery is a plain function call that fills the mailbox or wakes the task waiting for a reply. Each
+restart of an actor gets a new port. Closing it immediately fails its incoming requests and cancels
+its outgoing ones. A paused port buffers traffic in both directions, as the kernel does for a
+stopped process.
 """
 
 from collections.abc import Callable
@@ -53,7 +53,7 @@ HELD_MAX = 65_536
 
 
 class Host(Protocol):
-    """The part of ``ActorSystem`` that a ``Port`` uses."""
+    """The services that an actor's network endpoint (``Port``) needs from the actor system."""
 
     network: Network
     library: Library
@@ -61,11 +61,11 @@ class Host(Protocol):
     numbers: "count[int]"
 
     def stream_opened(self) -> None:
-        """Make sure that the keepalive timer is running."""
+        """Report that a stream has opened, so that the system starts sending keepalives."""
 
 
 class Port:
-    """Network endpoint of one incarnation of an actor; all its traffic passes through here."""
+    """An actor's network endpoint, through which all its messages pass until it exits."""
 
     def __init__(self, host: Host, address: Address, mailbox: Mailbox) -> None:
         self.address = address
@@ -159,7 +159,7 @@ class Port:
         self.readers.pop(number, None)
 
     async def receive(self) -> Delivery:
-        """Wait for the next delivery from ``take``, yielding to other tasks periodically."""
+        """Wait for the next message in the mailbox, yielding to other tasks periodically."""
         while True:
             self._operations_left -= 1
             if self._operations_left <= 0:
@@ -171,8 +171,9 @@ class Port:
             self._operations_left = OPERATIONS_AT_ONCE
 
     def take(self) -> Delivery | None:
-        """Return the next delivery, skipping cancelled and malformed ones; None if there
-        is none.
+        """Return the next message in the mailbox without waiting, or None if there is none.
+
+        Cancelled requests and malformed messages are skipped.
         """
         while self._held_in is None:
             delivery = self.mailbox.take()
@@ -190,14 +191,17 @@ class Port:
         return None
 
     async def let_others_run(self, *, always: bool = False) -> None:
-        """Let other tasks run, now or once in a while."""
+        """Yield to the event loop periodically, so that a busy actor cannot starve other tasks.
+
+        If ``always`` is true, yield on this call in any case.
+        """
         self._operations_left -= 1
         if always or self._operations_left <= 0:
             self._operations_left = OPERATIONS_AT_ONCE
             await anyio.lowlevel.checkpoint()
 
     def stream_opened(self) -> None:
-        """Make sure that keepalives run for a stream served by this port."""
+        """Report that this actor has accepted a stream, so that keepalives are sent for it."""
         self._host.stream_opened()
 
     def forget(self, delivery: Delivery) -> None:
@@ -207,7 +211,7 @@ class Port:
     # Called by the network.
 
     def deliver(self, envelope: Envelope) -> None:
-        """Take an envelope addressed to this port."""
+        """Pass an incoming packet to the mailbox, or to the call or stream that it belongs to."""
         if self._held_in is not None:
             if len(self._held_in) < HELD_MAX:
                 self._held_in.append(envelope)
@@ -292,11 +296,11 @@ class Port:
             (self.on_arrival or self.parking.wake_all)()
 
     def keep_alive(self, silent_since_s: float) -> bool:
-        """Send stream keepalives and abort streams whose peer is silent; return if any were open.
+        """Send keepalives on all streams, and return whether any stream was open.
 
-        Calls that were already open at the previous keepalive are probed with DOUBT. A receiver
-        that does not know the call fails it, since the request or its reply was lost. Calls are
-        never resent.
+        A stream is aborted if its peer has been silent since before ``silent_since_s``. For each
+        call that was already open at the previous keepalive, the receiver is asked whether it knows
+        the call. If not, the request or its reply was lost, and the call fails; it is never resent.
         """
         if self.paused:
             return True

@@ -26,8 +26,9 @@ _Key = tuple[Address, int]
 
 
 class Requests:
-    """A port's incoming requests; ``open`` has the unfinished ones, even if still in the
-    mailbox.
+    """Tracks the calls and streams that an actor has received, and detects duplicates.
+
+    ``open`` holds the unfinished ones, including those still in the mailbox.
     """
 
     __slots__ = ("_born_s", "_done", "_ending", "_port", "open")
@@ -61,7 +62,7 @@ class Requests:
                         self._drop(next(iter(self._ending)))
 
     def hear(self, envelope: Envelope) -> None:
-        """Handle a CANCEL, CREDIT, ACK or DOUBT from a caller or reader."""
+        """Handle a requester's control packet: cancellation, flow control, ack or probe."""
         kind, key = envelope.kind, (envelope.source, envelope.number)
         delivery = self.open.get(key)
         writer = self._ending.get(key) if delivery is None else delivery.writer
@@ -110,7 +111,7 @@ class Requests:
         return bool(writers)
 
     def close(self, error: ActorCrashed) -> None:
-        """Fail all that are open."""
+        """Fail every unfinished incoming call and stream with ``error``."""
         for delivery in list(self.open.values()):
             delivery.fail(error)
             delivery.cancel()

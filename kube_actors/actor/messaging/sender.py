@@ -1,7 +1,6 @@
-"""The port interface shared by both ends of a call or stream.
+"""The interface through which calls and streams use their actor's network endpoint.
 
-``Port`` implements it. Deliveries and streams depend only on this protocol, because ``Port``
-creates them.
+``Port`` implements it. Calls and streams cannot import that class, because it creates them.
 """
 
 from typing import Protocol
@@ -13,7 +12,7 @@ from kube_actors.actor.messaging.network import Network
 
 
 class Sender(Protocol):
-    """The sending side of a ``Port``; it outlives its calls and streams."""
+    """The sending side of an actor's network endpoint, shared by all its calls and streams."""
 
     address: Address
     library: Library
@@ -33,4 +32,4 @@ class Sender(Protocol):
         """Yield to other tasks periodically, or now; for operations that did not block."""
 
     def stream_opened(self) -> None:
-        """Make sure that stream keepalives are running."""
+        """Report that a stream has opened, so that keepalives are sent for it."""

@@ -31,7 +31,7 @@ from kube_actors.actor.messaging.wire import decode, encode
 
 
 class Opener(Sender, Protocol):
-    """The part of ``Port`` that a ``StreamReader`` uses."""
+    """What a stream's reader needs from its actor's network endpoint to open and close it."""
 
     def open_stream(self, reader: "StreamReader") -> int:
         """Register ``reader`` for a new stream and return the stream's number."""
@@ -41,7 +41,10 @@ class Opener(Sender, Protocol):
 
 
 class StreamReader:
-    """An async context manager and iterator over one stream."""
+    """The reading end of a stream from another actor.
+
+    Enter it with ``async with`` to send the request, then iterate over it to get the replies.
+    """
 
     def __init__(self, port: Opener, target: Address, message: Any, credit: int) -> None:
         if credit < 1:
@@ -113,8 +116,9 @@ class StreamReader:
             self._send(CREDIT, self._flow.move())
 
     def keep_alive(self) -> None:
-        """Renew the credit; abort the stream if the peer reports it unknown for two keepalives.
+        """Show the writer that this reader is alive, by resending the flow-control limit.
 
+        The stream is aborted if the writer has reported it as unknown for two keepalives in a row.
         A single report may only mean that the end is still in flight or that the start was lost.
         """
         if self._unknown and self._unknown_before:
@@ -143,15 +147,16 @@ class StreamReader:
             self.accept_keepalive(self._flow.last)
 
     def break_off(self, error: ActorError) -> None:
-        """Fail the iteration once what has arrived in order was read."""
+        """Make the iteration raise ``error``, after it has yielded the items already received."""
         if not self._ended:
             self._error = error
             self._parking.wake_all()
 
     def accept_keepalive(self, place: int) -> None:
-        """Handle the writer's sequence number, and acknowledge if items may have been lost.
+        """Handle a keepalive, in which ``place`` is the last sequence number that the writer sent.
 
-        A writer whose items never arrive counts as silent.
+        If items are missing, an acknowledgement asks for them again. Such a keepalive does not
+        count as a sign of life, so a stream whose items never arrive times out.
         """
         port, flow = self._port, self._flow
         if self._error is not None:
@@ -166,9 +171,11 @@ class StreamReader:
                 self._give_credit()
 
     def begin_again(self, lived_s: float) -> None:
-        """Resend a lost opening request, if the peer's incarnation is older than the request.
+        """Resend the request that opens the stream, after the peer reported it never arrived.
 
-        Only this end can check that: a delayed DOUBT makes a restarted peer seem old enough.
+        ``lived_s`` is the peer's uptime. If the peer has restarted since the request, nothing is
+        resent, because its previous run may have begun the work. Only this end can check that,
+        since the probe may have been delayed.
         """
         is_first = lived_s >= self._port.time() - self._opened_s
         if is_first and self._frame is not EMPTY and not self._ended:
@@ -193,7 +200,7 @@ class StreamReader:
             self._port.timers.after(after_s, partial(self._doubt, after_s))
 
     def wait_in(self, parking: WaitQueue) -> None:
-        """Make the reading task wait in ``parking`` from now on."""
+        """Replace the wait queue in which the reading task sleeps until items arrive."""
         self._parking = parking
 
     def wake(self) -> None:

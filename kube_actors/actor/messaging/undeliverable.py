@@ -1,8 +1,8 @@
-"""Error responses for undeliverable envelopes.
+"""Error responses for messages that cannot be delivered.
 
-All networks handle an unbound address the same way: a call or stream fails with ``Unreachable``,
-credit gets an END for an unknown stream, and an item or keepalive gets a CANCEL. Requests buffered
-by a paused port fail with ``ActorCrashed`` when that port closes.
+All networks handle an address without an actor in the same way. A call or a new stream fails with
+``Unreachable``. The reader of an open stream is told that the stream is unknown, and its writer
+that it is cancelled. Requests buffered for a paused actor fail with ``ActorCrashed`` if it exits.
 """
 
 from collections.abc import Iterable, Iterator
@@ -46,9 +46,10 @@ def failure(envelope: Envelope, error: ActorError) -> Envelope:
 
 
 def lost_in_pause(arrived: Iterable[Envelope], leaving: Iterable[Envelope]) -> Iterator[Envelope]:
-    """Yield ``ActorCrashed`` failures for the envelopes buffered by a port closed while paused.
+    """Yield the ``ActorCrashed`` failures to send when an actor exits while it is paused.
 
-    ``arrived`` holds its incoming envelopes and ``leaving`` its outgoing ones.
+    ``arrived`` holds the incoming messages buffered during the pause, and ``leaving`` the outgoing
+    ones. Each buffered request or reply becomes a failure for its caller.
     """
     for envelope in arrived:
         if envelope.kind in (CALL, STREAM):

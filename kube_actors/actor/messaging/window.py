@@ -24,7 +24,10 @@ AGAIN_FREE = 8
 
 
 class SendWindow(Generic[T]):
-    """Send window; the reader's initial ``credit`` fixes its size."""
+    """The writer's flow-control state of a stream, and its buffer of items to retransmit.
+
+    ``credit`` is the window size: how many items the writer may be ahead of the reader.
+    """
 
     __slots__ = ("_kept_bytes", "_kept_max", "_moved", "_window", "kept", "limit", "sent")
 
@@ -35,9 +38,9 @@ class SendWindow(Generic[T]):
         self.kept: dict[int, tuple[T, int]] = {}
 
     def add(self, item: T, size_bytes: int) -> int:
-        """Add an item and return its sequence number; the caller has checked ``limit``.
+        """Record a sent item and return its sequence number. The window must have room for it.
 
-        An item that cannot be lost is passed with size 0 and is not kept.
+        The item is kept for retransmission. Pass size 0 to skip that on a reliable link.
         """
         self.sent += 1
         if size_bytes:
@@ -51,7 +54,7 @@ class SendWindow(Generic[T]):
         return self.sent
 
     def allow(self, limit: int) -> bool:
-        """Apply a new limit (items read plus one window); return whether it increased."""
+        """Raise the total number of items that may be sent; return whether it increased."""
         if limit <= self.limit:
             return False
         self.limit = limit
@@ -76,7 +79,10 @@ class SendWindow(Generic[T]):
 
 
 class ReceiveWindow(Generic[T]):
-    """Receive window: ``items`` are in order and unread; ``last`` is set when the stream ends."""
+    """The reader's buffer of a stream, which puts items in order and discards duplicates.
+
+    ``items`` holds the unread ones. ``last`` is the final sequence number, once it is known.
+    """
 
     __slots__ = ("_early", "_read", "_window", "is_due", "items", "last", "limit", "received")
 
@@ -108,12 +114,15 @@ class ReceiveWindow(Generic[T]):
         return True
 
     def take(self) -> T:
-        """Return the next item; set ``is_due`` once half a window has been read since ``move``."""
+        """Remove and return the next item.
+
+        Once half of the window is used up, ``is_due`` is set: the writer should be allowed more.
+        """
         self._read += 1
         self.is_due = (self.limit - self._read) * 2 <= self._window
         return self.items.pop(0)
 
     def move(self) -> int:
-        """Advance the limit to one window beyond the items read, and return it."""
+        """Slide the window past the items read; return how many the writer may send in total."""
         self.limit, self.is_due = self._read + self._window, False
         return self.limit

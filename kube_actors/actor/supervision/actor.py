@@ -27,20 +27,26 @@ from kube_actors.actor.supervision.passivation import Tasks
 
 
 class Runtime(Protocol):
-    """The part of ``ActorSystem`` that supervisors and actors use."""
+    """The services that supervisors and actors need from the actor system.
+
+    An incarnation is one run of an actor, from start to exit. A port is its network endpoint.
+    """
 
     timers: Timers
     open_supervisors: dict[object, None]
     """An ordered set."""
 
     def open_port(self, address: str, mailbox_max: int, overflow: Overflow) -> Port:
-        """Bind an address for a new incarnation; raises ValueError if it is taken."""
+        """Create the mailbox and network endpoint for an actor that is starting.
+
+        Raises ValueError if the address is taken.
+        """
 
     def close_port(self, port: Port) -> None:
-        """Disconnect an incarnation immediately and free its address."""
+        """Disconnect an actor from the network immediately and free its address."""
 
     def incarnate(self, port: Port, tasks: Tasks) -> "Actor":
-        """Create the next incarnation of an address, with its own random seed."""
+        """Create the ``Actor`` handle for a new run of an actor, with its own random seed."""
 
     async def run_incarnation(
         self,
@@ -48,13 +54,16 @@ class Runtime(Protocol):
         run: Callable[["Actor"], Awaitable[None]],
         entered: Callable[[anyio.CancelScope], None],
     ) -> None:
-        """Run one incarnation until it exits; ``entered`` receives its cancel scope."""
+        """Run an actor function once, until it exits.
+
+        ``entered`` is a callback that receives the cancel scope with which to stop it.
+        """
 
 
 class Actor:
-    """Handle of one incarnation (one run, from start to exit) of an actor.
+    """The handle through which a running actor sends and receives messages and spawns tasks.
 
-    Pass ``runtime`` to any ``Supervisor`` that the actor opens.
+    Each restart gets a new handle. Pass its ``runtime`` to any ``Supervisor`` that the actor opens.
     """
 
     __slots__ = ("_port", "_random", "_seed", "address", "clock", "runtime", "tasks")
@@ -74,7 +83,7 @@ class Actor:
 
     @property
     def random(self) -> random.Random:
-        """This incarnation's seeded random generator, created lazily because it is large."""
+        """The actor's seeded random generator, created on first use because it is large."""
         if self._random is None:
             self._random = random.Random(self._seed)
         return self._random
@@ -149,10 +158,10 @@ class Actor:
 
     @property
     def resting(self) -> WaitQueue:
-        """The wait queue of the actor's main function (not its tasks); messages also wake it.
+        """The wait queue in which the actor's main function sleeps; a new message wakes it.
 
-        If ``Child.passivates`` is set, waiting here uses no task. Wake-ups may be spurious, so
-        recheck the condition.
+        Spawned tasks must not use it. If the actor was started with ``Child.passivates``, it gives
+        up its task while it waits here. Wake-ups may be spurious, so recheck the condition.
         """
         return self._port.parking
 

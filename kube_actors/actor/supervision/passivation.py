@@ -28,10 +28,12 @@ class Tasks(Protocol):
 
 
 class PassivatedActor:
-    """A passivating incarnation: its ``Tasks``, and the ``WaitQueue`` of its main function only.
+    """Runs an actor so that it holds no event loop task while it is idle ("passivated").
 
-    ``ended`` is called once, after the function and all tasks have finished. It receives their
-    exceptions, and whether the incarnation was cancelled from outside, along with all of ``home``.
+    It serves both as the actor's task spawner and as the wait queue of its main function. All tasks
+    run in the task group ``home``. The callback ``ended`` is called once, after the function and
+    all tasks have finished. It receives their exceptions, and whether the cause was a cancellation
+    of that whole task group.
     """
 
     __slots__ = (

@@ -1,7 +1,7 @@
 """A supervisor's record of one child across restarts: state, last error and crash counts.
 
-The record starts and stops single incarnations; the supervisor decides whether and when to restart.
-This is the only place that catches whatever an actor raises.
+The record starts and stops each run of the actor; the supervisor decides whether and when to
+restart. This is the only place that catches whatever an actor raises.
 """
 
 import logging
@@ -29,8 +29,9 @@ class InjectedCrash(Exception):
 
 @attrs.define(eq=False)
 class ChildRecord:
-    """A child and its current incarnation, with that incarnation's task and port while
-    ``alive``.
+    """A supervisor's bookkeeping for one child actor, kept across restarts.
+
+    While the child runs, it also holds its network endpoint and the means to cancel it.
     """
 
     child: Child
@@ -59,7 +60,10 @@ class ChildRecord:
     error: BaseException | None = None
 
     def begin(self) -> None:
-        """Open the port of a new incarnation; ValueError when the address is taken."""
+        """Bind the child's address and reset its state for a new run.
+
+        Raises ValueError if the address is taken.
+        """
         assert not self.alive
         child = self.child
         self.port = self.runtime.open_port(child.address, child.mailbox_max, child.overflow)
@@ -71,7 +75,7 @@ class ChildRecord:
         self.started_s = self.runtime.timers.now()
 
     async def live(self) -> None:
-        """Run the incarnation and record its error; only non-``Exception`` errors propagate."""
+        """Run the child until it exits, and record any ``Exception`` instead of raising it."""
         assert self.port is not None
         try:
             # Closed already when it was ended before its task began.
@@ -88,7 +92,10 @@ class ChildRecord:
             self._gone()
 
     def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
-        """Start a passivating incarnation; call ``exited`` on exit unless ``home`` is cancelled."""
+        """Start a child that gives up its task while idle, in the task group ``home``.
+
+        ``exited`` is called when the child exits, unless the whole task group was cancelled.
+        """
         assert self.port is not None
         self.exited = exited
         self.scope = self.port.parking = resting = PassivatedActor(home, self._rested)
@@ -137,7 +144,7 @@ class ChildRecord:
             self.scope.cancel()
 
     def cut_off(self) -> None:
-        """Close the port and cancel any pending restart; the task runs until it is cancelled."""
+        """Disconnect the child and cancel any pending restart, but leave its task running."""
         self.forget_restart()
         if self.port is not None:
             self.runtime.close_port(self.port)
@@ -181,7 +188,7 @@ class ChildRecord:
             logger.error("%s crashed: %s", address, self.crash, exc_info=error, extra=crash)
 
     def statistics(self) -> ChildStatistics:
-        """Return the child's statistics; mailbox counters reset with each incarnation."""
+        """Return the child's statistics. The mailbox counters reset with each restart."""
         port = self.port
         mailbox = port.mailbox if port is not None else Mailbox(1, self.child.overflow)
         return ChildStatistics(

@@ -18,7 +18,10 @@ class Strategy(Enum):
     REST_FOR_ONE = "rest_for_one"
 
     def affected(self, crashed: int, count: int) -> range:
-        """Return the indexes, in start order, of the children to restart when ``crashed`` does."""
+        """Return the indexes, in start order, of the children to restart after a crash.
+
+        ``crashed`` is the index of the child that crashed, and ``count`` the number of children.
+        """
         if self is Strategy.ONE_FOR_ONE:
             return range(crashed, crashed + 1)
         return range(0 if self is Strategy.ONE_FOR_ALL else crashed, count)

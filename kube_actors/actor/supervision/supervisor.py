@@ -192,7 +192,7 @@ class Supervisor:
                 self._launch(record)
 
     def restart(self, address: str) -> None:
-        """Replace a running child with a new incarnation, without counting a crash."""
+        """Stop a running child and start it afresh, without counting that as a crash."""
         if address in self._records and self._records[address].state is State.RUNNING:
             self.kill(address)
             self.revive(address)

@@ -102,13 +102,16 @@ class ActorSystem:
     def open_port(
         self, address: str, mailbox_max: int = 4096, overflow: Overflow = Overflow.REJECT
     ) -> Port:
-        """Bind an address for a new incarnation; raises ValueError if it is taken."""
+        """Create the mailbox and network endpoint for an actor that is starting.
+
+        Raises ValueError if the address is taken.
+        """
         port = Port(self, Address(address), Mailbox(mailbox_max, overflow))
         self.ports[port.address] = port
         return port
 
     def close_port(self, port: Port) -> None:
-        """Disconnect an incarnation immediately and free its address."""
+        """Disconnect an actor from the network immediately and free its address."""
         port.close()
         if self.ports.get(port.address) is port:
             del self.ports[port.address]
@@ -119,9 +122,9 @@ class ActorSystem:
         run: Callable[[Actor], Awaitable[None]],
         entered: Callable[[anyio.CancelScope], None],
     ) -> None:
-        """Run one incarnation to its end; what it spawned ends with it.
+        """Run an actor function once, until it exits; the tasks that it spawned end with it.
 
-        ``entered`` is called once with the scope whose cancellation ends it.
+        ``entered`` is a callback that receives the cancel scope with which to stop it.
         """
         try:
             async with anyio.create_task_group() as tasks:
@@ -147,7 +150,7 @@ class ActorSystem:
         raise failure
 
     def incarnate(self, port: Port, tasks: Tasks) -> Actor:
-        """Create the next incarnation of an address, with its own random seed."""
+        """Create the ``Actor`` handle for a new run of an actor, with its own random seed."""
         address = port.address
         incarnation = self._incarnations.get(address, 0) + 1
         self._incarnations[address] = incarnation
@@ -155,7 +158,7 @@ class ActorSystem:
         return Actor(self, port, tasks, clock=self.clock.at(address), seed=seed)
 
     def stream_opened(self) -> None:
-        """Keep streams alive from now on, as long as there are any."""
+        """Start the keepalive timer for a newly opened stream, unless it is already running."""
         if not self._sweeping:
             self._sweeping = True
             self.timers.after(self.keepalive_s, self._sweep)

@@ -18,9 +18,10 @@ _DISMISSED = object()
 
 
 class Workers(Generic[T]):
-    """Pooled ``actor.spawn(work, job)``: jobs run concurrently, and an error crashes the actor.
+    """A pool of an actor's tasks that runs ``work(job)`` concurrently for each submitted job.
 
-    Up to ``kept`` idle workers never time out.
+    An error in a job crashes the actor. Idle tasks exit after a timeout; ``kept`` is the number
+    that stay for reuse regardless.
     """
 
     def __init__(self, actor: Actor, work: Callable[[T], Awaitable[None]], kept: int = 4) -> None:

@@ -50,7 +50,10 @@ class BareStream(ByteStream):
         return data
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Register a readability callback instead of a waiting task; see ``ReadWaiter.put_off``."""
+        """Wait for input without a task: call ``receiving`` once, when there may be data to read.
+
+        Passing None removes the callback.
+        """
         self._inlet.put_off(receiving)
 
     async def send(self, item: bytes) -> None:
@@ -66,7 +69,7 @@ class BareStream(ByteStream):
         return not self._unsent and self._sends % SENDS_AT_ONCE > 0
 
     async def flush(self) -> None:
-        """Let others run, until all has been sent. Raises as ``send``."""
+        """Yield to other tasks, then wait until all buffered bytes are sent. Raises as ``send``."""
         await anyio.lowlevel.checkpoint()
         while self._unsent:
             await anyio.wait_writable(self._open())
@@ -99,7 +102,7 @@ class BareStream(ByteStream):
 
     @property
     def extra_attributes(self) -> Mapping[Any, Callable[[], Any]]:
-        """Both addresses, and the socket."""
+        """The anyio attributes of the stream: local and remote address, and the raw socket."""
         return {
             SocketAttribute.raw_socket: lambda: self._sock,
             SocketAttribute.local_address: self._sock.getsockname,
@@ -150,7 +153,7 @@ class SecureStream(BareStream):
         return b"".join(parts)
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """See ``BareStream``; input already buffered in OpenSSL also counts as readable."""
+        """Call ``receiving`` once there may be data to read, in the socket or in TLS buffers."""
         if receiving is not None and self._holds_input():
             receiving()
         else:
@@ -176,7 +179,10 @@ class SecureStream(BareStream):
         return size
 
     def send_nowait(self, item: bytes) -> bool:
-        """See ``BareStream``. A buffer of OpenSSL never shrinks, so it gets a record at a time."""
+        """Encrypt and send without blocking; return False if ``flush`` must follow.
+
+        The data is encrypted one TLS record at a time, because OpenSSL's buffers never shrink.
+        """
         records = [self._out.read()]
         for start in range(0, len(item), _RECORD_BYTES):
             self._tls.write(item[start : start + _RECORD_BYTES])

@@ -27,10 +27,11 @@ HELLO_BYTES_MAX: Final = 1 << 17
 
 
 class Connection:
-    """A connection that calls ``received`` for each envelope, and ``closed`` once with the reason.
+    """A TCP connection that exchanges actor messages with another process, driven by callbacks.
 
-    ``peer`` labels log messages: first an address, then the peer's name once it is known.
-    ``dialled`` is the name that was dialled, or "" for an accepted connection.
+    It calls ``received`` for each incoming message, and ``closed`` once with the reason. ``peer``
+    labels log messages: first an address, then the peer's name once it is known. ``dialled`` is the
+    name that was dialled, or "" for an accepted connection.
     """
 
     def __init__(
@@ -79,7 +80,10 @@ class Connection:
             )
 
     def start(self) -> None:
-        """Begin; the callbacks must be set. ``secured`` is called when TLS is established."""
+        """Start reading from the socket, and begin the TLS handshake if there is one.
+
+        Set the callbacks first. The ``secured`` callback runs once messages can be sent.
+        """
         with contextlib.suppress(OSError):
             self._sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._events.watch(self._sock, self._readable)

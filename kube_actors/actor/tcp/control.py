@@ -20,24 +20,34 @@ def leave(connection: Connection) -> None:
 
 
 def told(connection: Connection, envelope: Envelope, what: str) -> None:
-    """Close a connection after the peer has sent ``REFUSED``."""
+    """Close a connection because the peer has sent a frame that rejects it.
+
+    The close reason is the peer's text, prefixed with ``what``. It is empty if the connection was
+    merely a duplicate.
+    """
     said = envelope.frame.header
     connection.refused = said != DUPLICATE
     connection.close("" if said == DUPLICATE else f"{what}: {text_of(envelope)}")
 
 
 def control(kind: int, said: bytes) -> Envelope:
-    """Build a control envelope; ``kind`` is ``HELLO`` or a later kind."""
+    """Build a control frame, such as a hello or a ping, with ``said`` as its payload.
+
+    Control frames are for the peer process itself and never reach an actor.
+    """
     return Envelope(kind, NOBODY, NOBODY, 0, Frame(said) if said else EMPTY)
 
 
 def addresses_told(kind: int, addresses: list[Address]) -> Envelope:
-    """Wrap addresses that this process has (``HELD``) or no longer has (``GONE``)."""
+    """Build the control frame that tells a peer which actor addresses are in this process.
+
+    ``kind`` is ``HELD`` to add the addresses, or ``GONE`` to withdraw them.
+    """
     return control(kind, write_addresses(addresses))
 
 
 def text_of(envelope: Envelope) -> str:
-    """Read the reason in a ``REFUSED``, at most 500 bytes of it; never raises."""
+    """Return the reason given in a peer's rejection frame, up to 500 bytes; never raises."""
     with contextlib.suppress(UnicodeDecodeError):
         return envelope.frame.header[:500].decode()
     return "without a readable reason"

@@ -17,7 +17,10 @@ from kube_actors.host import close_on_fork
 
 
 class Dialer:
-    """Runs one dial loop per peer; peers named in ``connected`` are not dialled."""
+    """Keeps a connection open to each configured peer process, by dialling it when needed.
+
+    ``connected`` is a live view of the names of the peers that already have a connection.
+    """
 
     def __init__(
         self,
@@ -41,18 +44,18 @@ class Dialer:
         self._losses: dict[str, anyio.Event] = {}
 
     def start(self, tasks: TaskGroup) -> None:
-        """Keep dialling in ``tasks`` until they are cancelled."""
+        """Start one dial loop per peer in the task group ``tasks``; they run until cancelled."""
         for name, endpoint in self._peers.items():
             tasks.start_soon(self._keep, name, endpoint, name=f"tcp dial {name}")
 
     def ended(self, connection: Connection) -> None:
-        """Take note that a connection has ended, open or not."""
+        """Wake the dial loop that opened ``connection``, which has now closed."""
         event = self._ends.pop(connection, None)
         if event is not None:
             event.set()
 
     def lost(self, name: str) -> None:
-        """Take note that a peer is no longer connected."""
+        """Wake the dial loop of a peer that is no longer connected, so that it redials."""
         event = self._losses.pop(name, None)
         if event is not None:
             event.set()

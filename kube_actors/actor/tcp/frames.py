@@ -51,9 +51,10 @@ def size_of(envelope: Envelope) -> int:
 
 
 def pack(envelope: Envelope, parts: list[bytes]) -> int:
-    """Append an envelope's bytes to ``parts``, blobs by reference; return how many they are.
+    """Serialize an envelope, append the pieces to ``parts``, and return their size in bytes.
 
-    Raises MalformedMessage when an address, a blob or the whole is too long for its length field.
+    Binary payloads (blobs) are not copied. Raises MalformedMessage if an address, a blob or the
+    whole frame is too long for its length field.
     """
     kind, source_text, target_text, number, (header, blobs), amount = envelope
     source, target = source_text.encode(), target_text.encode()

@@ -42,7 +42,10 @@ class Hello:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Hello":
-        """Parse a peer's hello; raises MalformedMessage or Refused."""
+        """Parse a peer's first message.
+
+        Raises MalformedMessage, or HandshakeRejected if the protocol version differs.
+        """
         said = _json(data)
         if not isinstance(said, dict) or type(said.get("protocol")) is not int:
             raise MalformedMessage("a hello without a protocol version")
@@ -61,10 +64,10 @@ class Hello:
 
 
 def check_hello(ours: Hello, theirs: Hello, *, expected: str, certified: str | None) -> None:
-    """Raise HandshakeRejected unless the peer that sent ``theirs`` is acceptable.
+    """Verify a peer's identity and compatibility by comparing its handshake message with ours.
 
     ``expected`` is the name that was dialled, or "" for an incoming connection. ``certified`` is
-    the name in the peer's certificate, or None without TLS.
+    the name in the peer's certificate, or None without TLS. Raises HandshakeRejected on a mismatch.
     """
     if certified is not None and theirs.name != certified:
         borne = certified or "no process"

@@ -133,10 +133,11 @@ async def serve(
     connections: TaskGroup,
     trouble: Callable[[str], None],
 ) -> None:
-    """Run ``handle`` in ``connections`` for each connection, until cancelled; closes ``listener``.
+    """Accept connections until cancelled, and run ``handle`` in a new task for each.
 
-    ``listener`` is what ``anyio.create_tcp_listener`` made, one of a Unix socket, or one without
-    sockets, which serves by itself.
+    The tasks run in the task group ``connections``, and ``trouble`` receives accept errors.
+    ``listener`` is an anyio TCP or Unix listener, or one without sockets, whose own ``serve`` is
+    then used. It is closed at the end.
     """
     tell = rate_limited(trouble)
 

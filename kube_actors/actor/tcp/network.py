@@ -122,11 +122,17 @@ class TcpNetwork:
     """A connection that is lost loses what was on its way."""
 
     def loses(self, one: Address, other: Address) -> bool:
-        """Return False: TCP retransmits by itself, and retries would worsen a queue overflow."""
+        """Return False, so that streams do not retransmit eagerly on this network.
+
+        TCP retransmits by itself, and retries would worsen a queue overflow.
+        """
         return False
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
-        """Bind an address to a port and announce it; raises ValueError if it is taken locally."""
+        """Register ``deliver`` as the callback for ``address``, and announce the address to peers.
+
+        Raises ValueError if it is taken in this process.
+        """
         if address in self._local:
             raise ValueError(f"the address {address} is taken")
         self._local[address] = deliver

@@ -49,11 +49,11 @@ class Conversations:
         return len(self._serving)
 
     def sent(self, envelope: Envelope) -> None:
-        """Track an outgoing envelope."""
+        """Update the open calls and streams for a packet that was sent to the peer."""
         _note(envelope, self._asked, self._serving)
 
     def received(self, envelope: Envelope) -> None:
-        """Track an incoming envelope."""
+        """Update the open calls and streams for a packet that came from the peer."""
         _note(envelope, self._serving, self._asked)
 
     def endings(self) -> list[Envelope]:
@@ -94,10 +94,12 @@ class Peer:
         self._overflowing = False
 
     def send(self, envelope: Envelope) -> Envelope | None:
-        """Queue an envelope for the peer; return a failure for its sender if it does not fit.
+        """Queue a packet for the peer process. Return None, or an error packet for the sender.
 
-        A call or stream fails with Overloaded if the queue is full, or with MalformedMessage if the
-        envelope is too large. Anything else is dropped, and those waiting for it detect the loss.
+        A request that starts a call or stream fails with Overloaded if the queue is full, and with
+        MalformedMessage if it is too large. An oversized reply fails the remote call. Other packets
+        that do not fit, such as stream items, are dropped, and whoever waits for them detects the
+        loss.
         """
         connection, config = self.connection, self._config
         size = size_of(envelope)

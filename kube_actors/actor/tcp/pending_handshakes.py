@@ -22,10 +22,10 @@ from kube_actors.actor.tcp.statistics import TcpStatistics
 
 
 class PendingHandshakes:
-    """Runs the handshakes of new connections.
+    """Runs the handshakes of new connections, in which each process identifies itself.
 
-    ``known`` is called with each valid hello and may raise HandshakeRejected. ``closed`` is called
-    with the reason when a connection ends.
+    ``known`` is a callback for each peer that has identified itself correctly; it may still raise
+    HandshakeRejected. ``closed`` is a callback that receives the reason when a connection ends.
     """
 
     def __init__(
@@ -125,10 +125,11 @@ class PendingHandshakes:
 def should_replace(
     present: Connection, coming: Connection, theirs: Hello, *, ours: str, alive: bool
 ) -> bool:
-    """Check whether a new connection to a process replaces the existing one.
+    """Check whether a new connection to a process should replace the existing one.
 
-    Raises HandshakeRejected if another process with that name is connected and ``alive``. The
-    kernel closes a dead process's connections; a lost host just goes silent.
+    ``present`` is the existing connection and ``coming`` the new one. ``alive`` says whether the
+    existing one was heard from recently: a lost host goes silent without closing it. Raises
+    HandshakeRejected if it is alive and belongs to a different process with the same name.
     """
     if present.incarnation != theirs.incarnation:
         if alive:

@@ -17,7 +17,10 @@ AGAIN_S = 60.0
 
 
 def rate_limited(tell: Callable[[str], None]) -> Callable[[str], None]:
-    """Wrap ``tell`` to pass each string at most once per ``AGAIN_S``; for few distinct strings."""
+    """Wrap the logging callback ``tell`` so that it gets each text at most once a minute.
+
+    Every text is remembered, so use it only where there are few distinct ones.
+    """
     due: dict[str, float] = {}
 
     def tell_if_due(text: str) -> None:
@@ -30,7 +33,7 @@ def rate_limited(tell: Callable[[str], None]) -> Callable[[str], None]:
 
 
 class RateLimitedLog:
-    """Logs each of a process's warnings once, remembering the latest ``SAID_MAX``."""
+    """Logs warnings about peers without repeating them; it remembers the last ``SAID_MAX``."""
 
     def __init__(self, name: str) -> None:
         self._name = name

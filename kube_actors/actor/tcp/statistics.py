@@ -5,10 +5,11 @@ import attrs
 
 @attrs.define
 class TcpStatistics:
-    """Counts since the network was opened.
+    """Counters of a TCP network since it was opened.
 
-    Connections: ``connected``, ``lost`` after that, ``refused`` by this process. Envelopes:
-    ``overflowed`` beyond what may wait for a peer, ``unreachable`` for want of a receiver.
+    ``connected``, ``lost`` and ``refused`` count connections that were established, later lost, or
+    rejected by this process. ``overflowed`` counts messages dropped at a full send queue, and
+    ``unreachable`` those sent to an address without an actor.
     """
 
     connected: int = 0

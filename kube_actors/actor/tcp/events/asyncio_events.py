@@ -10,7 +10,10 @@ from kube_actors.actor.tcp.events.events import Callback
 
 
 class AsyncioEvents:
-    """``Events`` on asyncio's own callbacks; a callback's exception is re-raised in ``tasks``."""
+    """Runs socket readiness callbacks directly from the asyncio event loop.
+
+    An exception in a callback is re-raised in the task group ``tasks``.
+    """
 
     def __init__(self, tasks: TaskGroup) -> None:
         self._loop = asyncio.get_running_loop()

@@ -18,7 +18,7 @@ class Events(Protocol):
         """Read the event loop's clock, in seconds; only differences mean anything."""
 
     def soon(self, callback: Callback) -> None:
-        """Run it once, after what is running now."""
+        """Run ``callback`` once, after the code that is running now has returned."""
 
     def watch(self, sock: socket.socket, readable: Callback) -> None:
         """Run ``readable`` whenever there is something to read, until ``unwatch``."""
@@ -31,7 +31,10 @@ class Events(Protocol):
 
 
 class CallbackQueue:
-    """Batch of deferred callbacks; those that send a reply can jump the queue."""
+    """A queue of callbacks that run together in the next event loop iteration.
+
+    Urgent ones, such as those that send a reply, can be put at the front.
+    """
 
     def __init__(self, events: Events) -> None:
         self._events = events

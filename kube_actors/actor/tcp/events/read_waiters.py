@@ -35,9 +35,10 @@ class ReadWaiter:
                 continue
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Call ``receiving`` once, at the latest when the socket is readable; on trio, now.
+        """Wait for input without a task: call ``receiving`` once, when there may be data to read.
 
-        The callback may start a task that receives. None unregisters it.
+        The callback may start a task that reads. On trio it is called immediately. Passing None
+        removes it.
         """
         if receiving is not None:
             receiving()

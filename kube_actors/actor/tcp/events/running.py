@@ -1,4 +1,4 @@
-"""Selection of the ``Events`` backend; the only module in ``events`` that knows both."""
+"""Selects the asyncio or the trio implementation of socket readiness callbacks."""
 
 import sniffio
 from anyio.abc import TaskGroup
@@ -8,7 +8,10 @@ from kube_actors.actor.tcp.events.events import Events
 
 
 def running_events(tasks: TaskGroup) -> Events:
-    """Return the ``Events`` for the running loop; on trio its tasks run in ``tasks``."""
+    """Return the socket callback implementation for the running loop, asyncio or trio.
+
+    Any tasks that it needs run in the task group ``tasks``.
+    """
     if sniffio.current_async_library() == "trio":
         # Only a process that runs on trio pays for its import.
         from kube_actors.actor.tcp.events.trio_events import TrioEvents

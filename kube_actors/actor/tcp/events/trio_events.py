@@ -10,7 +10,10 @@ from kube_actors.actor.tcp.events.events import Callback
 
 
 class TrioEvents:
-    """``Events`` on trio tasks in ``tasks``; a callback's exception is raised by its task."""
+    """Emulates socket readiness callbacks on trio, with tasks that wait and then call them.
+
+    The tasks run in the task group ``tasks``, which also receives a callback's exception.
+    """
 
     def __init__(self, tasks: TaskGroup) -> None:
         self._tasks = tasks
@@ -28,7 +31,7 @@ class TrioEvents:
             self._parking.wake()
 
     def watch(self, sock: socket.socket, readable: Callback) -> None:
-        """Start a task that waits for the socket again and again."""
+        """Start a task that calls ``readable`` each time the socket has data to read."""
         # A descriptor's number is used again: the ticket tells whose turn it is.
         self._tickets += 1
         self._watched[sock.fileno()] = self._tickets
@@ -37,7 +40,7 @@ class TrioEvents:
         )
 
     def when_writable(self, sock: socket.socket, writable: Callback) -> None:
-        """Start a task that waits once; it ends in silence when the socket is closed first."""
+        """Call ``writable`` once the socket can be written to, unless it is closed first."""
         self._tasks.start_soon(self._write, sock, writable, name="tcp write")
 
     def unwatch(self, sock: socket.socket) -> None:
