@@ -68,9 +68,11 @@ class GraphNode(Record):
 
 @frozen
 class Owner:
-    """An owner as cached; ``question`` is its live lookup (None for an unknown kind).
+    """What the garbage collector's cache knows about one owner of an object.
 
-    ``elsewhere`` means it is in a different namespace from its dependent, which is invalid.
+    ``node`` is the cached owner, if any. ``question`` is the request that reads the owner from the
+    API server, or None if its kind is unknown. ``elsewhere`` is true if the owner is in a different
+    namespace from its dependent, which is invalid.
     """
 
     reference: OwnerReference
@@ -82,7 +84,11 @@ class Owner:
 
 @frozen
 class GraphState:
-    """An object, its owners and its dependents; ``about`` is set if an event is due."""
+    """The input for garbage collecting one object: the object, its owners and its dependents.
+
+    ``about`` refers to the object itself. It is set only if an owner in another namespace must be
+    reported in an event.
+    """
 
     node: GraphNode
     owners: tuple[Owner, ...] = ()
@@ -311,7 +317,11 @@ def _placed(view: View, owner: Owner) -> Owner:
 
 
 def keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:
-    """Enqueue an object that has owners or is terminating, and affected owners and dependents."""
+    """Return the work queue keys to reconcile after an object was added, changed or deleted.
+
+    These are the object itself if it has owners or is terminating, and the owners and dependents
+    that the change affects.
+    """
     if old == new:
         return []
     woken: list[Key] = []

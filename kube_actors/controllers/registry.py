@@ -64,7 +64,10 @@ from kube_actors.controllers.workloads.deployment import DEPLOYMENT
 
 
 def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
-    """Create the controllers of a cluster; raises ValueError for an unknown name in ``only``."""
+    """Create the built-in controllers, or just those named in ``config.only`` if it is set.
+
+    Raises ValueError if one of those names is unknown.
+    """
     grace = Grace(config.node_grace_s, config.node_startup_grace_s, config.node_monitor_s)
     everything: tuple[Controller[Any], ...] = (
         SERVICE_ACCOUNT,

@@ -88,7 +88,10 @@ def cluster_info(obj: Object) -> ClusterInfo:
 
 
 def signature(content: str, token: BootstrapToken) -> str:
-    """Compute the detached JWS exactly as kubeadm does, which compares it as a string."""
+    """Sign ``content`` with a bootstrap token and return the detached JWS.
+
+    The result must equal kubeadm's exactly, because kubeadm compares signatures as strings.
+    """
 
     def encoded(data: bytes) -> str:
         return base64.urlsafe_b64encode(data).decode().rstrip("=")
@@ -106,7 +109,7 @@ def clean(token: BootstrapToken, round_: Round) -> tuple[Effect, ...]:
 
 
 def sign(state: Signing, round_: Round) -> tuple[Effect, ...]:
-    """Update the signatures to match the valid signing tokens."""
+    """Patch ``cluster-info`` so that it has one signature for each unexpired signing token."""
     info = state.info
     good = [one for one in state.tokens if one.signs and one.id and not one.over(round_.now_s)]
     wanted = {f"{SIGNATURE}{one.id}": signature(info.kubeconfig, one) for one in good}

@@ -56,7 +56,7 @@ def _gathers(role: RoleRecord) -> tuple[str, ...]:
 
 
 def gathering_keys(view: View, old: RoleRecord | None, new: RoleRecord | None) -> tuple[Key, ...]:
-    """Enqueue every aggregating role, unless nothing changed."""
+    """Return the names of all aggregating ClusterRoles, to reconcile them when any role changes."""
     if old == new:
         return ()
     return tuple(role.name for role in view.indexed("clusterroles", "gathers", "yes"))

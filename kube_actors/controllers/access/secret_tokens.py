@@ -51,7 +51,12 @@ class TokenSecret(Record):
 
 @frozen
 class TokenSecretState:
-    """Reconcile input: a Secret, its account's cached UID, the CA certificate and the signer."""
+    """The input for reconciling one service account token Secret.
+
+    ``uid`` is the cached UID of the Secret's ServiceAccount, or "" if that is not cached.
+    ``certificate`` is the cluster's CA certificate, and ``sign`` is the function that issues
+    tokens.
+    """
 
     secret: TokenSecret
     uid: str

@@ -79,7 +79,11 @@ class Scaling:
 
 
 class Stopped(Exception):
-    """Aborts this reconcile, setting ``condition`` to False and emitting ``events``."""
+    """Raised to abort the reconcile of an HPA that cannot be evaluated.
+
+    The reconcile then sets the status condition of type ``condition`` to False, and emits a warning
+    for each (reason, message) pair in ``events``.
+    """
 
     def __init__(self, condition: str, reason: str, message: str, *, event: str = "") -> None:
         super().__init__(message)
@@ -202,7 +206,11 @@ class _Judgement:
         return judged
 
     def paced(self, current: int, wanted: int, bounds: tuple[int, int]) -> int:
-        """Apply stabilization and rate limits, and record the recommendation."""
+        """Return the desired replica count after stabilization windows and rate limits.
+
+        ``wanted`` is the count that the metrics recommend; it is added to the HPA's history.
+        ``bounds`` are the minimum and maximum replicas.
+        """
         behavior, now_s = self.spec.get("behavior") or {}, self.round.now_s
         known = self.past.since(now_s - longest_s(behavior))
         recommended = known.recommended or (Moment(now_s, current),)

@@ -21,7 +21,11 @@ _STABILIZED = (
 
 @frozen
 class Moment:
-    """A recommendation, or a change in replicas (negative for scale-down), at ``at_s``."""
+    """One timestamped entry in an HPA's scaling history.
+
+    ``replicas`` is either a recommended replica count or a change in the count, which is negative
+    for a scale-down.
+    """
 
     at_s: float
     replicas: int
@@ -45,7 +49,10 @@ class ScaleHistory:
 
 @frozen
 class Verdict:
-    """A replica count with the reason and message for its status condition."""
+    """A replica count after stabilization or rate limiting, and the explanation for it.
+
+    The reason and message go into a status condition of the HPA.
+    """
 
     replicas: int
     reason: str

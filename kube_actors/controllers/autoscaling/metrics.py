@@ -47,9 +47,10 @@ _CUSTOM = "custom.metrics.k8s.io"
 
 
 class NoProposal(ValueError):
-    """A metric yields no replica count; ``reason`` is used for the event and the condition.
+    """Raised when no replica count can be computed from one of an HPA's metrics.
 
-    ``within`` is a message prefix that names the metric.
+    ``reason`` is used for the event and the status condition. ``within`` is a message prefix that
+    names the metric.
     """
 
     def __init__(self, reason: str, message: str, within: str = "") -> None:
@@ -77,9 +78,10 @@ class Proposal:
 
 
 def questions(metric: Mapping[str, Any], scale: Scale, round_: Round) -> tuple[Fetch, Fetch]:
-    """Return the two requests needed to evaluate a metric: the pod list and the metric values.
+    """Return the two API requests needed to evaluate a metric: the pod list and the metric values.
 
-    Raises NoReading, or Unanswered while API discovery is pending.
+    Raises NoReading if the metric's selector or target kind is invalid, and Unanswered if the
+    reconcile loop must run API discovery first.
     """
     within, pods = f"namespaces/{scale.namespace}", ("labelSelector", scale.selector)
     listed = Fetch(f"/api/v1/{within}/pods", (pods,))
@@ -107,7 +109,11 @@ def questions(metric: Mapping[str, Any], scale: Scale, round_: Round) -> tuple[F
 
 
 def kind_of(named: Mapping[str, Any], round_: Round) -> Kind:
-    """Find the kind of a CrossVersionObjectReference; raises NoReading and Unanswered."""
+    """Look up the API kind that a CrossVersionObjectReference points to.
+
+    Raises NoReading if the kind is unknown, and Unanswered if the reconcile loop must run API
+    discovery first.
+    """
     version, kind = named.get("apiVersion") or "v1", named["kind"]
     found = BUILTIN.by_kind(version, kind) or round_.need(Discover())[0].by_kind(version, kind)
     if found is None:
@@ -128,7 +134,11 @@ def _custom_version(round_: Round) -> str:
 def propose(
     metric: Mapping[str, Any], scale: Scale, tolerance: Tolerance, round_: Round
 ) -> Proposal:
-    """Compute a metric's proposal; raises NoProposal, and Unanswered while reads are pending."""
+    """Compute the replica count that one of an HPA's metrics calls for.
+
+    Raises NoProposal if the metric is unusable, and Unanswered if the reconcile loop must fetch the
+    pods or metric values first.
+    """
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
     api = {"External": "external", "Object": "custom", "Pods": "custom"}.get(type_, "resource")
     unread = f"{_unread(metric, scale)}unable to fetch metrics from {api} metrics API"

@@ -55,7 +55,11 @@ class Target:
 
 @frozen
 class Use:
-    """Average usage per pod; ``percent`` is the utilization if the target is a utilization."""
+    """The measured average usage per pod, compared with the HPA's target.
+
+    ``ratio`` is usage divided by target. ``percent`` is usage as a percentage of the pods'
+    requests; it is set only for a utilization target.
+    """
 
     ratio: float
     amount: int
@@ -154,7 +158,11 @@ def wanted_replicas(
     target: Target,
     tolerance: Tolerance,
 ) -> tuple[int, Use]:
-    """Return the desired replica count and the ready pods' usage; may raise NoReading."""
+    """Compute the desired replica count for a per-pod metric.
+
+    Returns the count and the ready pods' average usage. Raises NoReading if no ready pod has usable
+    metrics.
+    """
     amounts = {name: readings[name].amount for name in sorted(pods.ready)}
     if not amounts:
         raise NoReading("did not receive metrics for targeted pods (pods might be unready)")
@@ -187,7 +195,11 @@ def for_total(current: int, ready: int, ratio: float, tolerance: Tolerance) -> i
 
 
 def for_shares(present: int, total: int, share: int, tolerance: Tolerance) -> int:
-    """Return the replica count at which ``total`` averages at most ``share`` per pod."""
+    """Return the replica count for an Object or External metric with an AverageValue target.
+
+    ``total`` is the metric's value, ``share`` the target value per pod, and ``present`` the current
+    replica count, which is kept if usage is within the tolerance.
+    """
     if present and tolerance.covers(total / (share * present)):
         return present
     return ceil(total / share)

@@ -173,7 +173,10 @@ def _patch(state: Requested, subresource: str, status: dict[str, Any]) -> Effect
 
 
 def certificate_requests(sign: Sign | None) -> Controller[Requested]:
-    """Create the controller; without ``sign`` the cluster has no key to sign with."""
+    """Create the controller that approves, signs and cleans up CertificateSigningRequests.
+
+    ``sign`` is the function that signs certificates, or None if the cluster has no signing key.
+    """
 
     def gather(view: View, key: str) -> Requested | None:
         known = view.get(RESOURCE, "", key)

@@ -32,7 +32,10 @@ def refusal(signer: str, request: x509.CertificateSigningRequest, usages: Sequen
 
 
 def kubelet_client(request: x509.CertificateSigningRequest, usages: Sequence[str]) -> str:
-    """Validate a kubelet client CSR, which must have no subject alternative names."""
+    """Validate a kubelet's client certificate request; return why it is rejected, or "".
+
+    The request must have no subject alternative names.
+    """
     if _values(request, NameOID.ORGANIZATION_NAME) != _NODES:
         return "subject organization is not system:nodes"
     for kind in _hosts(request):

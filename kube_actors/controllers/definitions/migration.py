@@ -41,9 +41,11 @@ _REASONS = {"Running": "InProgress", "Succeeded": "Succeeded", "Failed": "Failed
 
 @frozen
 class _Place:
-    """Pagination cursor of a pass, valid while ``about`` identifies the same migration and CRD.
+    """The position that a storage migration has reached in its paginated list of objects.
 
-    It is saved before the page ``tried`` is written, because that write may fail.
+    It is valid only while ``about`` identifies the same migration and CRD. ``tried`` and
+    ``following`` are the continue tokens of the current and the next page. The position is saved
+    before the current page is written, because that write may fail.
     """
 
     about: tuple[object, ...]

@@ -36,7 +36,10 @@ _UNSEEN_S = 10.0
 
 @frozen
 class Consumer(Record):
-    """A pod and its claim keys; ``done`` means that it has finished or will never run."""
+    """A cached pod with the ``namespace/name`` keys of the ResourceClaims that it uses.
+
+    ``done`` is true if the pod has finished or will never run.
+    """
 
     claims: tuple[str, ...]
     bound: bool
@@ -70,7 +73,11 @@ def _gather(view: View, key: str) -> Reserved | None:
 
 
 def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
-    """Make one write: update reservations, deallocate, drop the finalizer or delete the claim."""
+    """Take the next step for a ResourceClaim, based on the pods that still use it.
+
+    A step is a single write: update ``reservedFor``, deallocate the devices, remove the finalizer
+    or delete the claim.
+    """
     claim, pods = state.claim.object(), dict(state.pods)
     meta, status = claim["metadata"], claim.get("status", {})
     before = status.get("reservedFor", [])

@@ -36,7 +36,10 @@ _TEMPLATES = "resourceclaimtemplates"
 
 @frozen
 class WantingPod(Record):
-    """A pod; ``wanted`` holds (pod claim name, template name) for each claim not yet created."""
+    """A cached pod with the ResourceClaims that must still be created for it from templates.
+
+    ``wanted`` holds a (claim name in the pod spec, template name) pair for each.
+    """
 
     wanted: tuple[tuple[str, str], ...]
 

@@ -1,7 +1,8 @@
 """Controller framework: the ``Controller`` definition and the shared reconcile loop.
 
-Informer events become keys in a work queue. A pure ``reconcile`` gets a ``Round`` and returns
-effects, which are executed in order. A key then waits until the cache shows its writes.
+Informer events become keys in a work queue, and for each key a pure ``reconcile`` function returns
+the API calls to make ("effects"), which the loop executes in order. The key is not reconciled again
+until the informer cache shows those writes.
 """
 
 from kube_actors.controllers.loop.controller import (

@@ -30,7 +30,10 @@ class View(Protocol):
         """Return an object's cache record, or None."""
 
     def shows(self, kind: str) -> bool:
-        """Check whether a group resource is currently watched; this changes with CRDs."""
+        """Check whether the controller currently watches a group resource.
+
+        The answer can change as CRDs are created and deleted.
+        """
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
         """Return the records indexed under ``value``, in a deterministic order."""
@@ -42,7 +45,10 @@ class View(Protocol):
         """Return all records of a kind, in a deterministic order."""
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
-        """Return when an object's last heartbeat or deletion was seen (``timed`` watches only)."""
+        """Return when the controller last saw an object send a heartbeat or get deleted.
+
+        This is recorded only for watches that set ``Watch.timed``; otherwise the result is None.
+        """
 
     def was_deleted(self, uid: str) -> bool:
         """Check whether this UID's deletion was seen since the store was last restored."""
@@ -67,7 +73,11 @@ class Failure:
 
 
 class Unanswered(Exception):
-    """Raised when a reconcile needs live reads: it returns ``questions`` and is run again."""
+    """Raised inside a reconcile that needs data from the API server instead of the cache.
+
+    The reconcile catches it and returns ``questions``, the reads to make. The loop makes them and
+    calls the reconcile again with the results.
+    """
 
     def __init__(self, questions: tuple[Question, ...]) -> None:
         super().__init__(questions)
@@ -76,10 +86,12 @@ class Unanswered(Exception):
 
 @readonly
 class Round:
-    """Reconcile context: the time, the last failure and the results of live reads.
+    """The context that the loop passes to each call of a controller's pure ``reconcile``.
 
-    ``gone`` counts the key's objects seen to be deleted or released, so that generated names are
-    not reused at once. ``memory`` is the value of the last ``Remember``.
+    It holds the current time, the key's last failure, and in ``answers`` the results of the API
+    server reads that the reconcile asked for. ``gone`` counts the key's objects seen to be deleted
+    or released, so that generated names are not reused at once. ``memory`` is the value that an
+    earlier reconcile of the key saved with a ``Remember`` effect.
     """
 
     now_s: float
@@ -90,16 +102,26 @@ class Round:
     memory: Any = None
 
     def failures(self, *verbs: str, kind: str = "") -> list[Failure]:
-        """Return the last attempt's failures with one of ``verbs``, and of ``kind`` if given."""
+        """Return the API calls that failed in this key's previous reconcile.
+
+        Only calls with one of the given verbs are returned, and only those on ``kind`` if it is
+        given.
+        """
         found = (self.failure, *self.failure.others) if self.failure else ()
         return [each for each in found if each.verb in verbs and kind in ("", each.kind)]
 
     def asked(self, question: Question) -> bool:
-        """Check whether a live read has a result, which may be None."""
+        """Check whether the loop has already made this API server read for the reconcile.
+
+        This is true even if the read found nothing and its result is None.
+        """
         return question in self.answers
 
     def need(self, *questions: Question) -> list[Any]:
-        """Return the results of live reads; raises Unanswered if any is pending."""
+        """Return the results of the given API server reads.
+
+        Raises Unanswered, listing the missing reads, if the loop has yet to make any of them.
+        """
         if unknown := tuple(each for each in dict.fromkeys(questions) if not self.asked(each)):
             raise Unanswered(unknown)
         return [self.answers[each] for each in questions]
@@ -136,15 +158,20 @@ class Watch:
 
 @frozen
 class Controller(Generic[S]):
-    """A controller definition. ``gather`` returns None if a key needs no reconcile.
+    """The definition of a controller, which the shared reconcile loop runs.
 
-    ``account`` is the ``kube-system`` service account it writes as, limited by the role
-    ``system:controller:<account>``; "" is the controller manager itself, as for Kubernetes' tokens
-    controller. ``interval_s`` is the minimum time between reconciles of a key, which batches a
-    burst of events into one status write; the first event after a quiet period is handled at once.
-    Without it the default per-key rate limit applies. ``idle_without`` names a watched kind: other
-    watches start only once such an object exists. ``custom`` builds the watch for each custom kind.
-    ``source`` is the event source, if not ``<name>-controller``.
+    ``gather`` collects a work queue key's state from the informer caches, or returns None if there
+    is nothing to do. ``reconcile`` turns that state into the API calls to make.
+
+    - ``account`` is the ``kube-system`` service account it writes as, limited by the role
+      ``system:controller:<account>``. With "" it writes as the controller manager itself, as
+      Kubernetes' tokens controller does.
+    - ``interval_s`` is the minimum time between reconciles of a key, which batches a burst of
+      events into one status write. The first event after a quiet period is handled at once. If it
+      is 0, the default per-key rate limit applies.
+    - ``idle_without`` names a watched kind; the other watches start once such an object exists.
+    - ``custom`` builds the watch for each custom resource kind.
+    - ``source`` is the source of its Events, by default ``<name>-controller``.
     """
 
     name: str

@@ -26,7 +26,10 @@ def _definition(obj: Object) -> _Definition:
 
 
 class CustomKinds:
-    """Keeps ``view.kinds`` up to date and runs one informer per served custom resource."""
+    """Runs one informer per served custom resource, for a controller that watches them all.
+
+    It also keeps the controller's list of served kinds, ``view.kinds``, up to date.
+    """
 
     def __init__(self, client: Client, view: InformerView, make: Make) -> None:
         self._client = client

@@ -1,9 +1,11 @@
-"""Effects: the API actions that a ``reconcile`` returns as data.
+"""Effects: the API actions that a controller's ``reconcile`` returns as data instead of making.
 
-``execution.py`` runs them in order; those in one ``Together`` run concurrently. A failure skips
-later effects, except in other branches of an ``Independent``. UID or resource version preconditions
-make the API server reject a stale or deposed controller. A ``Question`` is a live read: its result
-goes into ``Round.answers`` and ``reconcile`` runs again.
+``execution.py`` runs them in order, and a failure skips the later ones. Effects grouped in a
+``Together`` run concurrently; the branches of an ``Independent`` run even if another branch fails.
+UID or resource version preconditions make the API server reject a stale or deposed controller.
+
+A ``Question`` is an effect that reads from the API server, bypassing the cache. Its result goes
+into ``Round.answers``, and ``reconcile`` is called again.
 """
 
 from collections.abc import Hashable, Iterable
@@ -27,11 +29,11 @@ class Reference:
 
 @frozen
 class Announce:
-    """The events to emit about ``regarding`` when an effect succeeds or fails.
+    """The Kubernetes Events to record when a controller's API write succeeds or fails.
 
-    In ``done_message``, ``{name}`` is replaced by the written object's name. In ``failed_message``,
-    ``{error}`` is replaced by the server's message. Other braces are literal. An empty reason emits
-    no event.
+    ``regarding`` is the object that the Events are about. In ``done_message``, ``{name}`` is
+    replaced by the written object's name. In ``failed_message``, ``{error}`` is replaced by the
+    server's message. Other braces are literal. An empty reason emits no event.
     """
 
     regarding: Reference
@@ -127,10 +129,11 @@ class Together:
 
 @frozen
 class Independent:
-    """Execute each branch in order; a write that is rejected in one does not stop the others.
+    """An effect that runs several sequences of effects, even if a write in one is rejected.
 
-    What follows the ``Independent`` runs only if every branch succeeded. A conflict or a lost
-    response stops all branches: the decision may rest on a stale view.
+    Each sequence in ``branches`` runs in order. Effects after this one run only if every branch
+    succeeded. A conflict or a lost response stops all branches, because the reconcile may have
+    decided on a stale cache.
     """
 
     branches: "tuple[tuple[Effect, ...], ...]"
@@ -148,7 +151,7 @@ class Emit:
 
 @frozen
 class RequeueAfter:
-    """Requeue this key after ``delay_s``, regardless of other events."""
+    """An effect that reconciles the current key again after ``delay_s``, even without events."""
 
     delay_s: float = field()
 
@@ -159,9 +162,10 @@ class RequeueAfter:
 
 @frozen
 class Remember:
-    """Pass ``value`` as ``Round.memory`` to the key's next reconcile.
+    """An effect that saves ``value`` in memory for the next reconcile of the same key.
 
-    It is lost when the key's object is deleted or the leader changes.
+    That reconcile gets it as ``Round.memory``. It is lost when the key's object is deleted or the
+    leader changes.
     """
 
     value: Hashable
@@ -169,7 +173,10 @@ class Remember:
 
 @frozen
 class Look:
-    """Get one object from the API server, bypassing the cache; the result is it or None."""
+    """A request to get one object from the API server, bypassing the cache.
+
+    The result is the object, or None if it does not exist.
+    """
 
     kind: str
     namespace: str
@@ -190,9 +197,10 @@ class Survey:
 
 @frozen
 class Count:
-    """Count the objects of a kind in a namespace, bypassing the cache.
+    """A request to count the objects of a kind in a namespace, bypassing the cache.
 
-    ``errors_ok`` is as in ``Survey``.
+    With ``errors_ok``, a rejected request returns its ``StatusError`` as the result and does not
+    fail the reconcile.
     """
 
     kind: str
@@ -230,7 +238,10 @@ Effect = Write | Together | Independent | Emit | RequeueAfter | Remember | Quest
 
 
 def independent(*branches: Iterable[Effect]) -> tuple[Effect, ...]:
-    """Return an ``Independent`` of the branches, or their plain effects if only one has any."""
+    """Combine sequences of effects so that a write rejected in one does not stop the others.
+
+    Empty sequences are dropped. If only one remains, its effects are returned without a wrapper.
+    """
     found = tuple(branch for branch in map(tuple, branches) if branch)
     return (Independent(found),) if len(found) > 1 else next(iter(found), ())
 

@@ -108,13 +108,18 @@ class Api(Protocol):
 
 
 class Shown(Protocol):
-    """The cache methods that the executor uses to turn patches into updates."""
+    """The part of a controller's cache that is needed to send a patch as a full update.
+
+    Some controllers' roles allow them to update a kind but not to patch it.
+    """
 
     def updated(self, kind: str) -> bool:
         """Check whether patches of a kind are sent as updates."""
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Return the full cached object of an ``updated`` kind, or None."""
+        """Return the full cached object, or None. Only for kinds whose patches are sent
+        as updates.
+        """
 
 
 Record = Callable[[Reference, str, str, str], None]
@@ -123,7 +128,10 @@ Record = Callable[[Reference, str, str, str], None]
 
 @define
 class Outcome:
-    """The result of executing effects; ``stale`` means a failure invalidated the reconcile."""
+    """The result of making the API calls (effects) that one reconcile returned.
+
+    ``stale`` is true if a failure showed that the reconcile may have acted on outdated state.
+    """
 
     failures: list[Failure] = Factory(list)
     stale: bool = False
@@ -345,7 +353,10 @@ class Executor:
 
 
 def resource_of(kind: str) -> str:
-    """Return a kind's group resource; custom kinds are already named by it."""
+    """Return the group resource of a kind, such as ``deployments.apps``.
+
+    The name of a custom kind is returned unchanged, since it already is a group resource.
+    """
     try:
         return BUILTIN.find(kind).group_resource
     except UnknownKind:

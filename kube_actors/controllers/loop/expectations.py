@@ -16,7 +16,10 @@ from kube_actors.controllers.loop.controller import Key
 
 @frozen
 class Written:
-    """An object's identity and version after a write; ``gone`` marks a delete."""
+    """A write that a controller made and now expects to see in its informer cache.
+
+    It identifies the object and its resource version after the write. ``gone`` marks a delete.
+    """
 
     kind: str
     namespace: str
@@ -28,7 +31,11 @@ class Written:
 
 
 class Expectations:
-    """Pending expectations per key. ``get`` reads the cache: (kind, namespace, name) → record."""
+    """Tracks, for each work queue key, the writes that the informer cache does not show yet.
+
+    ``get`` is a function that looks up a cached object by kind, namespace and name. A key waits for
+    its writes for at most ``patience_s`` seconds.
+    """
 
     def __init__(self, get: Callable[[str, str, str], Any], patience_s: float) -> None:
         self._get = get
@@ -39,15 +46,16 @@ class Expectations:
         self._reached: dict[str, int] = {}
 
     def lay(self, key: Key, written: list[Written], now_s: float) -> None:
-        """Add these writes to the expectations of ``key``."""
+        """Record writes that the cache must show before ``key`` is reconciled again."""
         if written:
             self._expected.setdefault(key, []).extend(written)
             self._expires_s[key] = now_s + self._patience_s
 
     def holds(self, key: Key, now_s: float) -> float:
-        """Return the longest that ``key`` may still wait; 0 if its expectations are met or expired.
+        """Return how many more seconds ``key`` may have to wait for the cache to show its writes.
 
-        ``saw`` returns a held key as soon as the cache has caught up.
+        The result is 0 if the cache shows them all or the wait has expired. Otherwise the key is
+        marked as waiting, and the ``saw`` method returns it as soon as the cache has caught up.
         """
         left = self._expected.get(key)
         while left and self._shown(left[-1]):

@@ -1,7 +1,7 @@
-"""The ``View`` implementation over a controller's informers.
+"""Read access to a controller's informer caches; implements the ``View`` protocol.
 
-It also remembers deleted UIDs and the last heartbeat time of objects in ``timed`` watches. Both are
-lost when the actor stops.
+It also remembers the UIDs of deleted objects and, for watches that ask for it, when each object
+last sent a heartbeat. Both are lost when the controller's actor stops.
 """
 
 from collections import OrderedDict
@@ -15,7 +15,10 @@ DELETED_MAX = 4096
 
 
 class InformerView:
-    """A controller's informers as its ``View``."""
+    """Lets a controller look up cached objects in all of its informers, like Kubernetes' listers.
+
+    ``updated`` names the kinds whose patches are sent as updates of the full cached object.
+    """
 
     def __init__(self, informers: dict[str, Informer[Any]], updated: Iterable[str] = ()) -> None:
         self._informers = informers
@@ -31,11 +34,18 @@ class InformerView:
         self._begun: list[Informer[Any]] = []
 
     def defer(self, kind: str, begin: Callable[[], object], *, piecemeal: bool) -> None:
-        """Register ``begin`` to start a lazy informer when its kind is first read."""
+        """Delay the start of a kind's informer until the controller first reads that kind.
+
+        ``begin`` is the function that starts it. Reconciles then wait for the informer to sync,
+        unless ``piecemeal`` is true.
+        """
         self._unasked[kind] = begin, piecemeal
 
     def incomplete(self) -> Informer[Any] | None:
-        """Return a started lazy informer that must sync before the next reconcile, or None."""
+        """Return an informer that was started on demand and has not synced yet, or None.
+
+        The next reconcile must wait for it.
+        """
         return next((each for each in self._begun if not each.synced), None)
 
     def _asked(self, kind: str) -> Informer[Any]:
@@ -73,7 +83,7 @@ class InformerView:
         return self._asked(kind).values()
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
-        """Return the Unix time last recorded by ``note_changed``, or None."""
+        """Return the Unix time of an object's last seen heartbeat or deletion; None if unknown."""
         return self._changed_s.get((kind, namespace, name))
 
     def was_deleted(self, uid: str) -> bool:
@@ -89,7 +99,9 @@ class InformerView:
         return bool(self._updated) and BUILTIN.find(kind).group_resource in self._updated
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Return the full cached object of an ``updated`` kind, or None."""
+        """Return the full cached object, or None. Only for kinds whose patches are sent
+        as updates.
+        """
         return self._by_resource[BUILTIN.find(kind).group_resource].stored(namespace, name)
 
     def shows(self, kind: str) -> bool:
@@ -97,11 +109,17 @@ class InformerView:
         return kind in self._informers
 
     def watches(self, resource: str) -> bool:
-        """Check whether a group resource is watched, which expectations on it require."""
+        """Check whether the controller has an informer for a group resource.
+
+        Only then can it wait for its own writes to that resource to appear in the cache.
+        """
         return resource in self._by_resource
 
     def note_revision(self, revision: int) -> None:
-        """Forget the deleted UIDs after a restore of the store, which can bring them back."""
+        """Check an event's resource version for a sign that the store was restored from a backup.
+
+        If it was, forget the UIDs of deleted objects, because a restore can bring them back.
+        """
         if restored_between(self._revision, revision):
             self._revision = revision
             self._deleted.clear()
@@ -113,5 +131,5 @@ class InformerView:
             self._deleted.popitem(last=False)
 
     def note_changed(self, kind: str, namespace: str, name: str, now_s: float) -> None:
-        """Record when an object of a ``timed`` watch last sent a heartbeat or was deleted."""
+        """Record the time at which an object was seen to send a heartbeat or to be deleted."""
         self._changed_s[kind, namespace, name] = now_s

@@ -35,7 +35,10 @@ _REQUEUE_AFTER_FAILURE_S_MIN = 1.0
 
 
 class Loop:
-    """The state of one running controller; ``needed`` is set by its first key."""
+    """Runs one controller: turns informer events into work queue keys and reconciles them.
+
+    The ``needed`` event is set when the first key is queued, so that workers can start on demand.
+    """
 
     def __init__(
         self,

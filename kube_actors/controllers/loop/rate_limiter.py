@@ -17,7 +17,10 @@ _SWEEP_MIN = 64
 
 
 class KeyRateLimiter:
-    """Token buckets: each key gets ``burst`` reconciles at once, plus one per ``interval_s``."""
+    """Limits how often each work queue key is reconciled, with one token bucket per key.
+
+    A key may be reconciled ``burst`` times at once, and then once every ``interval_s`` seconds.
+    """
 
     def __init__(self, interval_s: float = INTERVAL_S, burst: int = BURST) -> None:
         self._interval_s = interval_s
@@ -34,7 +37,11 @@ class KeyRateLimiter:
         return 0.0 if full_s is None else max(0.0, full_s - self._slack_s - now_s)
 
     def spend(self, key: Key, now_s: float) -> None:
-        """Take a token. A timer-triggered reconcile on an empty bucket incurs no debt."""
+        """Take one token from the key's bucket for a reconcile that runs now.
+
+        A timer can trigger a reconcile while the bucket is empty; the bucket does not go below
+        zero.
+        """
         full_s = max(self._full_s.get(key, now_s), now_s)
         self._full_s[key] = min(full_s, now_s + self._slack_s) + self._interval_s
         if len(self._full_s) >= self._sweep_at:

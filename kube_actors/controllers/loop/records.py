@@ -20,9 +20,10 @@ from kube_actors.api.manifest import kept_json
 
 @frozen
 class Record:
-    """Identity of an object at one resource version.
+    """Base class for the compact form in which a controller caches an API object.
 
-    Equality ignores the resource version, so records differ only if a cached field does.
+    It holds the object's identity; subclasses add the fields that their controller reads. Equality
+    ignores the resource version, so two records differ only if a cached field does.
     """
 
     namespace: str
@@ -64,7 +65,7 @@ _revision = lru_cache(maxsize=256)(int)
 
 
 def identity(obj: Object) -> tuple[str, str, str, int]:
-    """Return the four fields every ``Record`` starts with."""
+    """Return an object's namespace, name, UID and resource version, to build its cache record."""
     meta = obj["metadata"]
     return (
         sys.intern(meta.get("namespace", "")),
@@ -122,7 +123,10 @@ def seconds(timestamp: str | None) -> float | None:
 
 
 def attribute_index(name: str) -> Callable[[Any], Iterable[str]]:
-    """Index by a string attribute; records whose attribute is "" are left out."""
+    """Return an informer index function that indexes cache records by the attribute ``name``.
+
+    Records in which that attribute is "" are left out.
+    """
 
     def values(record: Any) -> Iterable[str]:
         value = getattr(record, name)

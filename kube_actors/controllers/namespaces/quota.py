@@ -41,7 +41,11 @@ _QUOTAS = "resourcequotas"
 
 @frozen
 class QuotaRecord(Whole):
-    """A cached ResourceQuota; ``limited`` are the group resources it limits, ``terms`` its spec."""
+    """A cached ResourceQuota.
+
+    ``limited`` holds the group resources that it limits, and ``terms`` its spec as a string.
+    ``is_counted`` is true if its status has usage figures and the same hard limits as its spec.
+    """
 
     limited: frozenset[str]
     terms: str
@@ -50,14 +54,21 @@ class QuotaRecord(Whole):
 
 @frozen
 class Counted(Record):
-    """An object of any kind; ``uses`` changes whenever its quota usage does."""
+    """A cached object that counts against quotas.
+
+    ``uses`` is a string that changes whenever the object's quota usage does.
+    """
 
     uses: str
 
 
 @frozen
 class QuotaState:
-    """A quota and the live read for each resource; ``unknown`` if some are not served."""
+    """A ResourceQuota and the API requests that list or count each resource it limits.
+
+    ``unknown`` is true if some of those resources cannot be counted, such as ones that are not
+    served.
+    """
 
     quota: Object
     questions: dict[str, Question] = field(factory=dict)
@@ -91,7 +102,7 @@ def reconcile(state: QuotaState, round_: Round) -> tuple[Effect, ...]:
 
 
 def gather(view: View, key: Key) -> QuotaState | None:
-    """Return the quota and the live read needed for each limited resource."""
+    """Return a cached ResourceQuota with the API requests needed to recount its usage."""
     namespace, name = split_key(key)
     record: QuotaRecord | None = view.get(_QUOTAS, namespace, name)
     if record is None:

@@ -39,9 +39,10 @@ _NONE = "none"
 
 @frozen
 class NodeBlocks(Record):
-    """A cached Node; ``held`` has the bit prefixes of its pod CIDRs that overlap ``RANGE``.
+    """A cached Node with the pod CIDRs that it occupies in the allocator's address range.
 
-    It is ``(_NONE,)`` if the node has no pod CIDR.
+    ``held`` has the network prefix of each such CIDR as a string of bits. If the node has no pod
+    CIDR at all, it has only the marker ``_NONE``.
     """
 
     held: tuple[str, ...]
@@ -49,7 +50,11 @@ class NodeBlocks(Record):
 
 @frozen
 class Allocation:
-    """Nodes waiting for a CIDR, and a count of the nodes that hold a given bit prefix."""
+    """The input for assigning pod CIDRs: the nodes that have none yet, and what is taken.
+
+    ``holders`` is a function that counts the nodes that use a CIDR, given as a string of prefix
+    bits.
+    """
 
     waiting: Sequence[NodeBlocks]
     holders: Callable[[str], int]
@@ -72,10 +77,10 @@ def node_blocks(obj: Object) -> NodeBlocks:
 
 
 def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
-    """Assign CIDRs to a batch of waiting nodes; the resulting events trigger the next batch.
+    """Assign pod CIDRs to a batch of nodes; the resulting events trigger the next batch.
 
-    A CIDR stays reserved for its node while that waits: a write with a lost response may still
-    appear.
+    A CIDR chosen for a node stays reserved for it until the cache shows the node with a CIDR,
+    because a write whose response was lost may still take effect.
     """
     tried: dict[str, IPv4Network] = dict(round_.memory or ())
     given = {n.uid: b for n in state.waiting if (b := tried.get(n.uid)) and _is_free(state, b)}

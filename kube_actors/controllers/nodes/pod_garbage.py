@@ -48,7 +48,11 @@ class GarbagePod(Record):
 
 @frozen
 class GarbageState:
-    """The pods under one queue key: one node's, all unscheduled terminating, or all finished."""
+    """A group of pods that the pod garbage collector examines together.
+
+    ``heading`` is the work queue key that names the group: the pods of one node, all terminating
+    pods that were never scheduled, or all finished pods.
+    """
 
     heading: str
     pods: Sequence[GarbagePod]
@@ -71,7 +75,10 @@ def garbage_pod(obj: Object) -> GarbagePod:
 
 
 def headings(pod: GarbagePod) -> tuple[str, ...]:
-    """Return the queue keys under which a pod is indexed."""
+    """Return the work queue keys of the groups in which the garbage collector examines a pod.
+
+    The groups are the pods of one node, unscheduled terminating pods, and finished pods.
+    """
     found = [f"node/{pod.node}"] if pod.node else []
     if pod.deleting and not pod.node:
         found.append(UNBOUND)
@@ -81,7 +88,10 @@ def headings(pod: GarbagePod) -> tuple[str, ...]:
 
 
 def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
-    """Delete the garbage pods under one queue key."""
+    """Delete the pods of one group that are due for garbage collection.
+
+    A group is the pods of one node, all unscheduled terminating pods, or all finished pods.
+    """
     if state.heading == FINISHED:
         surplus = len(state.pods) - state.terminated_max
         oldest = sorted(state.pods, key=lambda pod: (pod.created_s, pod.namespace, pod.name))
@@ -162,7 +172,11 @@ def _node_keys(_view: View, old: NodeRecord | None, new: NodeRecord | None) -> t
 def pod_garbage_collector(
     terminated_max: int = TERMINATED_PODS_MAX, quarantine_s: float = NODE_QUARANTINE_S
 ) -> Controller[GarbageState]:
-    """Create the controller; ``terminated_max`` finished pods may stay."""
+    """Create the pod garbage collector.
+
+    It keeps at most ``terminated_max`` finished pods, and waits ``quarantine_s`` seconds before it
+    deletes the pods of a deleted node.
+    """
 
     def gather(view: View, key: str) -> GarbageState | None:
         pods = tuple(view.indexed("pods", "heading", key))

@@ -62,7 +62,11 @@ def wanted_taints(node: NodeRecord, *, evict: bool) -> list[tuple[str, str]]:
 def retainted(
     taints: Sequence[Mapping[str, Any]], wanted: Sequence[tuple[str, str]], timestamp: str
 ) -> list[dict[str, Any]] | None:
-    """Replace the condition taints with ``wanted``, keeping others; None if nothing changes."""
+    """Return a node's taints with those that reflect its conditions brought up to date.
+
+    ``wanted`` lists the (key, effect) of the condition taints that the node should have. Other
+    taints are kept. Returns None if nothing changes.
+    """
     kept = [
         dict(taint)
         for taint in taints

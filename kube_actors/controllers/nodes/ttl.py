@@ -45,7 +45,7 @@ class NodeTtl(Record):
 
 @frozen
 class Outdated:
-    """The ``ttl`` for the current cluster size, and the nodes annotated with a different one."""
+    """The nodes whose TTL annotation must change, and the value that suits the cluster's size."""
 
     ttl: str
     nodes: Sequence[NodeTtl]

@@ -58,9 +58,11 @@ class ZoneNode(Record):
 
 @frozen
 class Zone:
-    """A zone's healthy node count, its unhealthy nodes, and whether any zone has a healthy node.
+    """The health of one zone's nodes, which decides how fast its failed nodes are evicted.
 
-    ``waiting`` nodes have no NoExecute taint yet; ``emptied`` ones do.
+    ``well`` counts its healthy nodes. ``waiting`` lists the failed nodes that have no NoExecute
+    taint yet, and ``emptied`` those that have one. ``well_anywhere`` is true if any zone has a
+    healthy node.
     """
 
     well: int
@@ -86,7 +88,10 @@ def zone_node(obj: Object) -> ZoneNode:
 
 
 def pace_s(well: int, lost: int) -> float | None:
-    """Return the seconds between node evictions in a zone; None if eviction is suspended."""
+    """Return the seconds between node evictions in a zone; None if eviction is suspended.
+
+    ``well`` and ``lost`` are the numbers of healthy and failed nodes in the zone.
+    """
     if well == 0 or lost < LOST_MIN or lost / (well + lost) < LOST_SHARE:
         return EVICTION_S
     return SLOW_EVICTION_S if well + lost > LARGE_ZONE_NODES else None

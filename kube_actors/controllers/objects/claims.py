@@ -33,10 +33,12 @@ def claim(
     *,
     finalizer: str = "",
 ) -> tuple[Effect, ...]:
-    """Return effects that adopt matching orphans and release objects that no longer match.
+    """Return the patches that adopt matching orphans and release objects that no longer match.
 
-    ``owned`` and ``orphans`` are ``Claimable`` records of ``kind``; without a selector nothing is
-    claimed. If any effects are returned, recount the owned objects once the cache shows them.
+    ``owned`` are the cached objects of ``kind`` that ``owner`` controls, and ``orphans`` those
+    without a controller. Before adopting, this returns a request to read the owner from the API
+    server. Without a selector it returns nothing. If anything is returned, the caller should
+    recount its objects only once the cache shows the changes.
     """
     if selector is None:
         return ()
@@ -89,7 +91,10 @@ def adoption(kind: str, record: Record, owner: Reference, *, finalizer: str = ""
 
 
 def release(kind: str, record: Record, owner_uid: str, *, finalizer: str = "") -> Patch:
-    """Return a patch that removes the owner reference to ``owner_uid``, and ``finalizer``."""
+    """Return a patch that removes an object's owner reference to ``owner_uid``.
+
+    The patch also removes the given finalizer, if any.
+    """
     more = {"$deleteFromPrimitiveList/finalizers": [finalizer]} if finalizer else {}
     return _owners_patch(kind, record, {"$patch": "delete", "uid": owner_uid}, more)
 

@@ -44,7 +44,10 @@ def claimant(obj: Object) -> Claimant:
 
 
 def orphan_in(record: Any) -> tuple[str, ...]:
-    """Index active pods without a controller by their namespace."""
+    """Index function that lists an active pod without a controller under its namespace.
+
+    Workloads use this index to find pods that they could adopt.
+    """
     return () if record.owner_uid or not record.active else (record.namespace,)
 
 
@@ -58,7 +61,11 @@ def workload(view: View, kind: str, key: Key) -> Object | None:
 
 
 def owner_keys(kind: str) -> WakeUp:
-    """Return a handler that enqueues a changed object's current and previous ``kind`` owner."""
+    """Return an event handler that maps a changed object to its controller's work queue key.
+
+    ``kind`` is the kind of the controlling workload. If the controller changed, the handler returns
+    the keys of both the old and the new one.
+    """
 
     def keys(view: View, old: Any, new: Any) -> list[Key]:
         if old == new:

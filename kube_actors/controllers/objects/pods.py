@@ -95,7 +95,11 @@ def availability_wait(
 
 
 def patch_pod_status(pod: Record, status: Mapping[str, Any]) -> Patch:
-    """Return a pod status patch with only a UID precondition, as the kubelet also writes it."""
+    """Return a patch for a pod's status.
+
+    Its only precondition is the UID. The resource version is left out because the kubelet writes
+    the same status.
+    """
     body = {"metadata": {"uid": pod.uid}, "status": status}
     return Patch(
         "Pod",

@@ -28,7 +28,10 @@ def _place(namespace: str, key: str, value: str) -> str:
 
 
 def labelled(record: Any) -> tuple[str, ...]:
-    """Return a record's index keys: its namespace, and one key per indexed label."""
+    """Return the index keys under which label selectors can find a cached object.
+
+    There is one for its namespace and one for each label, except labels that controllers generate.
+    """
     space, labels = record.namespace, record.labels.items()
     return (space, *(_place(space, *label) for label in labels if label[0] not in _NO_PLACES))
 
@@ -43,7 +46,11 @@ def asked_exactly(selector: LabelSelector) -> dict[str, str]:
 
 
 def selecting(namespace: str, asked: Mapping[str, str]) -> tuple[str, ...]:
-    """Return a selector's index key: its first required label, else its namespace."""
+    """Return the index key under which an object with a label selector is stored.
+
+    ``asked`` holds the labels that the selector requires. The key is made from the first of them
+    that is indexed; if there is none, it is the namespace.
+    """
     for key in sorted(asked):
         if key not in _NO_PLACES:
             return (_place(namespace, key, asked[key]),)
@@ -58,7 +65,11 @@ def selectors_for(view: View, kind: str, index: str, record: Any) -> list[Any]:
 def chosen_from(
     view: View, kind: str, index: str, namespace: str, asked: Mapping[str, str]
 ) -> Sequence[Any]:
-    """Return a small superset of the objects of ``kind`` that have the required labels."""
+    """Use the label index to find the cached objects that may match a selector.
+
+    ``asked`` holds the labels that the selector requires. The result is a small superset of the
+    matches, so the caller must still apply the selector.
+    """
     places = [_place(namespace, *label) for label in asked.items() if label[0] not in _NO_PLACES]
     best = min(places, key=lambda place: view.count(kind, index, place), default=namespace)
     return view.indexed(kind, index, best)

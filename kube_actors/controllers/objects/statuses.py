@@ -34,7 +34,8 @@ def status_patch(
 ) -> tuple[Patch, ...]:
     """Return a patch that changes a status from ``old`` to ``new``, or () if they are equal.
 
-    A new field that is 0, False or empty does not trigger a write, but is included in one.
+    A newly added field that is 0, False or empty does not count as a change. It is still included
+    if something else changed.
     """
     changes: dict[str, Any] = {}
     for member in sorted({*old, *new}):

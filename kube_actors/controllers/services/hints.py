@@ -35,7 +35,11 @@ def node_zone(obj: Object) -> NodeZone:
 
 
 def give_hints(distribution: str, endpoints: Sequence[Object], nodes: Iterable[NodeZone]) -> None:
-    """Add topology hints to one family's ready endpoints; ``AUTO`` weighs zones by node CPU."""
+    """Add topology hints, in place, to a Service's ready endpoints of one IP family.
+
+    ``distribution`` is the Service's traffic distribution. With "Auto", endpoints are assigned to
+    zones in proportion to the CPU of each zone's nodes.
+    """
     ready = [each for each in endpoints if each["conditions"]["ready"]] if distribution else []
     zones = [each.get("zone", "") for each in ready]
     for each, zone in zip(

@@ -47,7 +47,10 @@ ADDRESSES_MAX = 1000
 
 @frozen
 class MirroredEndpoints(Record):
-    """An Endpoints object; ``subsets`` is its list as JSON, empty if it is not to be mirrored."""
+    """A cached Endpoints object that may be mirrored into EndpointSlices.
+
+    ``subsets`` holds its subsets as JSON; the list is empty if the object must not be mirrored.
+    """
 
     labels: Mapping[str, str]
     subsets: bytes

@@ -35,7 +35,7 @@ _HELD = (
 
 @frozen
 class Block(Record):
-    """A ServiceCIDR."""
+    """A cached ServiceCIDR with its parsed IP ranges."""
 
     networks: tuple[IPv4Network | IPv6Network, ...]
     finalizers: tuple[str, ...]

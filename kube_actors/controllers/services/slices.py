@@ -32,7 +32,11 @@ MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 
 @frozen
 class SliceRecord(Record):
-    """A slice; ``endpoints`` is its list as JSON, ``group`` its family and ports."""
+    """A cached EndpointSlice.
+
+    ``endpoints`` holds its endpoints as JSON. ``group`` is a string key made of its IP family and
+    ports.
+    """
 
     service: str
     labels: Mapping[str, str]
@@ -51,13 +55,16 @@ class Group:
 
     @property
     def key(self) -> str:
-        """The group's key, equal to ``SliceRecord.group`` of its slices."""
+        """A string made of the IP family and ports, used to find the slices for these endpoints."""
         return group_key(self.family, self.ports)
 
 
 @frozen
 class Publisher:
-    """The owner, labels and annotations of a set of slices; None leaves annotations unchanged."""
+    """The owner, labels and annotations to give the EndpointSlices of one Service.
+
+    If ``annotations`` is None, the slices keep the annotations they have.
+    """
 
     owner: Reference
     labels: Mapping[str, str]
@@ -74,7 +81,10 @@ def group_key(family: str, ports: Any) -> str:
 
 
 def slice_watch(manager: str) -> Watch:
-    """Return an EndpointSlice watch that indexes ``manager``'s slices by Service."""
+    """Return an EndpointSlice watch that indexes slices by their Service.
+
+    Only slices whose managed-by label equals ``manager`` are indexed.
+    """
 
     def record(obj: Object) -> SliceRecord:
         labels = obj["metadata"].get("labels") or {}
@@ -105,7 +115,11 @@ def _service(record: SliceRecord) -> tuple[str, ...]:
 def publish(
     publisher: Publisher, groups: Iterable[Group], existing: Sequence[SliceRecord]
 ) -> tuple[Create | Patch | Delete, ...]:
-    """Return the writes that make the slices match ``groups``, deleting all other slices."""
+    """Return the creates, patches and deletes that bring a Service's EndpointSlices up to date.
+
+    ``groups`` are the desired endpoints, grouped by IP family and ports. Existing slices that
+    belong to none of the groups are deleted.
+    """
     by_group: dict[str, list[SliceRecord]] = {}
     for slice_ in sorted(existing, key=lambda slice_: slice_.name):
         by_group.setdefault(slice_.group, []).append(slice_)

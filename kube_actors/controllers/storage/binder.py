@@ -55,7 +55,11 @@ CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "stora
 
 @frozen
 class ClaimState:
-    """A claim, the volume it names or else the matching volumes, and its storage class."""
+    """The input for binding one PVC: the claim, its candidate volumes and its storage class.
+
+    ``named`` is the volume in the claim's ``volumeName``. If the claim names none, ``suiting``
+    lists the volumes that match it.
+    """
 
     claim: ClaimRecord
     named: VolumeRecord | None

@@ -1,8 +1,8 @@
-"""PersistentVolume phases and reclaim policy. Pure.
+"""Computes a PersistentVolume's phase and applies its reclaim policy once its claim is gone.
 
-Only volumes from the built-in provisioner are deleted here; others are left to their provisioner.
-If nothing can apply the policy, the volume becomes Failed. Source: ``syncVolume`` in
-``pkg/controller/volume/persistentvolume``.
+The functions are pure. Only volumes from the built-in provisioner are deleted here; others are left
+to their provisioner. If nothing can apply the policy, the volume becomes Failed. Source:
+``syncVolume`` in ``pkg/controller/volume/persistentvolume``.
 """
 
 from attrs import frozen

@@ -45,8 +45,9 @@ class ClaimRecord(Record):
 class VolumeRecord(Record):
     """A cached PersistentVolume; ``policy`` is its reclaim policy.
 
-    ``provisioner`` created the volume and deletes it. ``chosen`` means that this controller bound
-    it, as opposed to its creator pre-binding it.
+    ``provisioner`` names the provisioner that created the volume and is responsible for deleting
+    it. ``chosen`` is true if this controller bound the volume, and false if its creator pre-bound
+    it.
     """
 
     volume: Volume

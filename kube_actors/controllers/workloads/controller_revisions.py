@@ -74,10 +74,11 @@ def revision_name(workload: Object, known: Sequence[TemplateRevision]) -> str:
 def record_template(
     workload: Object, known: Sequence[TemplateRevision], *, hash_label: str = HASH_LABEL
 ) -> tuple[Effect, ...]:
-    """Ensure that the current template has a ControllerRevision with the highest number.
+    """Return the write that makes a workload's pod template its latest ControllerRevision.
 
-    ``hash_label`` is the revision's label for its hash. The workload's annotations are copied, so
-    that ``kubectl rollout history`` shows the change cause.
+    ``known`` are its existing revisions. ``hash_label`` is the key of the label that holds a
+    revision's hash. The workload's annotations are copied, so that ``kubectl rollout history``
+    shows the change cause.
     """
     owner, template = reference_to(workload), workload["spec"]["template"]
     digest = template_digest(template)

@@ -52,7 +52,11 @@ MISSED_MAX = 100
 
 @frozen
 class CronChild(Record):
-    """A CronJob's Job. ``ended`` is "", Complete or Failed; ``scheduled`` is False if manual."""
+    """A cached Job of a CronJob.
+
+    ``ended`` is "Complete" or "Failed", or "" while the Job runs. ``scheduled`` is false if the Job
+    was created manually.
+    """
 
     owner_uid: str
     ended: str

@@ -124,9 +124,10 @@ def budget_record(obj: Object) -> BudgetRecord:
 
 
 def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:
-    """Return how many pods there should be and how many of them must be healthy.
+    """Return how many pods a PodDisruptionBudget expects and how many of them must be healthy.
 
-    Raises Uncountable if a pod's controller has no scale, and Unanswered while reads are pending.
+    Raises Uncountable if a pod's controller has no scale, and Unanswered if the reconcile loop must
+    read from the API server first.
     """
     spec = state.budget.get("spec") or {}
     unavailable, least = spec.get("maxUnavailable"), spec.get("minAvailable")

@@ -50,7 +50,10 @@ class Daemons:
         return pod.available(self.spec.get("minReadySeconds", 0), self.now_s)
 
     def most(self, member: str) -> int:
-        """Resolve ``maxSurge`` or ``maxUnavailable``; both round up."""
+        """Return the rolling update limit named by ``member`` as a number of pods.
+
+        ``member`` is "maxSurge" or "maxUnavailable". Percentages are rounded up for both.
+        """
         rolling = (self.spec.get("updateStrategy") or {}).get("rollingUpdate") or {}
         default = 1 if member == "maxUnavailable" else 0
         return scaled_value(rolling.get(member, default), len(self.places.wanted), round_up=True)
@@ -63,7 +66,10 @@ class Daemons:
 
 
 def changes(daemons: Daemons, round_: Round) -> Changes:
-    """Compute the pods to create and delete; a rolling update waits for other deletions."""
+    """Decide which of a DaemonSet's pods to delete and which nodes need a new one.
+
+    A rolling update advances only when no failed or surplus pods have to be deleted.
+    """
     failed = [
         pod
         for pods in daemons.by_node.values()

@@ -81,7 +81,7 @@ class RevisionRecord(Record):
 
     @property
     def size(self) -> Size:
-        """The ReplicaSet's counts as a ``Size``, for the rollout calculations."""
+        """The ReplicaSet's desired and available replica counts, for the rollout calculations."""
         # The status may still count pods that are being scaled down. Treating them as available
         # would let the rollout remove too many others.
         return Size(

@@ -44,7 +44,11 @@ class Strategy:
 
 
 def strategy_of(spec: dict[str, Any]) -> Strategy:
-    """Parse a Deployment's strategy; surge rounds up, unavailable down, and never both to 0."""
+    """Parse a Deployment's strategy, resolving percentages to pod counts.
+
+    ``maxSurge`` rounds up and ``maxUnavailable`` down. If both come to 0, one pod may be
+    unavailable.
+    """
     replicas = spec.get("replicas", 1)
     strategy = spec.get("strategy") or {}
     if strategy.get("type", "RollingUpdate") != "RollingUpdate":
@@ -104,9 +108,10 @@ def scale_down_old(strategy: Strategy, new: Size, old: Sequence[Size]) -> dict[s
 
 
 def proportional(strategy: Strategy, active: Sequence[Size], reported: int) -> dict[str, int]:
-    """Distribute a replica change over the active ReplicaSets in proportion to their sizes.
+    """Return each active ReplicaSet's new size after its Deployment was scaled.
 
-    ``reported`` (``status.replicas``) is used as the previous total for a set that records none.
+    The change is distributed in proportion to their sizes. ``reported`` is the Deployment's
+    ``status.replicas``; it stands in for the previous total if a ReplicaSet has not recorded one.
     """
     allowed = strategy.total_max if strategy.replicas > 0 else 0
     to_add = allowed - total(active)

@@ -209,7 +209,10 @@ def recheck_after_s(deployment: Object, status: dict[str, Any], round_: Round) -
 
 
 def paused_condition(deployment: Object, round_: Round) -> Condition | None:
-    """Return the condition that says paused or resumed, None when nothing changed."""
+    """Return the Progressing condition to set if the Deployment was just paused or resumed.
+
+    Returns None if the condition needs no change.
+    """
     if not has_deadline(deployment):
         return None
     current = find_condition((deployment.get("status") or {}).get("conditions"), "Progressing")

@@ -26,7 +26,10 @@ def job_backoff_s(state: JobState, pods: Sequence[JobPod], now_s: float) -> floa
 
 
 def index_backoff_s(last: JobPod | None, now_s: float) -> float:
-    """Return the remaining backoff of a completion index whose ``last`` pod failed."""
+    """Return the seconds left before an index of an Indexed Job may be retried.
+
+    ``last`` is the most recent failed pod of that index, or None if there is none.
+    """
     if last is None:
         return 0.0
     return _left_s(last.failures + last.ignored + 1, last.ended_s, now_s)

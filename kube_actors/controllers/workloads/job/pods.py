@@ -34,7 +34,7 @@ _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 
 @frozen
 class Growth:
-    """The pod creates to send now, and the delay until those in backoff are due."""
+    """The pods to create for a Job now, and the seconds until a backoff allows more."""
 
     creates: tuple[Effect, ...] = ()
     wait_s: float | None = None
@@ -73,7 +73,7 @@ def _wanted(state: JobState, now: Count) -> int:
 
 
 def growth(state: JobState, now: Count, round_: Round) -> Growth:
-    """Return the creates for a Job's missing pods, respecting the failure backoff."""
+    """Return the requests that create a Job's missing pods, and any backoff left to wait."""
     missing = _wanted(state, now) - len(now.active)
     if state.waits_for_the_end:
         missing -= now.terminating

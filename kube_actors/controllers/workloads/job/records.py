@@ -34,7 +34,11 @@ CONTROLLER = "kubernetes.io/job-controller"
 
 @frozen
 class JobRecord(Whole):
-    """A cached Job; ``manual_in`` is its namespace if it has ``manualSelector``, else ""."""
+    """A cached Job.
+
+    ``manual_in`` is its namespace if it sets ``manualSelector``, else "". It is indexed to find the
+    Jobs that might adopt an orphaned pod.
+    """
 
     manual_in: str
 

@@ -18,9 +18,10 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 @frozen
 class PodChanges:
-    """Pod changes of one reconcile: ``removed`` are deleted, ``settled`` lose their finalizer.
+    """The changes that one reconcile of a Job makes to its existing pods.
 
-    ``failures`` are the ``settled`` pods that are newly counted as failed.
+    ``removed`` lists the pods to delete, and ``settled`` those whose tracking finalizer is removed.
+    ``failures`` lists the ones among the latter that are newly counted as failed.
     """
 
     removed: tuple[JobPod, ...] = ()

@@ -48,7 +48,10 @@ class KnownJob(Record):
 
 
 def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, ...]:
-    """Remove the tracking finalizer from pods; with ``as_seen``, only if they are unchanged."""
+    """Return the patches that remove the Job tracking finalizer from pods.
+
+    If ``as_seen`` is true, a patch applies only if its pod has not changed since it was cached.
+    """
     body = {"$deleteFromPrimitiveList/finalizers": [TRACKING]}
     patches = tuple(
         Patch(

@@ -39,7 +39,11 @@ class StatefulState:
 
 @frozen
 class Plan:
-    """A StatefulSet's desired ordinals, ``range(first, end)``, and their revisions."""
+    """The desired state of a StatefulSet: which ordinals should exist, and at which revision.
+
+    The ordinals are ``range(first, end)``. ``current`` and ``update`` are the names of its current
+    and update ControllerRevisions.
+    """
 
     owner: Reference
     spec: Mapping[str, Any]
@@ -99,7 +103,8 @@ def make_plan(state: StatefulState, owner: Reference, now_s: float) -> Plan:
 def revision_of(pod: PodRecord) -> str:
     """Return the name of the ControllerRevision that a pod was made from.
 
-    The label holds that name, ``<set>-<hash>``; in data format version 1 it holds only the hash.
+    The pod's ``controller-revision-hash`` label holds that name, ``<set>-<hash>``. In pods stored
+    in version 1 of this library's data format, the label holds only the hash.
     """
     label = pod.labels.get(HASH_LABEL, "")
     return label if "-" in label or not label else f"{pod.name.rpartition('-')[0]}-{label}"
