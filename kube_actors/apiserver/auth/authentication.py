@@ -54,9 +54,10 @@ class Tokens:
     ) -> Verified | None:
         """Return the token's user and audiences, or None if it is invalid.
 
-        ``wanted`` are the audiences to accept, by default the API's. If we signed the token but its
-        account or pod is not cached, it is checked again after ``catch_up``: this cache may lag
-        behind the issuer's.
+        ``wanted`` are the audiences to accept, by default the API's. A token that we signed may
+        name an account or pod that this cache has not seen yet, since it may lag behind the
+        issuer's. Such a token is checked again after awaiting ``catch_up``, which brings the cache
+        up to date.
         """
         own = audiences(self.config)
         claims = self._claims(token, now_s, wanted or own)
@@ -121,7 +122,11 @@ async def authenticate(
     now_s: float,
     catch_up: Callable[[], Awaitable[object]],
 ) -> User:
-    """Return the user; raises ``StatusError`` 401. ``catch_up`` as in ``Tokens.verify``."""
+    """Return the user that a request's credentials identify; raises ``StatusError`` 401.
+
+    ``catch_up`` waits until the watch cache is current. It is called before a token is rejected
+    because its service account or pod is missing.
+    """
     if credentials.bearer is not None:
         verified = await tokens.verify(credentials.bearer, now_s, catch_up)
         if verified is None:

@@ -110,7 +110,10 @@ class Authorizer:
             raise forbidden(user, asked)
 
     def reason(self, user: User, asked: Attributes) -> str:
-        """Return Kubernetes' message naming the allowing binding; "" for ``system:masters``."""
+        """Return Kubernetes' message that names the binding which allows a request.
+
+        It is "" for ``system:masters``, and if no binding does.
+        """
         if "system:masters" in user.groups:
             return ""
         bound = self._bound_to(user)

@@ -43,7 +43,7 @@ class _Held:
         return found | bits.get(f"*/{subresource}", 0) if slash and field == "resources" else found
 
     def covers(self, atom: Object) -> bool:
-        """Check whether a single rule allows all fields of an atom."""
+        """Check whether some rule allows ``atom``, a PolicyRule that grants a single permission."""
         found = -1
         for field, (word,) in atom.items():
             if (bits := self._known.get((field, word))) is None:
@@ -55,16 +55,20 @@ class _Held:
 
 
 def uncovered(held: Iterable[Object], wanted: Iterable[Object]) -> list[Object]:
-    """Return the atoms (single permissions) of ``wanted`` that no ``held`` rule allows, in order.
+    """Return the permissions that the rules ``wanted`` grant and the rules ``held`` lack, in order.
 
-    The cost is linear in the number of atoms, so check untrusted rules with ``count_atoms`` first.
+    Each is a PolicyRule with a single permission. The cost is linear in the number of permissions,
+    so check untrusted rules with ``count_atoms`` first.
     """
     owned = _Held(held)
     return [atom for rule in wanted for atom in atoms(rule) if not owned.covers(atom)]
 
 
 def count_atoms(rules: Iterable[Object]) -> int:
-    """Count the rules' atoms without building them; a kilobyte of rules can expand to millions."""
+    """Count the single permissions that RBAC rules grant, without listing them.
+
+    A kilobyte of rules can expand to millions.
+    """
     count = 0
     for rule in rules:
         groups, resources, urls, names, verbs = (len(rule.get(field) or ()) for _, field in _SHOWN)
@@ -97,8 +101,8 @@ def url_matches(pattern: str, url: str) -> bool:
 def described(missing: Iterable[Object]) -> str:
     """Format missing permissions as in Kubernetes' escalation error: sorted, one per line.
 
-    Atoms with the same group, resource and name share a line that lists all their verbs. A very
-    long list is truncated.
+    Permissions with the same group, resource and name share a line that lists all their verbs. A
+    very long list is truncated.
     """
     verbs: dict[tuple[str, ...], list[str]] = {}
     lines = set()

@@ -51,7 +51,10 @@ class KeyPair:
 
 
 def create_key(entropy: Entropy) -> ec.EllipticCurvePrivateKey:
-    """Return a P-256 key; 40 bytes of entropy make the modulo's bias negligible."""
+    """Return a new P-256 private key, made from the random bytes that ``entropy`` supplies.
+
+    It takes 40 bytes, so that reducing them modulo the group order has negligible bias.
+    """
     number = int.from_bytes(entropy(40)) % (_P256_ORDER - 1) + 1
     return ec.derive_private_key(number, ec.SECP256R1())
 
@@ -65,7 +68,10 @@ def load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
 
 
 def encode_key(key: ec.EllipticCurvePrivateKey) -> bytes:
-    """Encode a private key as unencrypted SEC 1 PEM; fabric8 assumes any PKCS #8 key is RSA."""
+    """Encode a private key as unencrypted SEC 1 PEM.
+
+    PKCS #8 is avoided because the fabric8 Java client assumes that any such key is RSA.
+    """
     return key.private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.TraditionalOpenSSL,

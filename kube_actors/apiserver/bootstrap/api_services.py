@@ -182,9 +182,10 @@ async def _tell(server: Server, name: str, found: dict[str, Found | None]) -> No
 
 
 async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found | None]:
-    """Return the conditions to set or remove.
+    """Return an APIService's status conditions by type; None means that one is to be removed.
 
-    Without endpoints, ``Simulated`` is left unchanged, so that the pods' namespace can be deleted.
+    If its Service has no endpoints, the condition ``Simulated`` is left unchanged, so that the
+    namespace of its simulated pods can be deleted.
     """
     if remote is None:
         return {"Available": _LOCAL, SIMULATED: None}

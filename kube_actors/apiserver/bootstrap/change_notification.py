@@ -6,7 +6,10 @@ from kube_actors.apiserver.cache import Change, ResourceCache
 
 
 class ChangeNotifier:
-    """Sets ``event`` on every change in the given caches; the waiter replaces it to wait again."""
+    """Wakes a reconciler by setting ``event`` whenever an object in the given caches changes.
+
+    To wait again, the reconciler assigns a new event.
+    """
 
     def __init__(self, *caches: ResourceCache) -> None:
         self.event = anyio.Event()

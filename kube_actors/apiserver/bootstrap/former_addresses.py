@@ -1,4 +1,4 @@
-"""Rewrites of stored objects that carry another cluster's addresses. Pure.
+"""Rewrite objects whose IP addresses come from the cluster that wrote the store before. Pure.
 
 Each function returns the object as it should be stored, or None to leave it. Applied to its own
 result, it returns None.
@@ -23,9 +23,10 @@ _STATIC = 16
 
 @frozen
 class Move:
-    """A move between IP ranges: the ``former`` Service CIDR and this cluster's ``ranges``.
+    """The IP ranges involved when stored objects move from a former cluster to this one.
 
-    ``added`` are the ranges of user-created ServiceCIDRs; ``pod_cidrs`` are the nodes' new CIDRs.
+    ``former`` is the former cluster's Service CIDR, and ``ranges`` are this cluster's. ``added``
+    are the ranges of user-created ServiceCIDRs. ``pod_cidrs`` are the nodes' new pod CIDRs.
     """
 
     former: str
@@ -84,7 +85,7 @@ def cluster_ips(service: Object) -> list[str]:
 
 
 def _same_offset(ip: str, cidr: str) -> str:
-    """Return the address in ``cidr`` at ``ip``'s offset in its /16; "" if out of range."""
+    """Return the address that has the same offset in ``cidr`` as ``ip`` has in its /16, or ""."""
     network, offset = ip_network(cidr), int(ip_network(ip)[0]) & 0xFFFF
     return str(network[offset]) if 0 < offset < network.num_addresses - 1 else ""
 
@@ -101,7 +102,10 @@ def _new_ip(ip: str, cidr: str, taken: Container[str]) -> str:
 
 
 def moved_service(service: Object, move: Move, taken: Container[str]) -> Object | None:
-    """Give a Service cluster IPs in the new ranges, avoiding ``taken``; raises ValueError."""
+    """Return the Service with cluster IPs from this cluster's ranges, or None if nothing changes.
+
+    ``taken`` are the IPs already in use. Raises ValueError if no IP is left.
+    """
     spec, old = dict(service["spec"]), cluster_ips(service)
     if old or spec.get("selector"):
         asked = spec.get("ipFamilies") or []

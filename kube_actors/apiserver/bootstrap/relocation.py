@@ -1,9 +1,9 @@
 """Move a store written by another cluster to this cluster's IP ranges before serving.
 
 A snapshot, a copied data directory or a reused etcd holds the addresses of the cluster that wrote
-it, which may still be listening on them. The ServiceCIDR ``kubernetes`` is the marker: it is
-annotated first and rewritten last, and guards every write in between. So several apiservers can do
-this concurrently, and the next one resumes an interrupted run.
+it, which may still be listening on them. The ServiceCIDR ``kubernetes`` records the progress: it is
+annotated first and rewritten last, and every write in between is conditional on its revision. So
+several apiservers can do this concurrently, and the next one resumes an interrupted run.
 """
 
 import logging

@@ -1,4 +1,7 @@
-"""One committed change of one object, encoded at most once per form and shared by watchers."""
+"""A committed change of one object, and its watch events.
+
+An event is encoded at most once per output format, and shared by all watchers.
+"""
 
 from collections.abc import Awaitable, Callable, Iterable
 from typing import ClassVar
@@ -17,10 +20,12 @@ INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 @attrs.frozen
 class Form:
-    """A watcher's output format: ``encode`` makes JSON of a value at a revision.
+    """The format in which a watcher receives objects, such as a certain API version or a Table.
 
-    Forms with the same ``name`` encode alike, so they share bytes. ``bookmark`` encodes bookmarks,
-    if these differ. ``prepare``, if set, is awaited with all values that are about to be encoded.
+    ``encode`` turns an object's stored bytes and revision into JSON. Formats with the same ``name``
+    give the same bytes, so watchers share them. ``bookmark`` is the encoder for bookmarks, if they
+    need their own. ``prepare``, if set, is first awaited with all values that are about to be
+    encoded.
     """
 
     name: str

@@ -113,7 +113,11 @@ _recent: list[Entry | None] = [None] * 1024
 
 
 def shared_entry(kind: errors.Named, namespace: str, name: str, kv: KeyValue) -> Entry:
-    """Return an entry for ``kv``, reusing a recent one from another master in this process."""
+    """Return the cache entry for a key-value pair from the store.
+
+    To save memory, masters in one process share entries: one that another master has just made is
+    reused.
+    """
     revision = kv.mod_revision
     known = _recent[at := revision % len(_recent)]
     if known and known.revision == revision and _SAID(known) == (kv.key, kv.value, kind):

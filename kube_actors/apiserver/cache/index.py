@@ -11,7 +11,10 @@ from kube_actors.apiserver.cache.selection import LOOKED_INTO
 
 
 class Index:
-    """A lazy index of a resource's ``entries``; ``value_of`` returns None to leave one out."""
+    """An index of a resource's cached objects by one label or field, updated when it is queried.
+
+    ``value_of`` returns the value under which to file an object, or None to leave it out.
+    """
 
     def __init__(
         self, entries: Mapping[bytes, Entry], value_of: Callable[[Entry], str | None]
@@ -32,7 +35,11 @@ class Index:
             self._unfiled[after.key] = None
 
     def candidates(self, values: Iterable[str], fewer_than: int) -> list[Entry] | None:
-        """Return entries that may have one of ``values``, in key order; None if too many."""
+        """Return the objects that may have one of ``values``, in key order.
+
+        Objects that are not indexed yet are included. Return None unless their number is below
+        ``fewer_than``.
+        """
         for _ in range(min(LOOKED_INTO, len(self._unfiled))):
             key, _none = self._unfiled.popitem()
             if (value := self._value_of(self._entries[key])) is not None:

@@ -94,7 +94,11 @@ class ResourceCache:
         return int(self._entries.bisect_left(prefix_end(start)) - self._entries.bisect_left(start))
 
     def within(self, selection: Selection) -> list[Entry]:
-        """Return a selection's candidates in key order; ``choose`` applies the selectors."""
+        """Return the objects that a list or watch with this filter may include, in key order.
+
+        The result is narrowed by name, namespace and indexes only; the caller must still apply the
+        selectors, for example with ``choose``.
+        """
         by, namespace, value = selection.bucket()
         if by == "name" and (namespace or not getattr(self.kind, "namespaced", True)):
             entry = self.get(namespace, value)
@@ -217,10 +221,11 @@ class ResourceCache:
         initial_end: Bookmark | None = None,
         then: "ResourceCache | None" = None,
     ) -> Watcher:
-        """Open a watch: from the present state (``since`` None) or after a revision.
+        """Open a watch that sends the current objects, or the changes after the revision ``since``.
 
-        Raises ``StatusError`` 410. ``initial_end`` is sent after the initial events. If ``then`` is
-        given, it is the state at ``since`` and supplies the initial events.
+        To send an earlier state first, pass the cache as it was at that revision as ``then``. The
+        bookmark ``initial_end`` is sent after the initial objects. Raises ``StatusError`` 410 if
+        the revision is too old.
         """
         changes = self.since(since) if since is not None else []
         late = None

@@ -22,7 +22,8 @@ LOOKED_INTO = 256
 class Selection:
     """The filter of a list or a watch; "" for ``namespace`` or ``name`` matches any.
 
-    ``read`` returns an object's fields if they differ from the stored ones.
+    ``read`` is an optional function that returns an object's fields for the field selector. It is
+    needed if they differ from those of the stored version.
     """
 
     namespace: str = ""
@@ -41,7 +42,10 @@ class Selection:
         return Selection(self.namespace, self.name, self.labels)
 
     def kind_of(self, change: Change) -> str | None:
-        """Return the event type of a change to a covered object, or None if it is filtered out."""
+        """Return the event type with which a watch sees a change, or None if its selectors hide it.
+
+        The object's namespace and name must already be known to match.
+        """
         if self.everything:
             return change.kind
         was = change.before is not None and self.matches(change.before)
@@ -50,7 +54,11 @@ class Selection:
         return DELETED if was else None
 
     def bucket(self) -> Bucket:
-        """Return the narrowest dispatch bucket that fits: by name, node, namespace or all."""
+        """Return the key under which watches with this filter are registered.
+
+        A change is offered only to watches under its keys. The key is the narrowest that fits: an
+        object's name, a node, a namespace, or everything.
+        """
         name = self.name or self.fields.required("metadata.name") or ""
         namespace = self.namespace or self.fields.required("metadata.namespace") or ""
         if name:
@@ -87,7 +95,10 @@ class Selection:
 
 
 async def choose(entries: Sequence[Entry], selection: Selection) -> list[Entry]:
-    """Filter the result of ``ResourceCache.within``, yielding to the event loop in between."""
+    """Return the cache entries that match a filter, yielding to the event loop now and then.
+
+    ``entries`` must come from ``ResourceCache.within``, which has applied the namespace.
+    """
     if selection.everything and not selection.name:
         return list(entries)
     found: list[Entry] = []

@@ -12,7 +12,10 @@ AT_ONCE = 48
 
 
 class WakeQueue:
-    """The wake-up queue. Each watcher waits on its own ``WaitQueue``, then wakes the next."""
+    """Wakes watchers that have new events in FIFO order, only a few at a time.
+
+    Each watcher sleeps on a ``WaitQueue`` of its own. Once it runs, it wakes the next in line.
+    """
 
     def __init__(self) -> None:
         self._asleep: set[WaitQueue] = set()

@@ -84,13 +84,16 @@ class WatchCache:
             self._refilled.set()
 
     async def wait_refilled(self) -> None:
-        """Wait for a relist that no earlier call has reported; the initial list does not count."""
+        """Wait until the cache has been relisted from the store; the initial list does not count.
+
+        Return at once if that has happened since the previous call.
+        """
         assert self._refilled is not None
         await self._refilled.wait()
         self._refilled = anyio.Event()
 
     def apply(self, watched: Watched) -> None:
-        """Apply whole revisions, offer them to watchers, then wake the waiters."""
+        """Apply a batch of events from the store's watch, and wake watchers and waiting readers."""
         woken: dict[Listener, None] = {}
         now_s = self._now()
         if not self._moments or now_s >= self._moments[-1][0] + _MOMENT_S:

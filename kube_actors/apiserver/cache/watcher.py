@@ -1,7 +1,8 @@
-"""Cache watcher: delivers the initial objects, then the events of its group's shared buffer.
+"""One watch on the cache: it delivers the initial objects, then the later changes.
 
-The cache never waits for a watcher. One whose buffer fills up is closed after its buffered events,
-without affecting others, and its client resumes the watch from there.
+Changes come from a buffer shared by all watchers with the same filter. The cache never waits for a
+watcher. One whose buffer fills up is closed after its buffered events, without affecting others,
+and its client resumes the watch from there.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -31,11 +32,12 @@ def _nobody() -> None: ...
 
 
 class Watcher:
-    """One open watch. Call ``next_batch`` until it is empty; if ``closed``, the watch has ended.
+    """One open watch, from which a request handler pulls events; it never waits for new ones.
 
-    It never waits for events. The transport sets ``wake``, which is called on new events or the end
-    while a change is applied: it must be quick and must not wait or modify the cache. ``late``
-    filters the group's events after the form has prepared them.
+    Call ``next_batch`` until it is empty; if ``closed`` is then true, the watch has ended. Set
+    ``wake`` to a callback to learn of new events or the end. It runs while a change is applied, so
+    it must be quick and must not wait or modify the cache. ``late`` is a filter that is applied
+    only after objects are converted to the requested version.
     """
 
     def __init__(

@@ -90,7 +90,7 @@ class WatcherGroup:
             self._keep((kind, change), woken)
 
     def offer_bookmark(self, bookmark: Bookmark, woken: dict[Listener, None]) -> None:
-        """Buffer a bookmark like ``offer``, if the group's watchers requested bookmarks."""
+        """Buffer a bookmark if the watchers asked for bookmarks, and add idle ones to ``woken``."""
         if self.bookmarks:
             self._keep((BOOKMARK, bookmark), woken)
 

@@ -2,8 +2,8 @@
 
 A stored object may have an earlier schema or another version: it is pruned and defaulted for that
 version, converted, and pruned again. Bytes that need none of this pass through. A conversion
-webhook is called in batches before objects are read: ``prepare`` waits for it, so that reading does
-not.
+webhook is called ahead of time and in batches, by ``Conversion.prepare``, so that decoding an
+object never has to wait.
 """
 
 from collections.abc import Callable, Iterable
@@ -30,10 +30,11 @@ OBJECTS_MAX = 500
 
 @attrs.frozen(eq=False)
 class Conversion:
-    """One request's converter: ``kind`` is the requested version, ``storage`` the storage version.
+    """Converts custom resources between their stored version and the version of one request.
 
-    Objects written after revision ``since`` already conform to the current schemas. ``warnings`` is
-    the request's list, to which a simulated webhook adds one.
+    ``kind`` is the requested version, ``storage`` the storage version. Objects written after
+    revision ``since`` already conform to the current schemas. ``warnings`` are the request's; one
+    is added if the conversion webhook is skipped because its pod is simulated.
     """
 
     kind: Kind
@@ -66,15 +67,16 @@ class Conversion:
         return _numbered(obj, revision)
 
     def encode(self, value: bytes, revision: int) -> bytes:
-        """Return the result of ``tree`` as JSON bytes, without decoding if no change is needed."""
+        """Return a stored object as JSON at the requested version; decode it only if necessary."""
         if self.fits(value, revision):
             return splice(value, revision)
         return orjson.dumps(self.tree(value, revision))
 
     async def prepare(self, values: Iterable[bytes]) -> None:
-        """Convert stored values through the webhook and cache the results for ``tree``.
+        """Have the conversion webhook convert stored objects, so that later reads need not wait.
 
-        Cached results for other values are discarded. Raises ``StatusError`` 500 on failure.
+        The results are cached, and replace those for other objects. Raises ``StatusError`` 500 on
+        failure.
         """
         if not self.waits:
             return

@@ -18,7 +18,10 @@ _KNOWN = ("v1", "v1beta1")
 
 
 class BadReview(Exception):
-    """The webhook's response is invalid; the message follows ``conversion webhook for … ``."""
+    """A conversion webhook's response is invalid.
+
+    The client sees the message after the prefix ``conversion webhook for …``.
+    """
 
 
 def request(versions: Sequence[str], objects: Sequence[Object], wanted: str, uid: str) -> bytes:

@@ -14,7 +14,10 @@ DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
 
 @attrs.frozen
 class _Made:
-    """A CRD's kinds; ``now`` is its revision, and its schemas are unchanged since ``since``."""
+    """The kinds that one CRD defines.
+
+    ``now`` is the CRD's current revision, and ``since`` the one at which its schemas last changed.
+    """
 
     kinds: tuple[Kind, ...]
     since: int

@@ -1,4 +1,4 @@
-"""The apiserver's transports: HTTP as an ASGI application, and the actor channel.
+"""The two ways into the apiserver: HTTP as an ASGI application, and messages from actors.
 
 Both convert their input to a ``Request`` and pass it to the same pipeline.
 """

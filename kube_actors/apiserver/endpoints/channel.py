@@ -1,4 +1,7 @@
-"""The actor channel transport: ``ApiRequest`` in, ``ApiResponse`` or watch event batches out."""
+"""Serve the API to other actors, by messages instead of HTTP (the "actor channel").
+
+An ``ApiRequest`` message is answered with an ``ApiResponse``, or with a stream of watch events.
+"""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
@@ -58,10 +61,11 @@ _Answered = ApiServerResponse | StreamResponse | WatchResponse | SessionResponse
 
 
 class ChannelServer:
-    """Serves one apiserver's actor messages, each in its own task.
+    """Serves the API requests that other actors send to one apiserver, each in its own task.
 
-    ``run_sweep`` finds streams whose reader has left, which is cheaper than an extra task for each.
-    Until then such a stream counts against its node's ``node_streams_max``.
+    A periodic task, ``run_sweep``, finds streams whose reader has left, which is cheaper than an
+    extra task for each. Until then such a stream counts against its node's limit,
+    ``node_streams_max``.
     """
 
     def __init__(self, actor: Actor, server: Server) -> None:
@@ -98,7 +102,10 @@ class ChannelServer:
         return node_of(delivery.source) if node_of is not None else ""
 
     def _takes_call(self, node: str) -> bool:
-        """Admit and count a call if there is capacity; a node may hold only as many as are free."""
+        """Count a call as in flight, or return False if there is no capacity for it.
+
+        A node is refused once it has as many calls in flight as there are free slots.
+        """
         if self._in_flight + self._calls_of.get(node, 0) >= self._server.config.in_flight_max:
             return False
         self._in_flight += 1
@@ -235,9 +242,10 @@ def _is_of_node(message: ApiRequest, node: str) -> bool:
 
 
 def to_request(message: ApiRequest, source: str = "") -> Request:
-    """Convert a message to a pipeline ``Request``; the channel vouches for the user.
+    """Convert an actor's message to a pipeline ``Request``, trusting the user that it names.
 
-    ``source`` is the calling actor, whose user agent is the matching Kubernetes component.
+    ``source`` is the calling actor's address. It sets the user agent to that of the matching
+    Kubernetes component.
     """
     return Request(
         method=message.method,

@@ -22,8 +22,8 @@ class FairShareLimiter:
     def take(self, user: str, amount: int = 1, *, owed: bool = False) -> bool:
         """Reserve ``amount`` for a user; return False if too little is free.
 
-        It always succeeds with ``owed``, and when nothing is held: otherwise an oversized request
-        could never be served.
+        ``owed`` forces the reservation. It also always succeeds while nobody holds anything,
+        because otherwise an oversized request could never be served.
         """
         free = self._capacity - self.held
         mine = self._held.get(user, 0)

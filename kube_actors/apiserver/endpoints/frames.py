@@ -18,7 +18,10 @@ def watch_pieces(events: Iterable[WatchEvent], media_type: str) -> Iterator[byte
 
 
 class WatchChunkCache:
-    """Caches the last ``watch_pieces`` result: consecutive watchers often get the same events."""
+    """Remembers the last batch of watch events in its wire encoding.
+
+    Consecutive watchers often get the same events, which then are framed only once.
+    """
 
     def __init__(self) -> None:
         self._asked: tuple[Sequence[WatchEvent], str] = ((), "")

@@ -1,8 +1,8 @@
 """In-flight limits of one HTTP listener: request bytes, concurrency and response bytes.
 
 A body is read and counted only after authentication and authorization. Once it is complete, the
-request queues for seats. A long-running request, such as a watch, holds no seat but is counted
-against its own limit. The excess gets a 429 that asks the client to retry.
+request queues for seats (API Priority and Fairness). A long-running request, such as a watch, holds
+no seat but is counted against its own limit. The excess gets a 429 that asks the client to retry.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -38,7 +38,10 @@ class InFlightLimiter:
 
 
 class InFlightRequest:
-    """One request's reservations in ``InFlightLimiter``; ``leave`` releases them all."""
+    """Tracks what one HTTP request holds of the server's limits: seats, body and response bytes.
+
+    Call ``leave`` at the end to release it all.
+    """
 
     __slots__ = (
         "_answer",
@@ -76,7 +79,10 @@ class InFlightRequest:
         self.headers: tuple[tuple[bytes, bytes], ...] = ()
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
-        """Read the body and wait for seats; raises ``StatusError`` 400, 413 or 429."""
+        """Read the request's body, then wait until API Priority and Fairness lets it run.
+
+        Raises ``StatusError`` 400, 413 or 429.
+        """
         traffic = self._traffic
         self.who = user.name
         flow = traffic.reception.flow(user, target)
@@ -118,10 +124,10 @@ class InFlightRequest:
                 return chunks[0] if len(chunks) == 1 else b"".join(chunks)
 
     def answered(self, *, unfinished: bool = False) -> None:
-        """Release the body's bytes and the seats, once the response is built.
+        """Release the request's body bytes and concurrency seats, once its response is built.
 
-        An ``unfinished`` response is built while it is sent, and counts for its flow's pacing until
-        then.
+        Pass ``unfinished`` for a response that is generated while it is sent. That work still uses
+        the event loop, so it counts against its flow's share of the loop until ``leave``.
         """
         if self._turn is not None:
             self._traffic.reception.leave(self._turn)

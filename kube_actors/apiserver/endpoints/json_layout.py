@@ -24,7 +24,10 @@ _TRUE = ("1", "t", "T", "true", "True", "TRUE")
 
 
 def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
-    """Return a response formatted for HTTP."""
+    """Return a JSON response with a final newline, or pretty-printed if the client wants that.
+
+    That is the case with ``?pretty=true``, and by default for curl, Wget and browsers.
+    """
     if answer.content_type != JSON:
         return answer
     if isinstance(answer, ChunkedResponse):

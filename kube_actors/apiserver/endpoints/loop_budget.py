@@ -1,10 +1,12 @@
-"""Fair sharing of the event loop among flows; the loop saturates long before the seats do.
+"""Share the event loop fairly among the flows of API Priority and Fairness.
 
-A request takes a dozen loop iterations, and each iteration runs all ready tasks, so a flow with a
-hundred requests in flight would get fifty times the share of one with two. A flow that runs as many
-requests as another flow has submitted is therefore "ahead", and starts a further one only every
-``TURNS`` iterations. Iterations serve as the clock: when requests wait for a disk or a webhook,
-iterations are quick and no flow is delayed for long.
+The loop saturates long before the concurrency limits are reached. A request takes a dozen loop
+iterations, and each iteration runs all ready tasks. So a flow with a hundred requests in flight
+would get fifty times the share of one with two.
+
+A flow is therefore called "ahead" once it runs as many requests as some other flow has submitted.
+It then starts a further one only every ``TURNS`` iterations. Iterations serve as the clock: when
+requests wait for a disk or a webhook, iterations are quick and no flow is delayed for long.
 """
 
 import math
@@ -37,7 +39,11 @@ class _Busy:
 
 
 class FlowPacer:
-    """Per-flow request pacer. Every ``begin`` that returns must be followed by ``end``."""
+    """Delays the requests of a busy flow, so that other flows get their share of the event loop.
+
+    Flows are those of API Priority and Fairness. Every ``begin`` that returns must be followed by
+    ``end``.
+    """
 
     def __init__(self) -> None:
         self._flows: dict[str, _Busy] = {}
@@ -80,7 +86,10 @@ class FlowPacer:
         self._last_s = loop_time()
 
     def _call(self, flow: str, busy: _Busy) -> None:
-        """Start waiting requests until the flow is ahead; the next one then counts iterations."""
+        """Start a flow's waiting requests until it has its share of the event loop.
+
+        The next request in line is woken to wait out its loop iterations.
+        """
         while busy.line:
             next(iter(busy.line)).set()
             if self._is_ahead(flow, busy):

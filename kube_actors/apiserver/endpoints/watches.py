@@ -1,4 +1,4 @@
-"""Watches over the actor channel; a watch has a task only while events are being sent.
+"""Serve watches to other actors; a watch has a task only while events are being sent.
 
 Every node has a watch and nearly all are idle. Those with events join a queue that one task drains.
 Sending may block on the reader, so before each send that task starts another for the rest of the
@@ -29,7 +29,11 @@ class _Watch:
 
 
 class ChannelWatches:
-    """All channel watches. They end on timeout, when ``sweep`` finds no reader, or with ``run``."""
+    """The watches that other actors have open on one apiserver.
+
+    A watch ends at its timeout, when ``sweep`` finds that its reader has left, or when the task
+    ``run`` is cancelled.
+    """
 
     def __init__(self, actor: Actor) -> None:
         # Separate from the actor system's timers: these stop with the actor, and their exceptions
@@ -49,7 +53,7 @@ class ChannelWatches:
                 self._end(watch)
 
     def open(self, answer: WatchResponse, delivery: Delivery) -> None:
-        """Start sending a watch's events on the stream of ``delivery``."""
+        """Start streaming a watch's events to the actor that sent the request (``delivery``)."""
         watch = _Watch(answer, delivery)
         self._open[watch] = None
         delivery.open()
@@ -98,7 +102,7 @@ class ChannelWatches:
                 watch.asleep = True
 
     def _close(self, watch: _Watch, refusal: ApiRefused | None = None) -> None:
-        """End a watch and close its stream, which also wakes a sender that waits for credit."""
+        """End a watch and close its stream, which also wakes a task blocked in sending to it."""
         watch.delivery.open().close(refusal)
         self._end(watch)
 

@@ -21,9 +21,11 @@ _EXPIRED = errors.expired(f"too old resource version ({INJECTED})")
 
 @attrs.frozen
 class Step:
-    """One step of a watch fault plan: wait for ``held``, send ``events``, close if ``ends``.
+    """One step in sending a watch's events with faults injected: pause, send, perhaps close.
 
-    With ``cut``, the connection is closed in the middle of the events.
+    ``held`` is the fault rule, if any, whose delay must pass before ``events`` are sent. If
+    ``ends`` is true, the watch ends afterwards. If ``cut`` is true, the connection is aborted in
+    the middle of the events.
     """
 
     events: tuple[WatchEvent, ...]
@@ -33,13 +35,16 @@ class Step:
 
 
 def watched(request: Request, user: str) -> Subject:
-    """Return the ``Subject`` of a watch request."""
+    """Return the attributes of a watch request that fault rules are matched against."""
     target = parse_target(BUILTIN, request.method, request.path, watching=True)
     return subject_of(request, user, target, name="", labels=None)
 
 
 def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> list[Step]:
-    """Return the steps that send ``events`` with faults injected; one step if none apply."""
+    """Return the steps in which to send a watch's events, with the matching faults injected.
+
+    ``book`` holds the fault rules. If none applies, a single step sends all events.
+    """
     if not any(each.of_events for each in book.standing.values()):
         return [Step(tuple(events))]
     steps: list[Step] = []

@@ -39,7 +39,11 @@ _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
 
 
 class Injector:
-    """The fault injector and tracer for one request: call ``bring``, then ``answered``."""
+    """Injects faults into one HTTP request and its response, and reports it to trace listeners.
+
+    Call ``bring`` to read the body and apply the faults for the request, then ``answered`` to apply
+    those for the response.
+    """
 
     def __init__(self, book: FaultRuleSet, server: Server, bring: Bring) -> None:
         self._book = book
@@ -118,7 +122,11 @@ class Injector:
                 self._slow = standing
 
     def answered(self, request: Request, answer: AnyAnswer, send: Send) -> Send:
-        """Wrap ``send`` with the response faults; raises ``ConnectionAbortedError`` if lost."""
+        """Return the ASGI ``send`` function, wrapped to slow or cut the response as the rules
+        demand.
+
+        Raises ``ConnectionAbortedError`` if a rule says that the request or response is lost.
+        """
         if self._book.listeners:
             self._trace(request, answer)
         if self._lost:
@@ -144,7 +152,7 @@ class Injector:
 
 
 def _refused(server: Server, request: Request) -> Subject:
-    """Return the ``Subject`` of a request that was rejected before it reached the injector."""
+    """Return the attributes to trace for a request that was rejected before fault injection."""
     watching = bool(request.query.flag("watch"))
     target = parse_target(server.kinds, request.method, request.path, watching=watching)
     name = target.name if target.is_resource else target.path
@@ -191,7 +199,10 @@ async def cut_short(send: Send, message: dict[str, Any]) -> None:
 def subject_of(
     request: Request, user: str, target: Target, *, name: str, labels: Mapping[str, str] | None
 ) -> Subject:
-    """Return a request's ``Subject``; its address is the peer's, the only trustworthy one."""
+    """Return the attributes of a request that fault rules are matched against.
+
+    The address is that of the direct peer, since forwarded addresses cannot be trusted.
+    """
     resource, shown = target.resource, request.credentials.user
     if target.subresource:
         resource = f"{resource}/{target.subresource}"

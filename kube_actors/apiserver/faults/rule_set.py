@@ -60,7 +60,11 @@ class ActiveRule:
         self._labels = labels
 
     def strikes(self, subject: Subject, now_s: float, possible: Possible) -> bool:
-        """Count ``subject`` if the rule matches it, and return whether to inject the fault."""
+        """Return whether to inject this rule's fault into a request or watch event, and count it.
+
+        ``subject`` describes the request or event. ``possible`` checks whether the fault can apply
+        to it at all.
+        """
         rule, since_s = self.rule, now_s - self.added_s
         if since_s < rule.begin_s or (rule.end_s and since_s >= rule.end_s):
             return False
@@ -86,7 +90,7 @@ class ActiveRule:
             self._gate.set()
 
     async def hold(self) -> None:
-        """Wait for the rule's delay, or until it is healed."""
+        """Wait until the rule's delay has passed, or until the rule is removed."""
         rule = self.rule
         wait_s = rule.delay_s + (self.random.random() * rule.jitter_s if rule.jitter_s else 0.0)
         if self._gate is None:
@@ -133,7 +137,7 @@ class FaultRuleSet:
         self.listeners: list[Callable[[Traced], None]] = []
 
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
-        """Activate rules until they are healed, and return their names.
+        """Activate fault rules, and return their names, by which ``heal`` removes them.
 
         Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
         """
@@ -176,7 +180,7 @@ class FaultRuleSet:
             self.standing.pop(name).heal()
 
     def heal_all(self) -> None:
-        """Remove all rules; their recorded hits are kept."""
+        """Remove all rules; the record of the faults that they injected is kept."""
         self.heal(tuple(self.standing))
 
     def striking(
@@ -205,7 +209,7 @@ class FaultRuleSet:
 
     @property
     def hits(self) -> tuple[FaultHit, ...]:
-        """The injected faults, oldest first, including those of healed rules."""
+        """The most recently injected faults, oldest first, including those of removed rules."""
         return tuple(self._hits)
 
     def describe(self) -> ApiFaults:

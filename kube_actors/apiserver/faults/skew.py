@@ -15,7 +15,11 @@ _STAMP = re.compile(rb'("(?:renew|acquire)Time": ?")([^"]{1,40})')
 
 
 async def skewed(server: Server, request: Request, target: Target, skew_s: float) -> Request:
-    """Return it with older times if it writes a Lease; raises ``StatusError`` 401 for its token."""
+    """Return the request as it would look if the server's clock were ``skew_s`` seconds ahead.
+
+    The renew and acquire times in a written Lease are moved back by that much. Raises
+    ``StatusError`` 401 if the request's token is invalid by that clock.
+    """
 
     def older(found: re.Match[bytes]) -> bytes:
         with suppress(ValueError, OverflowError):

@@ -14,7 +14,11 @@ LEAST_S = 0.001
 
 
 class QueueTicket:
-    """A request's queue ticket. It is ``seated``, or waits until the ``called`` callback runs."""
+    """A request's place in a priority level: it either holds its seats or waits in a queue.
+
+    ``seated`` says which. A waiting request is told that it may run through the callback
+    ``called``.
+    """
 
     __slots__ = ("called", "level", "queue", "seated", "since_s", "width")
 
@@ -56,7 +60,10 @@ class QueueSet:
         return sum(len(queue.waiting) for queue in self._busy)
 
     def join(self, turn: QueueTicket, hand: tuple[int, ...], length: int) -> bool:
-        """Add a request to the shortest of the queues in ``hand``; return False if it is full."""
+        """Add a request to the shortest of its flow's queues; return False if that one is full.
+
+        ``hand`` lists the numbers of those queues, and ``length`` is the limit of each.
+        """
         # Break ties between equally short queues round-robin.
         self._joined += 1
         first = self._joined % len(hand)
@@ -83,7 +90,9 @@ class QueueSet:
         return min(self._busy, key=_start).waiting[0]
 
     def begin(self, turn: QueueTicket, now_s: float) -> None:
-        """Dispatch the request that ``next`` returned."""
+        """Take a request out of its queue because it starts; it must be the one ``next``
+        returned.
+        """
         queue = turn.queue
         assert queue is not None
         assert queue.waiting[0] is turn

@@ -15,10 +15,11 @@ _ANY = ("*",)
 
 @attrs.frozen(eq=False)
 class Flow:
-    """A flow: requests that share a part of a level's seats. ``hand`` lists its queues.
+    """A flow of API Priority and Fairness: requests with the same FlowSchema and distinguisher.
 
-    ``headers`` identify schema and level in every response by uid, since names would reveal too
-    much. ``key`` is the same for all requests of a flow.
+    ``hand`` lists the queues that shuffle sharding assigns to it. ``headers`` are added to every
+    response; they identify the schema and the priority level by uid, since names would reveal too
+    much. ``key`` identifies the flow.
     """
 
     schema: str
@@ -51,7 +52,10 @@ def distinguisher(schema: Object, user: User, target: Target) -> str:
 
 
 def shuffle_shard(schema: str, distinguished: str, queues: int, hand: int) -> tuple[int, ...]:
-    """Deal a flow its shuffle-sharding hand: ``hand`` distinct queues, deterministically."""
+    """Pick a flow's queues by shuffle sharding; the same flow always gets the same ones.
+
+    ``queues`` is the number of queues that there are, and ``hand`` the number to pick.
+    """
     digest = hashlib.sha256(f"{schema}\0{distinguished}".encode()).digest()
     chance = int.from_bytes(digest, "big")
     taken: list[int] = []

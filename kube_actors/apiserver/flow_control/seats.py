@@ -80,10 +80,10 @@ class Seats:
         return found.used, found.queues.waiting
 
     def enter(self, flow: Flow, width: int = 1) -> QueueTicket | None:
-        """Seat or queue a request; return None if it is rejected.
+        """Give a request its ``width`` seats, or queue it; return its ticket, or None if rejected.
 
-        For a queued request the caller must set ``called`` at once. Every ticket must be passed to
-        ``leave``.
+        If the request is queued, the caller must at once set the ticket's callback ``called``.
+        Every ticket must be passed to ``leave``.
         """
         level = self._levels[flow.level]
         limits = level.limits

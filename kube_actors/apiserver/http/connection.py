@@ -293,7 +293,9 @@ class _Connection:
         return True
 
     async def read(self) -> bool:
-        """Read more of the body; return False on disconnect or if ``problem`` is set."""
+        """Read more of the body; return False if the client left, or the body is
+        malformed or late.
+        """
         if not self._body_deadline_s:
             self._body_deadline_s = loop_time() + self._limits.body_timeout_s
         try:

@@ -33,7 +33,7 @@ class Line(Protocol):
     """The error in the request's body, if any; only the connection may respond to it."""
 
     async def read(self) -> bool:
-        """Read once into the parser; return False on disconnect or if ``problem`` is set."""
+        """Read once into the parser; return False if the client left or its body is bad or late."""
 
     async def write(self, data: bytes) -> None:
         """Send bytes and wait until the transport accepts them; raises ``ClientGone``."""
@@ -50,7 +50,10 @@ class Line(Protocol):
 
 
 class Exchange:
-    """One HTTP/1.1 request and response. ``keep_alive`` allows another once it is ``finished``."""
+    """One HTTP/1.1 request and its response, as ASGI's ``receive`` and ``send``.
+
+    Once it is ``finished``, ``keep_alive`` says whether the connection can serve another request.
+    """
 
     __slots__ = (
         "_bodiless",

@@ -10,7 +10,7 @@ from kube_actors.apiserver.request import User
 
 
 class NodeAuthorizer(Authorizer):
-    """The node and RBAC authorizer; ``authorize`` lets the cache catch up before denying a node."""
+    """An authorizer that allows what either the node rules for kubelets or RBAC allow."""
 
     def __init__(self, cache: WatchCache) -> None:
         super().__init__(cache)
@@ -31,7 +31,8 @@ class NodeAuthorizer(Authorizer):
         """Raise ``StatusError`` 403 unless the request is allowed.
 
         A node may learn of a pod from one apiserver and request its secrets from another whose
-        cache lags. So a node is denied only after ``catch_up``.
+        cache lags. So before a node is denied, ``catch_up`` is awaited to bring the cache up to
+        date.
         """
         if self.allows(user, asked):
             return

@@ -56,7 +56,11 @@ class _Changed:
         self._keys.clear()
 
     def take(self, known: Callable[[], Iterator[Key]]) -> list[Key]:
-        """Return and clear the changed keys; after a reset, all cached and ``known`` keys."""
+        """Return the keys that have changed since the last call.
+
+        After a reset, that is every key in the cache and every key that the function ``known``
+        yields.
+        """
         if self._everything:
             self._everything = False
             self._keys = dict.fromkeys(known())
@@ -72,7 +76,9 @@ class _Changed:
 
 
 class NodeGraph:
-    """Edges from nodes to their pods' secrets, config maps, accounts and claims, from claims to
+    """The graph from which the node authorizer learns which objects a node's pods need.
+
+    Edges lead from nodes to their pods' secrets, config maps, accounts and claims, from claims to
     volumes, and from volumes to their secrets.
     """
 

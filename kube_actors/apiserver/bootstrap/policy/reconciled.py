@@ -21,7 +21,10 @@ def binds_another(existing: Object, wanted: Object) -> bool:
 
 
 def reconciled(existing: Object, wanted: Object) -> Object:
-    """Return a copy of ``existing`` with everything added that it lacks from ``wanted``."""
+    """Return a copy of a stored role or binding, completed from its default (``wanted``).
+
+    Missing rules, subjects, labels and annotations are added.
+    """
     new = dict(existing)
     metadata = new["metadata"] = dict(existing["metadata"])
     for field in ("labels", "annotations"):

@@ -44,7 +44,10 @@ def policy_templates() -> tuple[Template, ...]:
 
 
 def template_of(obj: Object, status: Callable[[Object, str], Object] | None = None) -> Template:
-    """Build a template for ``obj``; ``status`` adds the status that its controller would set."""
+    """Encode a default object once, with placeholders for its uid and timestamps.
+
+    ``status`` is an optional function that adds the status which the object's controller would set.
+    """
     kind = BUILTIN.by_kind(obj["apiVersion"], obj["kind"])
     assert kind is not None, obj["kind"]
     namespace, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]

@@ -1,4 +1,7 @@
-"""Exec, attach and port-forward sessions over the actor channel, using the kubelet's messages."""
+"""Exec, attach and port-forward sessions for clients that are actors rather than HTTP clients.
+
+They use the same messages as sessions between the apiserver and a kubelet.
+"""
 
 from contextlib import suppress
 
@@ -12,13 +15,20 @@ from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOu
 
 
 class ChannelSessions:
-    """One apiserver's channel sessions; only the actor that opened one may write to it."""
+    """The exec, attach and port-forward sessions that actors have open on one apiserver.
+
+    Only the actor that opened a session may write to it.
+    """
 
     def __init__(self) -> None:
         self._held: dict[tuple[str, int], StreamingSession] = {}
 
     async def hold(self, answer: SessionResponse, delivery: Delivery, number: int) -> None:
-        """Send the session's ``number``, output and final ``Status``. Raises ``StatusError``."""
+        """Run a session for the calling actor until it ends or the caller leaves.
+
+        The caller is sent the session's ID (``number``), then its output, then its final
+        ``Status``. Raises ``StatusError``.
+        """
 
         async def tell() -> None:
             writer = delivery.open()
@@ -41,7 +51,9 @@ class ChannelSessions:
                 del self._held[delivery.source, number]
 
     async def take(self, delivery: Delivery) -> None:
-        """Forward a ``SessionInput`` or ``SessionSize``; reject it if the session has ended."""
+        """Pass an actor's stdin data or terminal size to its session; reject it if that
+        has ended.
+        """
         said, writer = delivery.message, delivery.open()
         talk = self._held.get((delivery.source, said.session))
         if talk and isinstance(said, SessionSize):

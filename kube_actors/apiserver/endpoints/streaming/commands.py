@@ -32,7 +32,11 @@ async def by_channels(
     *,
     in_words: bool = False,
 ) -> None:
-    """Run a session over a WebSocket; version 1 (``in_words``) reports only failures, as text."""
+    """Run an exec or attach session over the numbered channels of a WebSocket.
+
+    ``in_words`` selects protocol version 1, which reports only failures, as plain text instead of a
+    Status.
+    """
     channels = Channels(line, len(_CHANNELS), _CHANNELS.index("stdout"))
     lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
     tasks.start_soon(channels.listen)
@@ -88,7 +92,7 @@ async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Ob
 
 
 async def told(talk: StreamingSession, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
-    """Send all of a session's output through ``say``; return its final ``Status``."""
+    """Pass all output of an exec session to the callback ``say``; return its final ``Status``."""
     try:
         async with aclosing(talk.output()) as output:
             async for stream, data in output:

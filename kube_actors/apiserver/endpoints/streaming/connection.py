@@ -28,9 +28,10 @@ _PIECE_BYTES = 64
 
 
 class UpgradedConnection:
-    """An upgraded connection. ``kind`` is the prefix of its ASGI message types.
+    """A client connection after its upgrade to WebSocket or SPDY, for exec or port-forward.
 
-    ``scope`` is cancelled when the client disconnects or is idle.
+    ``kind`` is the prefix of its ASGI message types. The cancel scope ``scope`` is cancelled when
+    the client disconnects or is idle for too long.
     """
 
     def __init__(self, kind: str, receive: Receive, send: Send, scope: anyio.CancelScope) -> None:
@@ -63,10 +64,11 @@ class UpgradedConnection:
             await self.hang_up()
 
     async def hear(self, nothing: bytes) -> bytes:
-        """Return the next message, once the streams have buffer space.
+        """Return the client's next message, waiting first if too much of its input is still unread.
 
-        Meanwhile the no-op message ``nothing`` is sent periodically: the client's EOF is queued
-        behind unread data, so only a write detects a disconnect.
+        During that wait the client's EOF is stuck behind unread data, so only a write can detect a
+        disconnect. ``nothing`` is a message that the client ignores, and is sent periodically for
+        that purpose.
         """
         while self._ahead > AHEAD_BYTES_MAX:
             self._room = anyio.Event()
@@ -84,7 +86,9 @@ class UpgradedConnection:
         return message.get("bytes") or (message.get("text") or "").encode()
 
     async def took(self, *, costly: bool = False) -> None:
-        """Count a frame; yield to the event loop after a costly one, and periodically."""
+        """Count a received frame, and yield to the event loop now and then, or at once if
+        ``costly``.
+        """
         self._taken += 1
         if costly or self._taken % _FRAMES_AT_ONCE == 0:
             await anyio.lowlevel.checkpoint()
@@ -120,7 +124,7 @@ class Substream:
         return [self._frame(data[at : at + size]) for at in range(0, len(data) or 1, size)]
 
     def put(self, data: bytes, *, last: bool = False) -> None:
-        """Buffer data from the client; anything after the ``last`` is dropped."""
+        """Buffer data from the client. ``last`` ends the stream, and later data is dropped."""
         if data and not self._ended:
             self._pieces.append(data)
             self._line.count(len(data) + _PIECE_BYTES)

@@ -17,9 +17,10 @@ _CLOSE = 255
 
 
 class Channels:
-    """WebSocket channels: each message starts with its channel number; version 5 can close one.
+    """The numbered channels of an exec or port-forward WebSocket.
 
-    The client ignores an empty message on the channel ``harmless``.
+    Each message starts with its channel number, and protocol version 5 can close a single channel.
+    ``harmless`` is the number of a channel on which the client ignores empty messages.
     """
 
     def __init__(self, line: UpgradedConnection, count: int, harmless: int) -> None:
@@ -38,7 +39,7 @@ class Channels:
 
 
 class Stream(Substream):
-    """A SPDY stream that the client opened; ``kept`` is cancelled when the client resets it."""
+    """A SPDY stream that the client opened; resetting it cancels the cancel scope ``kept``."""
 
     def __init__(self, line: UpgradedConnection, opened: spdy.Opened) -> None:
         super().__init__(line, partial(spdy.data_frame, opened.stream))
@@ -81,7 +82,7 @@ class Streams:
                 await self._line.say(answer)
 
     async def end(self, *streams: Stream, after: Sequence[bytes] = ()) -> None:
-        """Send the frames ``after``, then close and remove the streams, all in one write."""
+        """Close and forget SPDY streams. ``after`` are frames to send first, in the same write."""
         for stream in streams:
             self._open.pop(stream.number).deafen()
         ends = b"".join(spdy.data_frame(each.number, b"", last=True) for each in streams)

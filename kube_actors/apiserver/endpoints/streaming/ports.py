@@ -21,7 +21,10 @@ from kube_actors.apiserver.request import SessionResponse, StreamingSession
 async def by_channels(
     line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, _: StreamingSession
 ) -> None:
-    """Forward one connection per requested port; both its channels start with the port number."""
+    """Run port-forward over WebSocket channels, with one connection per requested port.
+
+    Each port has a data and an error channel, and the first message on both is the port number.
+    """
     channels = Channels(line, 2 * len(answer.ports), 0)
     tasks.start_soon(channels.listen)
     lanes = channels.lanes

@@ -51,10 +51,11 @@ def request_of(headers: Iterable[tuple[bytes, bytes]]) -> Incoming:
 
 
 class Stream:
-    """One HTTP/2 stream. The connection fills ``request``, sets ``gone``, and notifies ``changed``.
+    """One HTTP/2 request and its response, as ASGI's ``receive`` and ``send``.
 
-    ``unread`` is the flow-control window that the body uses; the connection responds to
-    ``problem``.
+    The connection adds the body to ``request``, sets ``gone`` if the client leaves, and notifies
+    ``changed`` of either. ``unread`` is how much of the flow-control window the buffered body uses.
+    ``problem`` is an error in the request, to which the connection responds.
     """
 
     def __init__(self, shared: Shared, number: int, request: Incoming) -> None:
@@ -108,8 +109,8 @@ class Stream:
     async def send(self, message: Message) -> None:
         """ASGI ``send``; raises ``ClientGone`` if the response can no longer be delivered.
 
-        The ``HALF_A_HEAD`` fault is impossible in HTTP/2: the stream is reset before any byte
-        instead.
+        The injected fault that sends half of the headers is impossible in HTTP/2, so it resets the
+        stream before any byte instead.
         """
         if message["type"] == "http.response.start":
             given = ((name.lower(), value.strip()) for name, value in message.get("headers", ()))
