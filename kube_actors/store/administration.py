@@ -106,9 +106,10 @@ class Administration:
         return answer
 
     async def member_started(self: _Caller, member: int, incarnation: int) -> None:
-        """Register the incarnation of a member that now has a log.
+        """Tell the group which disk a member runs on, so that a later loss of that disk is noticed.
 
-        Raises MemberNotFound, MemberRemoved, MemberRestarted.
+        ``incarnation`` is the random ID that the disk got when it started empty. Raises
+        MemberNotFound, MemberRemoved, MemberRestarted.
         """
         await self._write(MemberStarted(member, incarnation))
 
@@ -137,7 +138,7 @@ class Administration:
         return answer.ids
 
     async def defragment(self: _Caller) -> MemberStatus:
-        """Defragment the preferred member and return its status afterwards."""
+        """Defragment the first member that responds and return its status afterwards."""
         answer = await self._read(Defragment())
         assert isinstance(answer, MemberStatus)
         return answer

@@ -160,7 +160,7 @@ class StoreClient(Administration):
         return answer
 
     async def hash(self, revision: int = 0) -> Hashed:
-        """Return the preferred member's hash of everything up to a revision."""
+        """Return a hash of the keyspace up to a revision, from the first member that responds."""
         answer = await self._read(GetHash(revision))
         assert isinstance(answer, Hashed)
         return answer

@@ -129,7 +129,11 @@ class MemberConfig:
         return ceil(1.5 * self.election_ticks * self.tick_s)
 
     def comes_round(self, every_ticks: int, tick: int) -> bool:
-        """Check whether a multiple of ``every_ticks`` is in the heartbeat that ends at ``tick``."""
+        """Check whether a job that runs every ``every_ticks`` ticks is due at tick number ``tick``.
+
+        Jobs are looked at only once per heartbeat. So a job is due if a multiple of its period fell
+        within the last heartbeat interval.
+        """
         return tick % every_ticks < self.heartbeat_ticks
 
     def address(self, member: int) -> Address:

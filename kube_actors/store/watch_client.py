@@ -51,7 +51,11 @@ class WholeRevisions:
 
 
 class WatchSessionClient:
-    """An open session: an async iterator over ``SessionItem``; ``member`` serves it."""
+    """The client side of a stream that carries many watches, like etcd's Watch RPC.
+
+    Iterate over it to get the events and notices of all its watches. ``member`` is the address of
+    the store member that serves it.
+    """
 
     def __init__(
         self,
@@ -108,7 +112,11 @@ class WatchSessionClient:
 async def open_session(
     actor: Actor, member: Address, number: int, *, timeout_s: float = 10.0
 ) -> AsyncGenerator[WatchSessionClient, None]:
-    """Open a watch session on a member. This actor must not already use ``number`` there."""
+    """Open a stream for many watches to one store member.
+
+    ``number`` identifies the session. It must differ from this actor's other sessions on that
+    member.
+    """
     async with actor.stream(member, WatchSession(number)) as items:
         # The first item confirms that the session is open.
         await anext(items)

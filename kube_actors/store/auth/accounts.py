@@ -40,7 +40,7 @@ def without_token_key(access: Access) -> Access:
 
 
 class Accounts:
-    """Users and roles by name, and whether authentication is enabled."""
+    """The etcd users and roles of the store, and whether authentication is enabled."""
 
     def __init__(self, access: Access | None = None) -> None:
         access = access or Access()
@@ -52,7 +52,7 @@ class Accounts:
         self._reach: dict[tuple[str, PermissionKind], PermittedRanges] = {}
 
     def freeze(self) -> Access:
-        """Return everything as one immutable value."""
+        """Return an immutable copy of the users, roles and auth settings, for a snapshot."""
         users = tuple(self._users[name] for name in sorted(self._users))
         roles = tuple(self._roles[name] for name in sorted(self._roles))
         return Access(self.enabled, self.revision, self.token_key, users, roles)

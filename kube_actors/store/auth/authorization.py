@@ -38,7 +38,7 @@ Read = Range | LeaseKeepAlive | LeaseTimeToLive | ListLeases | AccessQuestion
 
 
 class Authorizer:
-    """Authorizer for one user's requests. Raises AccessRefused to deny."""
+    """Checks one etcd user's requests against the user's roles. Raises AccessRefused to deny."""
 
     def __init__(self, accounts: Accounts, user: str, revision: int, lease_keys: LeaseKeys) -> None:
         self._accounts = accounts
@@ -47,7 +47,11 @@ class Authorizer:
         self._lease_keys = lease_keys
 
     def check(self, request: object, leases: Iterable[int] = ()) -> None:
-        """Raise AccessRefused if the user may not make the request; ``leases`` is all lease IDs."""
+        """Raise AccessRefused unless the user may make the request.
+
+        ``leases`` holds the IDs of all leases. It is needed only to check a request that lists
+        them.
+        """
         if not self._accounts.enabled:
             return
         if isinstance(request, Txn):

@@ -20,14 +20,18 @@ def interval_of(key: bytes, range_end: bytes) -> Interval:
 
 
 def is_range(key: bytes, range_end: bytes) -> bool:
-    """Check whether this is valid in a permission: a single key or a non-empty range."""
+    """Check whether a key and range end may be used in a permission.
+
+    They must name either a single key or a non-empty range.
+    """
     return bool(key) and (not range_end or range_end == OPEN or key < range_end)
 
 
 class PermittedRanges:
-    """The key ranges of a set of permissions, with touching ranges merged as in etcd.
+    """The key ranges that a set of permissions allows for one kind of access.
 
-    ``wanted`` is READ or WRITE. Authorizing a lease does one lookup per attached key.
+    ``wanted`` is that kind: READ or WRITE. Touching ranges are merged, as in etcd. Authorizing a
+    lease does one lookup per attached key.
     """
 
     __slots__ = ("_ends", "_starts")

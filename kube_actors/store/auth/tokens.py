@@ -19,17 +19,20 @@ SWEEP_AT = 1024
 
 
 class Tokens:
-    """Issues and verifies tokens, tracking their last use here. Times are wall-clock seconds."""
+    """Issues and verifies auth tokens, and remembers when each was last used on this member.
+
+    All times are wall-clock seconds.
+    """
 
     def __init__(self) -> None:
         self._used_s: dict[str, float] = {}
         self._sweep_at = SWEEP_AT
 
     def issue(self, accounts: Accounts, name: str, since: int, now_s: float) -> str:
-        """Issue a token.
+        """Issue a token for a user whose password was just checked.
 
-        Raises AccessRefused if the password changed since it was checked, or with INVALID_TOKEN if
-        there is no signing key.
+        ``since`` is the auth revision at which the checked password was set. Raises AccessRefused
+        if the password has changed since, or with INVALID_TOKEN if there is no signing key.
         """
         user = accounts.find(name)
         if not accounts.enabled:

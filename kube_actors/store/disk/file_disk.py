@@ -2,7 +2,7 @@
 
 Each save is one vectored write and one ``fdatasync`` in a worker thread, while the loop collects
 the next group commit. If the disk is fast and the caller allows it, saves run on the loop instead
-(``sync_pace``). Snapshots are written concurrently by another thread.
+(``sync_policy.py``). Snapshots are written concurrently by another thread.
 """
 
 from collections.abc import Callable, Sequence
@@ -76,15 +76,20 @@ class FileDisk:
         return self._bytes
 
     async def open(self) -> Recovered:
-        """Recover the WAL and snapshot in a thread.
+        """Read the WAL and the snapshot in a thread, and return what they hold.
 
-        Also raises ForeignDisk, and DiskFailed (permanently, after a failed sync).
+        Raises the errors of ``Disk.open``. Also raises ForeignDisk if the files are another
+        member's, and DiskFailed (permanently, after a failed sync).
         """
         self._time = running_library().time
         return await self._run(self._open)
 
     async def sign(self, identity: Identity) -> Identity:
-        """Record the owner in the WAL, then mark the identity file as signed. Raises DiskFailed."""
+        """Write into the WAL which member owns it, so that misplaced files can be detected.
+
+        Then notes in the identity file that this was done, and returns the updated identity. Raises
+        DiskFailed.
+        """
         log = self._opened()
         if log.owner is None:
             async with self._writing:
@@ -105,7 +110,10 @@ class FileDisk:
         self._bytes += size
 
     def save_at_once(self, hard_state: HardState | None, entries: Sequence[Entry]) -> bool:
-        """Write and ``fdatasync`` on the event loop, but only if the disk is fast and idle."""
+        """Write and ``fdatasync`` on the event loop if the disk is fast and idle.
+
+        Returns whether the data was saved. If not, the caller must use ``save``.
+        """
         log = self._opened()
         size = 0
         for entry in entries:

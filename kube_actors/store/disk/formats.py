@@ -11,7 +11,11 @@ from kube_actors.store.state import BadSnapshot
 
 
 def unreadable(file: str, offset: int, error: Exception) -> CorruptLog:
-    """Make the error for a file that cannot be read; a ``BadFrame`` brings its own offset."""
+    """Build the error for a file that cannot be decoded.
+
+    It is NewerFormat if a newer release wrote the file, and CorruptLog otherwise. If ``error`` is a
+    ``BadFrame``, its file position is reported instead of ``offset``.
+    """
     newer = isinstance(error, BadFrame | BadRecord | BadSnapshot) and error.newer
     kind = NewerFormat if newer else CorruptLog
     if isinstance(error, BadFrame):

@@ -40,7 +40,11 @@ _PADDING = tuple(bytes(count) + b"\xff" for count in range(ALIGNMENT))
 
 
 class BadFrame(Exception):
-    """The frame at ``offset`` is corrupt (not a torn last write), or has a ``newer`` format."""
+    """A frame (one checksummed block of a WAL or snapshot file) cannot be read.
+
+    ``offset`` is its position in the file. It is corrupt, which is different from a torn last
+    write, or, if ``newer`` is true, a newer release wrote it.
+    """
 
     def __init__(self, offset: int, reason: str, *, newer: bool = False) -> None:
         super().__init__(f"offset {offset}: {reason}")
@@ -51,7 +55,7 @@ class BadFrame(Exception):
 
 @frozen
 class LogFrame:
-    """One intact frame; ``end`` is the offset that follows it."""
+    """One intact frame (checksummed block) read from a file; ``end`` is the offset just past it."""
 
     offset: int
     end: int
@@ -68,7 +72,10 @@ class TornTail:
 
 
 def pack_frame(log_id: int, sequence: int, parts: Sequence[bytes]) -> list[bytes]:
-    """Encode a frame as parts for one vectored write, for a file renamed into place when done."""
+    """Encode a frame for a snapshot file, as a list of buffers for one vectored write.
+
+    Such a file is renamed into place only when complete, so it needs no detection of torn writes.
+    """
     length = 0
     crc = 0
     for part in parts:
@@ -107,7 +114,10 @@ def _padding(length: int) -> bytes:
 def read_frames(
     data: bytes, *, sequence: int | None, log_id: int | None, last: bool
 ) -> Iterator[LogFrame | TornTail]:
-    """Yield the frames of a file. In the ``last`` file only, a ``TornTail`` may end them.
+    """Yield the frames (checksummed blocks) in the contents of a file.
+
+    ``last`` says that this is the WAL's newest file. Only that file may end in an incomplete write,
+    which is yielded as a ``TornTail``.
 
     ``sequence`` is the expected first sequence number and ``log_id`` the expected log ID; None
     accepts the file's own. Raises BadFrame for any other irregularity.

@@ -74,9 +74,10 @@ class IdentityKeeper(Protocol):
         """Move the old log out of the way so that a new one can start. Idempotent."""
 
     def draw(self, random: Random) -> int:
-        """Generate an incarnation ID that no other disk ever had, above 0 and below ``2**62``.
+        """Generate a random ID for a disk that starts empty (its incarnation ID).
 
-        ``random`` is the actor's generator. Real disks must not derive the ID from a seed.
+        The ID is above 0, below ``2**62``, and one that no other disk ever had. ``random`` is the
+        actor's generator. Real disks must not derive the ID from a seed.
         """
 
 
@@ -91,14 +92,20 @@ class KeepsIdentity(Protocol):
 
 @runtime_checkable
 class SignsFiles(Protocol):
-    """An open disk whose files record their owner, as they can be separated from its identity."""
+    """An open disk that can write into its files which member owns them.
+
+    This detects log files that were moved away from the identity file that they belong with.
+    """
 
     async def sign(self, identity: Identity) -> Identity:
         """Record the owner in the files and return the updated identity."""
 
 
 class ForgetfulKeeper:
-    """In-memory identity for a disk that stores none; if empty, each start is a new incarnation."""
+    """Holds a member's identity in memory, for a disk that cannot store one.
+
+    If such a disk is empty, it gets a new random ID (incarnation) at every start.
+    """
 
     def __init__(self) -> None:
         self._identity = Identity()
@@ -143,7 +150,7 @@ class IdentityFile:
         sync_directory(self._directory)
 
     def set_aside(self) -> None:
-        """Move log and snapshots into the next free ``damaged-N``; no-op if there are none."""
+        """Move any log and snapshot files into a new subdirectory, ``damaged-N``."""
         names = [
             name
             for name in sorted(os.listdir(self._directory))

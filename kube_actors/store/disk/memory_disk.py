@@ -53,7 +53,7 @@ class MemoryDisk:
 
     @property
     def identity(self) -> "MemoryDisk":
-        """The disk itself, which also implements ``IdentityKeeper``."""
+        """The storage for the member's identity. A memory disk stores that itself."""
         return self
 
     def load(self) -> Identity:

@@ -19,7 +19,10 @@ from kube_actors.store.disk.wal import OWNER_WITHIN_BYTES
 
 
 def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
-    """Return the owner recorded in the segments, if any. Raises ForeignDisk for a foreign file."""
+    """Return the member that the WAL files in a directory name as their owner, if any.
+
+    Raises ForeignDisk if a WAL or snapshot file names an owner that differs from ``identity``.
+    """
     own, found = Owner(identity.place, identity.incarnation), None
     for path in sorted(directory.iterdir()):
         is_segment = SEGMENT_NAME.fullmatch(path.name) is not None
@@ -33,7 +36,10 @@ def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
 
 
 def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
-    """Build the ForeignDisk error for a file."""
+    """Build the error for a file that does not belong to the member in whose directory it is.
+
+    ``fact`` is the part of the message that says what is wrong with the file.
+    """
     whose = Owner(identity.place, identity.incarnation) if identity.incarnation else "nobody"
     return ForeignDisk(
         f"{path} {fact}, and {FILE_NAME} beside it is of {whose}: put log, snapshots and "

@@ -69,7 +69,7 @@ class NewerFormat(CorruptLog):
 
 @frozen
 class StateSnapshot:
-    """The replicated state after the entry that ``metadata`` names."""
+    """A snapshot of the store's state, with the Raft index, term and configuration it reflects."""
 
     metadata: SnapshotMetadata
     state: FrozenState = field(repr=False)

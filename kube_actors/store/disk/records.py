@@ -51,7 +51,10 @@ class SegmentHead:
 
 @frozen
 class SnapshotMark:
-    """Record that a snapshot up to this entry is durable, so the earlier log may be deleted."""
+    """A WAL record saying that a snapshot up to this entry is durable.
+
+    The log before that entry may then be deleted.
+    """
 
     index: int
     term: int
@@ -59,7 +62,7 @@ class SnapshotMark:
 
 @frozen
 class Boot:
-    """The log was opened for the ``count``-th time."""
+    """A WAL record that is written at every opening of the log and counts the openings."""
 
     count: int
 
@@ -76,7 +79,11 @@ class Continued:
 
 @frozen
 class Owner:
-    """Record of a file's owner: the member's address and incarnation (``identity.py``)."""
+    """A record that says which member wrote a file.
+
+    ``place`` is the member's address, and ``incarnation`` is the random ID of its disk (see
+    ``identity.py``).
+    """
 
     place: str
     incarnation: int
@@ -89,9 +96,9 @@ Record = SegmentHead | HardState | Entry | SnapshotMark | Boot | Continued | Own
 
 
 class BadRecord(Exception):
-    """An intact frame holds something that this version cannot have written.
+    """A WAL record has a valid checksum, but this version cannot have written its contents.
 
-    ``newer``: a later format version could have.
+    ``newer`` is true if a later format version could have written it.
     """
 
     def __init__(self, reason: str, *, newer: bool = False) -> None:

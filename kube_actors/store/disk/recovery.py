@@ -179,7 +179,11 @@ class _Replay:
 
 
 def covered_by(entries: list[Entry], mark: SnapshotMark) -> list[Entry]:
-    """Return the entries that remain after installing a snapshot at ``mark``."""
+    """Return the log entries that remain after a snapshot is installed.
+
+    ``mark`` gives the snapshot's last index and term. If the log has that entry, the entries after
+    it remain. Otherwise none do.
+    """
     same = any(entry.index == mark.index and entry.term == mark.term for entry in entries)
     return [entry for entry in entries if entry.index > mark.index] if same else []
 

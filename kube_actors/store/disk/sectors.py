@@ -45,19 +45,26 @@ def blank_sectors(payload: bytes, begin: int) -> list[int]:
 
 
 def hide(payload: bytes, begin: int, sectors: list[int]) -> bytes:
-    """Invert these sectors of the payload and append their list."""
+    """Escape the blank sectors of a WAL payload, so that they do not look like a torn write.
+
+    Inverts the bits of the sectors numbered in ``sectors`` and appends those numbers. ``begin`` is
+    the payload's file offset.
+    """
     numbers = [*sectors, len(sectors)]
     marked = struct.pack(f"<{len(numbers)}I", *(_MARK | number for number in numbers))
     return _invert(payload, begin, sectors) + _GUARD + marked
 
 
 def hidden_bytes_max(length: int) -> int:
-    """Return how much longer ``hide`` makes a payload of ``length`` bytes at the most."""
+    """Return the most bytes that escaping blank sectors (``hide``) adds to a payload this long."""
     return len(_GUARD) + _NUMBER.size * (length // SECTOR + 1)
 
 
 def reveal(written: bytes, begin: int) -> bytes:
-    """Return the payload that ``hide`` was given. Raises BadList."""
+    """Undo ``hide``: restore the inverted sectors and return the original payload.
+
+    ``begin`` is the payload's file offset. Raises BadList.
+    """
     if len(written) < len(_GUARD) + _NUMBER.size:
         raise BadList("the list of blank sectors is missing")
     count = _NUMBER.unpack_from(written, len(written) - _NUMBER.size)[0] ^ _MARK

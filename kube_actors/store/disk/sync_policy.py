@@ -32,7 +32,10 @@ DOUBT = 0.01
 
 
 class SyncPolicy:
-    """Decides where each save runs. ``limit_s`` is how long the loop may block (0: never)."""
+    """Decides whether a WAL write and its sync run on the event loop or in a thread.
+
+    ``limit_s`` is how long they may block the loop. With 0, they always run in a thread.
+    """
 
     def __init__(self, limit_s: float, *, bytes_max: int = 1 << 18) -> None:
         self._limit_s = limit_s

@@ -116,7 +116,10 @@ class WriteAheadLog:
         return contents
 
     def begin(self, mark: SnapshotMark | None) -> int:
-        """Durably increment and return the boot count; also record ``mark`` if it is new."""
+        """Record durably that the log was opened once more, and return the number of openings.
+
+        ``mark`` identifies the newest snapshot on disk. It is recorded too if the log lacks it.
+        """
         self._boots += 1
         records: list[Record] = [Boot(self._boots)]
         if mark is not None and mark != self._mark:
@@ -126,7 +129,10 @@ class WriteAheadLog:
         return self._boots
 
     def sign(self, owner: Owner) -> None:
-        """Durably record the WAL's owner, from the current segment on. Raises DiskFailed."""
+        """Durably write into the WAL which member owns it, from the current segment on.
+
+        Raises DiskFailed.
+        """
         self.owner = owner
         if self._offset > OWNER_WITHIN_BYTES // 2:
             self._guard(lambda: self._roll(0))
@@ -145,9 +151,9 @@ class WriteAheadLog:
         self._hard_state = hard_state or self._hard_state
 
     def mark_snapshot(self, mark: SnapshotMark) -> None:
-        """Record a durable snapshot and delete the segments that it covers.
+        """Record that a snapshot is durable, and delete the segments that it covers.
 
-        A mark older than the last one is ignored.
+        Does nothing if a newer snapshot is already recorded.
         """
         if mark.index < self._mark.index:
             return
@@ -271,7 +277,10 @@ class WriteAheadLog:
 
 
 def failure(directory: Path, error: OSError) -> DiskFailed:
-    """Convert an ``OSError`` from anything but a WAL sync to the matching ``DiskFailed`` type."""
+    """Convert an ``OSError`` to the matching subclass of ``DiskFailed``.
+
+    Do not use this for a failed WAL sync, after which the disk must never be reopened.
+    """
     kind = DiskShort if shortage(error) else DiskFailed
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
         kind = DiskFull

@@ -1,8 +1,9 @@
 """Membership of the store's Raft group, and each member's knowledge of its peers.
 
 Covers membership changes, peer handshakes and addresses, leader failure detection, the corruption
-check, and rejoining under a new ID after a disk loss. Each component receives the ``Replica`` and
-the components that it uses, never the whole member: nothing here imports ``store.member``.
+check, and rejoining under a new ID after a disk loss. Each component receives the member's shared
+core (``Replica``) and the components that it uses, never the whole member: nothing here imports
+``store.member``.
 """
 
 from kube_actors.store.group.address_book import AddressBook

@@ -11,7 +11,10 @@ from kube_actors.store.state import change_of
 
 
 class AddressBook:
-    """The members' registered addresses, and the addresses that their greetings came from."""
+    """Maps the IDs of the group's members to their actor addresses.
+
+    It knows the addresses registered in the log, and those that handshake messages came from.
+    """
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
@@ -19,10 +22,10 @@ class AddressBook:
         self._met_at: dict[int, Address] = {}
 
     def address(self, number: int) -> Address:
-        """Return a member's address.
+        """Return the address of the member with the ID ``number``.
 
         A joining member knows no addresses until it has the group's state, and rebuilt members are
-        not at their default address. Until then it replies to the address that a greeting came
+        not at their default address. Until then it uses the address that the peer's handshake came
         from.
         """
         known = self._known.get(number)
@@ -33,15 +36,15 @@ class AddressBook:
 
     @property
     def met_at(self) -> tuple[Address, ...]:
-        """The source addresses of the greetings received."""
+        """The addresses that handshake messages from other members came from."""
         return tuple(self._met_at.values())
 
     def met(self, number: int, source: Address) -> None:
-        """Record the source address of a member's greeting."""
+        """Record the address that a member's handshake message came from."""
         self._met_at[number] = source
 
     def refresh(self) -> None:
-        """Reload the addresses from the roster and from unapplied configuration entries."""
+        """Reload the addresses from the member list and from unapplied configuration entries."""
         raft, roster = self._replica.raft, self._replica.roster
         entries = raft.log.entries[max(0, self._replica.applied.index - raft.log.offset) :]
         changes = [change_of(entry)[1] for entry in entries if entry.type is EntryType.CONFIG]

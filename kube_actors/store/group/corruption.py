@@ -30,7 +30,10 @@ ATTEMPTS = 3
 
 
 async def hash_in_slices(keyspace: Keyspace, revision: int) -> Hashed:
-    """Compute ``Keyspace.hash`` incrementally. Raises Compacted, FutureRevision."""
+    """Hash the keyspace at a revision, a few keys at a time so that other tasks keep running.
+
+    The hash equals that of ``Keyspace.hash``. Raises Compacted, FutureRevision.
+    """
     keyspace.check_revision(revision)
     revision = revision or keyspace.revision
     await run_in_turns(keyspace.trimming())
@@ -63,7 +66,10 @@ async def answer_hash(applied: Applied, delivery: Delivery) -> None:
 
 
 def corrupt_members(hashes: dict[int, int]) -> list[int]:
-    """Return the members whose hash is not that of a majority of those compared."""
+    """Return the members whose hash differs from the majority's.
+
+    ``hashes`` maps member IDs to hashes. If no hash has a majority, all members are returned.
+    """
     count: dict[int, int] = {}
     for digest in hashes.values():
         count[digest] = count.get(digest, 0) + 1
@@ -92,7 +98,7 @@ class CorruptionCheck:
         self._checking = False
 
     def tick(self) -> None:
-        """Begin a check when one is due."""
+        """Start comparing the members' hashes if this member leads and a comparison is due."""
         replica, config, now = self._replica, self._replica.config, self._peers.ticks
         leads = replica.raft.is_leader
         if leads and not self._led:

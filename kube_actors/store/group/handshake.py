@@ -1,10 +1,10 @@
-"""Peer handshake ("greeting"): checks liveness, membership and disk identity between members.
+"""The handshake in which members check each other's liveness, membership and disk identity.
 
-A member exchanges Raft messages with a peer only after that peer has replied to a greeting from the
-member's current run. The reply reveals whether the member was removed, or whether its disk is new
-under an old ID, a copy, or older than what it has acknowledged. Peers of another group restored
-from the same data are ignored. A member that has not ``begun`` (``incarnation.py``) neither sends
-nor accepts Raft messages.
+A member exchanges Raft messages with a peer only after that peer has replied to a ``Greeting`` that
+the member sent since it last started. The reply reveals whether the member was removed, or whether
+its disk is new under an old ID, a copy, or older than what it has acknowledged. Peers of another
+group restored from the same data are ignored. A member that started with an empty disk neither
+sends nor accepts Raft messages until the group has accepted that disk (``incarnation.py``).
 """
 
 import logging
@@ -39,9 +39,10 @@ _SHORTER = (
 
 
 class PeerHandshakes:
-    """One member's side of the peer handshake.
+    """Runs this member's handshakes, which must succeed before it exchanges Raft messages.
 
-    ``step`` passes a held message to Raft; ``fail`` stops the member with an error.
+    Raft messages that arrive earlier are held, and later passed to the callback ``step``. The
+    callback ``fail`` stops the member if a handshake shows that its disk cannot be trusted.
     """
 
     def __init__(
@@ -73,7 +74,7 @@ class PeerHandshakes:
         """True until a first election: the first voter may campaign without waiting."""
 
     def follow_config(self) -> None:
-        """Call ``refresh`` if the Raft configuration has changed."""
+        """Update the list of peers and their addresses if the Raft configuration has changed."""
         if self._replica.raft.config_state is not self._config:
             self.refresh()
 
@@ -88,9 +89,10 @@ class PeerHandshakes:
         return address in self._answered and self._incarnation.begun
 
     def holds_back(self, delivery: Delivery) -> bool:
-        """Hold a Raft message until the handshake with its sender is done; return whether it must.
+        """Return whether a Raft message must wait for a handshake, and queue it if so.
 
         To Raft this looks like a slow network. On overflow the oldest messages are dropped.
+        Messages from another group are never queued.
         """
         source = delivery.source
         if source in self._answered and self._incarnation.begun:
@@ -108,13 +110,13 @@ class PeerHandshakes:
             self._replica.actor.tell(source, self._greeting())
 
     def release(self) -> None:
-        """Pass the held messages to Raft. Those that must still wait are held again."""
+        """Pass to Raft the messages that waited for a handshake, if that is now complete."""
         held, self._held = self._held, deque(maxlen=HELD_MAX)
         for delivery in held:
             self._step(delivery)
 
     def accept(self, delivery: Delivery, message: Greeting | Greeted) -> None:
-        """Handle a greeting or the reply to one."""
+        """Handle a peer's handshake request (``Greeting``) or reply (``Greeted``)."""
         if self._notes_foreign(delivery.source, message.group):
             return
         self._addresses.met(message.member, delivery.source)
@@ -176,7 +178,7 @@ class PeerHandshakes:
         return True
 
     def greet(self) -> None:
-        """Greet the peers that have been silent."""
+        """Send a handshake request to the peers that have been silent."""
         missing, config = self._incarnation.missing, self._replica.config
         # During bootstrap only the initial members count, and each must reply to this run.
         for number in missing or self._peers.to_greet():
@@ -201,7 +203,10 @@ class PeerHandshakes:
         )
 
     def end_founding(self) -> None:
-        """Leave elections to Raft once an election timeout has passed."""
+        """Turn off the fast first election once an election timeout has passed since startup.
+
+        Until then, the voter with the lowest ID may campaign without waiting for Raft's timer.
+        """
         if self._peers.ticks > self._replica.config.election_ticks:
             self._founding = False
 

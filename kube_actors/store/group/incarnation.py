@@ -42,21 +42,30 @@ LIFE_BITS = 24
 
 
 def life_of(actor: Actor, recovered: Recovered) -> int:
-    """Return a unique ID for this run of a member, greater than all earlier ones on this disk."""
+    """Return the run ID, which identifies this start of the member.
+
+    It is unique, and greater than the IDs of all earlier starts from this disk.
+    """
     return recovered.boots << LIFE_BITS | actor.random.getrandbits(LIFE_BITS)
 
 
 def is_restored(own: int, lived: int) -> bool:
-    """Check whether run ID ``lived`` is another run at least as new as ``own``: a copied disk."""
+    """Check whether this member's disk must be a copy or a restored backup.
+
+    Each start of a member has a run ID that includes the disk's count of starts. ``own`` is the
+    current one and ``lived`` is the newest that a peer knows. The disk is a copy if the peer knows
+    a different run with at least the same count.
+    """
     return lived != own and lived >> LIFE_BITS >= own >> LIFE_BITS
 
 
 def resume(
     actor: Actor, config: MemberConfig, keeper: IdentityKeeper, recovered: Recovered
 ) -> Identity:
-    """Load, update and persist the identity under which this disk runs.
+    """Load a disk's identity at startup, fill in what is missing, store it and return it.
 
-    Raises ForeignDisk for another member's disk, LostLog if the identity has lost its log.
+    Raises ForeignDisk if the disk is another member's, and LostLog if the identity shows that the
+    member had a log which is now gone.
     """
     before = identity = keeper.load()
     place = str(actor.address)
@@ -80,14 +89,18 @@ def resume(
 
 
 async def signed(disk: Disk, identity: Identity) -> Identity:
-    """Record the owner in the disk's files, if any, and return the identity. Raises DiskFailed."""
+    """Write into the disk's files which member owns them, if the disk supports that.
+
+    Returns the updated identity. Raises DiskFailed.
+    """
     return await disk.sign(identity) if isinstance(disk, SignsFiles) else identity
 
 
 class Incarnation:
-    """This member's incarnation, and the state of the bootstrap with the other initial members.
+    """Tracks whether the group has accepted this member's disk, so that the member may vote.
 
-    ``life`` is the ID of this run. ``keeper`` persists the identity.
+    A disk is identified by its incarnation ID, a random number drawn when it started empty.
+    ``life`` identifies this start of the member. ``keeper`` persists the identity.
     """
 
     def __init__(
@@ -102,7 +115,7 @@ class Incarnation:
 
     @property
     def number(self) -> int:
-        """The incarnation ID."""
+        """The incarnation ID: the random number that this disk got when it started empty."""
         return self._identity.incarnation
 
     @property
@@ -118,19 +131,31 @@ class Incarnation:
         return tuple(one for one in self.founders if one not in (*self._said, self._member))
 
     def known(self, member: int, started: int) -> int:
-        """Return ``Greeted.known`` for a member whose incarnation in the roster is ``started``."""
+        """Return a peer's incarnation ID (the ID of its disk) as this member knows it.
+
+        The result goes into a handshake reply. It is -1 if the ID is unknown, and 0 if this member
+        may not vote yet. ``started`` is the ID in the replicated member list, or 0.
+        """
         if not self.begun:
             return 0
         founders = self._identity.founders
         return started or (founders[member - 1] if 0 < member <= len(founders) else 0) or -1
 
     def knows_otherwise(self, known: int) -> bool:
-        """Check whether a peer's reply reports a different incarnation for this member."""
+        """Check whether a peer knows this member by a different disk.
+
+        ``known`` is the incarnation ID (disk ID) that the peer's handshake reply gives for this
+        member.
+        """
         founding = bool(self.founders) and not self.begun
         return known not in (0, self.number) and (known > 0 or founding)
 
     def agreed(self, founder: int, incarnation: int) -> None:
-        """Record an initial member's confirmation, and start once all have confirmed."""
+        """Record that another initial member has accepted this member's disk.
+
+        ``founder`` and ``incarnation`` are that member's ID and disk ID. Once all initial members
+        have accepted, their disk IDs are persisted and this member may vote.
+        """
         if self.begun or founder not in self.founders:
             return
         self._said[founder] = incarnation
@@ -141,16 +166,19 @@ class Incarnation:
             self._keeper.keep(self._identity)
 
     def let_in(self) -> None:
-        """Mark the member as started: the group has committed its incarnation."""
+        """Record durably that the group has accepted this disk, so the member may take part in
+        Raft.
+        """
         self._identity = attrs.evolve(self._identity, begun=True)
         self._keeper.keep(self._identity)
 
 
 async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnation) -> bool:
-    """Have the group commit a newly added member's incarnation; return False if it was removed.
+    """Register a newly added member's disk ID (incarnation) in the group's log.
 
-    Contacts the configured members and those met since. Retries until the member has been added and
-    the group can commit. Raises LostLog.
+    Returns False if the member was removed meanwhile. Contacts the configured members and those
+    that sent a handshake. Retries until the member has been added and the group can commit. Raises
+    LostLog.
     """
     actor, config = replica.actor, replica.config
     told = peers_of(actor, config).known

@@ -24,13 +24,21 @@ HASTE = 0.25
 
 @message("store.vigil")
 class WatchLeader:
-    """Long-poll call by which ``member`` learns that its leader exited. It never gets a reply."""
+    """A long-poll call from a follower to its leader, which never replies.
+
+    The call fails when the leader exits, and so tells the follower. ``member`` is the follower's
+    ID.
+    """
 
     member: int
 
 
 class LeaderWatch:
-    """Keeps a call open to the leader. ``pump`` processes Raft's resulting output."""
+    """Detects the death of the leader without waiting for an election timeout, then campaigns.
+
+    It keeps a call open to the leader, which fails when the leader exits. The callback ``pump``
+    makes the member process Raft's output, such as the vote requests.
+    """
 
     def __init__(self, replica: Replica, addresses: AddressBook, pump: Callable[[], None]) -> None:
         self._replica = replica

@@ -49,7 +49,10 @@ Change = AddMember | RemoveMember | PromoteMember | MoveLeader
 
 @message("store.relayed")
 class Relayed:
-    """A forwarded membership request. A non-leader replies ``NotLeader`` instead of forwarding."""
+    """A membership request that a follower has forwarded to the leader.
+
+    It is forwarded only once: a receiver that is no longer the leader replies ``NotLeader``.
+    """
 
     request: AddMember | RemoveMember | PromoteMember | MoveLeader
 

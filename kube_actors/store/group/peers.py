@@ -30,7 +30,9 @@ class Greeting:
 
 @message("store.greeted")
 class Greeted:
-    """Reply to a ``Greeting``.
+    """A peer's reply to a handshake request (``Greeting``), with what it knows about the asker.
+
+    A run ID identifies one start of a member. An incarnation is the random ID of a member's disk.
 
     Attributes:
         asker: ID of the member that sent the greeting.
@@ -58,7 +60,7 @@ class Greeted:
 
 
 class Peers:
-    """The other members, and when each was last heard."""
+    """Tracks when each other member was last heard from, to tell whether a quorum is reachable."""
 
     def __init__(self, member: int, config: ConfigState, lost_ticks: int) -> None:
         self._member = member
@@ -72,7 +74,7 @@ class Peers:
         self.follow(config)
 
     def follow(self, config: ConfigState) -> None:
-        """Switch to a new configuration."""
+        """Track the members of a new Raft configuration from now on."""
         self._quorum = Quorum.of(config)
         self._met_until_tick = -1
         others = [member for member in belonging(config) if member != self._member]
@@ -98,16 +100,16 @@ class Peers:
             self._heard[member] = self.ticks
 
     def greeted(self, member: int, leader: int) -> None:
-        """Record which leader a member reported."""
+        """Record that a member sent a handshake message, and which leader it named (0 for none)."""
         self.hear(member)
         if member in self._heard:
             self._greeted[member] = leader
 
     def to_greet(self) -> list[int]:
-        """Return the peers that are due for a greeting, and mark them as greeted.
+        """Return the peers that are due for a liveness probe, and note that they were probed.
 
-        Without a quorum, silent peers are greeted continuously, because writes are being rejected.
-        Of two members the lower ID greets first, which also shows the other that it is alive.
+        Without a quorum, silent peers are probed continuously, because writes are being rejected.
+        Of two members the lower ID probes first, which also shows the other that it is alive.
         """
         wait = self._greet_ticks if self.has_quorum else 1
         due = [

@@ -29,10 +29,10 @@ class CannotRebuild(DiskError):
 
 
 async def assume_number(actor: Actor, config: MemberConfig, keeper: IdentityKeeper) -> MemberConfig:
-    """Return ``config`` with the member ID that this disk has.
+    """Return the configuration with the member ID replaced by the one stored on disk, if any.
 
-    If a rebuild is pending, first obtains a new ID, waiting while the other members are
-    unavailable. Raises CorruptLog, CannotRebuild.
+    If the disk is marked for a rebuild, first obtains a new ID from the group, waiting while the
+    other members are unavailable. Raises CorruptLog, CannotRebuild.
     """
     identity = keeper.load()
     if identity.replacing or identity.rebuild:
@@ -46,7 +46,10 @@ async def assume_number(actor: Actor, config: MemberConfig, keeper: IdentityKeep
 
 
 def peers_of(actor: Actor, config: MemberConfig) -> StoreClient:
-    """Return a client for all other configured members: the initial ones and ``addresses``."""
+    """Return a store client that talks to all configured members except this one.
+
+    These are the group's initial members and those listed in ``config.addresses``.
+    """
     numbers = dict.fromkeys((*range(1, config.members + 1), *config.addresses))
     everybody = (config.address(number) for number in numbers)
     others = [address for address in everybody if address != actor.address]

@@ -18,7 +18,10 @@ from kube_actors.store.state import Applied, Roster, Steps
 
 @frozen(eq=False)
 class Replica:
-    """The shared core of one member. ``spawn`` starts a task that ends with the member."""
+    """What all components of a store member share: its actor, Raft node and applied state.
+
+    ``spawn`` starts a task that ends with the member.
+    """
 
     actor: Actor
     config: MemberConfig
@@ -42,9 +45,10 @@ class Replica:
         return bool(self.raft.config_as_of(self.applied.index).voters)
 
     def freezing(self) -> Steps[StateSnapshot]:
-        """Take a snapshot of the state, with the configuration as of its last entry.
+        """Take a snapshot of the state, with the Raft configuration as of its last entry.
 
-        Runs in steps, between which nothing may be applied.
+        This is a generator that yields so that other tasks can run. No entry may be applied until
+        it has finished.
         """
         applied = self.applied
         config = self.raft.config_as_of(applied.index)

@@ -73,11 +73,15 @@ class _Freezing:
 
 
 class Applier:
-    """Applies entries to ``applied`` in order and serves the requests that wait for them.
+    """Applies committed entries to the state in order, and serves the requests that wait for them.
 
-    ``freezing`` takes a snapshot of the state, ``config_applied`` is called for each configuration
-    entry, ``spawn`` starts a task owned by the member, ``now_s`` is the loop's clock, and ``pump``
-    lets the member resume work that waited for a multi-step apply.
+    Args:
+        applied: The state, with the index and term of the last applied entry.
+        freezing: Takes a snapshot of the state.
+        config_applied: Called for each configuration entry.
+        spawn: Starts a task owned by the member.
+        now_s: The event loop's clock.
+        pump: Lets the member resume work that waited for a long apply.
     """
 
     def __init__(
@@ -119,7 +123,8 @@ class Applier:
     def apply(self, entries: Sequence[Entry]) -> None:
         """Apply committed entries, respond to waiting clients and notify watchers.
 
-        Work beyond one step continues in the background; ``applied`` shows the progress.
+        Work that would block the event loop for too long continues in the background.
+        ``self.applied.index`` shows how far it has got.
         """
         self._queue.extend(entries)
         self._begin()
@@ -134,7 +139,7 @@ class Applier:
         return freezing.snapshot
 
     def rested(self) -> None:
-        """Reset the work budget after other tasks have had a chance to run."""
+        """Note that other tasks have just run, so applying may do a full share of work again."""
         self.applied.state.keyspace.pace.begin()
 
     def _begin(self) -> None:
@@ -225,7 +230,7 @@ class Applier:
             pending.delivery.reply(answer)
 
     def lead(self, leads: bool) -> list[Delivery]:
-        """Handle gaining or losing leadership. Return the keep-alives that were left unanswered."""
+        """Handle gaining or losing leadership, and return the unanswered lease keep-alives."""
         self._leads = leads
         self.elsewhere.clear()
         self._own.clear()
@@ -233,7 +238,7 @@ class Applier:
 
     @property
     def leads(self) -> bool:
-        """True if ``lead(True)`` was called last, so this member serves lease requests."""
+        """True if this member was last told that it is the leader, and so serves lease requests."""
         return self._leads
 
     def answer(self, delivery: Delivery, request: ReadRequest) -> None:

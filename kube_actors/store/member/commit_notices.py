@@ -13,9 +13,10 @@ from kube_actors.raft import Raft
 
 
 class CommitNotices:
-    """Notifies followers of a commit after one to two times ``wait_s`` at the latest.
+    """Sends followers the leader's commit index when no further entry comes to carry it.
 
-    ``pump`` sends Raft's outgoing messages.
+    It does so once commits have paused for one to two times ``wait_s``. The callback ``pump`` sends
+    Raft's outgoing messages.
     """
 
     def __init__(self, raft: Raft, wait_s: float, pump: Callable[[], None]) -> None:
@@ -27,7 +28,10 @@ class CommitNotices:
         self._news = anyio.Event()
 
     def committed(self, waiting: dict[int, None]) -> None:
-        """Record a commit, notify the members in ``waiting`` at once, and clear ``waiting``."""
+        """Record that entries were committed, and tell the members that need to know at once.
+
+        The keys of ``waiting`` are the IDs of those members. The dictionary is cleared.
+        """
         if waiting:
             for number in waiting:
                 self._raft.tell_commit(number)

@@ -28,10 +28,10 @@ class Forward:
 
 
 class Forwarded:
-    """The leader's queue of commands that it has yet to propose.
+    """The leader's queue of commands that followers forwarded and that it has yet to propose.
 
     Resent commands are deduplicated: on a slow disk they would pile up in the log and slow it
-    further. ``has_applied`` checks the current session table.
+    further. The callback ``has_applied`` tells whether a command is already applied.
     """
 
     def __init__(self, commands_max: int, has_applied: Callable[[int, int, int], bool]) -> None:

@@ -85,7 +85,11 @@ class Maintenance:
             self._replica.applied.state.alarms.check_corrupt()
 
     def tick(self) -> None:
-        """Run the corruption check when it is due, and register this run of the member."""
+        """Run the corruption check when it is due, and announce this member's start to the group.
+
+        The announcement is written to the log once per start. It lets peers detect a copied or
+        outdated disk later.
+        """
         self._corruption.tick()
         self._introduce()
 

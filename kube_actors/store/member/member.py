@@ -160,7 +160,10 @@ def recovered_raft(actor: Actor, config: MemberConfig, recovered: Recovered) -> 
 
 
 class Member:
-    """The components and main loop of one running member. All but its loops is synchronous."""
+    """One running store member: builds its components and dispatches messages to them.
+
+    Apart from its long-running loops, all of its code is synchronous.
+    """
 
     def __init__(
         self,
@@ -271,7 +274,7 @@ class Member:
             self.applier.rested()
 
     async def join(self) -> None:
-        """Register this incarnation with the group, and only then accept Raft messages."""
+        """Have the group accept this new member's disk, and only then accept Raft messages."""
         try:
             self.membership.ended = not await join(self.replica, self.addresses, self.incarnation)
         except DiskError as error:

@@ -25,7 +25,11 @@ from kube_actors.store.messages import (
 
 @define(eq=False)
 class Pending:
-    """A pending proposal. ``delivery`` is None if internal; ``sent_tick`` is -1 until sent."""
+    """A write that this member has accepted and that is not yet applied.
+
+    ``delivery`` is the client call to answer, or None if the member itself made the request.
+    ``sent_tick`` is -1 until the write is sent to Raft or the leader.
+    """
 
     sequence: int
     request: Proposal
@@ -63,7 +67,10 @@ class Proposals:
         return bool(self._queue)
 
     def add(self, request: Proposal, delivery: Delivery | None, tick: int) -> Pending:
-        """Take a request and queue it."""
+        """Give a write request a sequence number and queue it for proposing.
+
+        ``delivery`` is the client call to answer, if any, and ``tick`` is the current time.
+        """
         self._sequence += 1
         size = size_of(request)
         pending = Pending(self._sequence, request, delivery, size, tick)
@@ -137,7 +144,11 @@ class Proposals:
             yield pending, pending.sent_tick >= 0
 
     def give_up(self, taken_before: int, answering: int, members: int) -> None:
-        """Fail proposals accepted at or before a tick: OutcomeUnknown if sent, else NoQuorum."""
+        """Fail the proposals that were accepted at or before the tick ``taken_before``.
+
+        A proposal that was already sent fails with OutcomeUnknown, any other with NoQuorum.
+        ``answering`` and ``members`` are the numbers of reachable voters and of all voters.
+        """
         for pending, sent in self.expire(taken_before):
             if pending.delivery is None:
                 continue

@@ -17,7 +17,7 @@ from kube_actors.store.messages import Batch, Command, Compact, encode_batch
 
 
 class Proposer:
-    """Drains the queues of ``proposals`` and ``reads`` into Raft whenever possible."""
+    """Submits queued writes and ReadIndex requests to Raft. A follower forwards its writes."""
 
     def __init__(
         self,

@@ -51,9 +51,11 @@ _PLAIN = frozenset(get_args(PlainMessage))
 @with_fast_init
 @message("raft.entry")
 class CarriedEntry:
-    """A log entry on the wire: a batch's ``header`` and ``values``, or a config change's header.
+    """A Raft log entry as it is sent between members.
 
-    The header is a blob too, so that the logs of members in one process share it.
+    For a batch of commands, ``values`` holds the stored values and ``header`` the rest of the
+    encoding. A configuration change has only a header. Both are ``Blob`` objects, which members in
+    one process share instead of copying.
     """
 
     index: int
@@ -66,7 +68,10 @@ class CarriedEntry:
 @with_fast_init
 @message("raft.append")
 class CarriedAppend:
-    """``raft.Append`` on the wire, its entries in parts."""
+    """Raft's AppendEntries message as it is sent between members.
+
+    Each entry's values are kept separate, so that members in one process can share them.
+    """
 
     source: int
     target: int

@@ -70,7 +70,7 @@ class Reads:
             self._confirmed.append((index, found.reads))
 
     def ready(self, applied: int) -> Iterator[Delivery]:
-        """Remove and yield the reads whose read index is at most ``applied``."""
+        """Remove and yield the reads that can be served now. ``applied`` is the applied index."""
         if not self._confirmed:
             return
         due = [reads for index, reads in self._confirmed if index <= applied]

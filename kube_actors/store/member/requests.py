@@ -41,7 +41,10 @@ AT_ONCE = (MayRead, MayEnter, MayAdminister)
 
 
 class Requests:
-    """A member's entry point for client requests. ``proposals`` and ``reads`` hold pending ones."""
+    """A member's entry point for client requests: it rejects, serves or queues each one.
+
+    Pending writes are queued in ``proposals``, and pending linearizable reads in ``reads``.
+    """
 
     def __init__(
         self,

@@ -18,7 +18,10 @@ def history_bytes(keyspace: Keyspace) -> int:
 
 
 class Retention:
-    """Tracks history growth. Runs on every member, so that a new leader knows where to compact."""
+    """Decides when to auto-compact the history, and at which revision, by tracking its growth.
+
+    It runs on every member, so that a new leader knows where to compact.
+    """
 
     def __init__(self, config: MemberConfig) -> None:
         self._half_bytes = config.history_bytes_max // 2
@@ -29,7 +32,7 @@ class Retention:
         self._asked = 0
 
     def due(self, keyspace: Keyspace, tick: int) -> int:
-        """Return the revision to compact at now, 0 for none; called at every beat."""
+        """Return the revision to compact at now, or 0 if none is due. Called at every heartbeat."""
         revision = self._too_large(keyspace) if self._half_bytes else 0
         keep = self._revisions
         if keep and self._config.comes_round(self._config.progress_ticks, tick):

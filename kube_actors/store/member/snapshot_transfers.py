@@ -39,7 +39,10 @@ WINDOW_BYTES = 4 << 20
 
 @frozen
 class EncodedState:
-    """A state in encoded blocks; implements ``raft.SnapshotSource``."""
+    """A snapshot of the store, encoded as blocks of bytes and ready to be sent to a follower.
+
+    It implements ``raft.SnapshotSource``. ``ends`` holds the offset at which each block ends.
+    """
 
     metadata: SnapshotMetadata
     blocks: Sequence[bytes] = field(repr=False)

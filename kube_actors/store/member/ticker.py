@@ -16,7 +16,11 @@ DISK_PATIENCE = 4
 
 
 class Ticker:
-    """Ticks Raft, then calls ``parts`` in order, then calls ``pump`` to process the results."""
+    """The timer loop of a member, which ticks Raft and runs the periodic work.
+
+    At each heartbeat it ticks Raft and calls the callbacks in ``parts`` in order. It then calls
+    ``pump``, which processes Raft's output.
+    """
 
     def __init__(
         self,

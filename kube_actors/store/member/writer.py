@@ -2,7 +2,7 @@
 
 This enforces "sync before you vote". Votes and append acknowledgements are in a Ready's
 ``messages_after_persist``. They are sent only after ``Disk.save`` has returned for that Ready and
-all earlier ones, that is, after the ``fdatasync`` in ``disk/log_files.py``. If a save fails,
+all earlier ones, that is, after the ``fdatasync`` in ``disk/wal.py``. If a save fails,
 nothing is sent and the member exits.
 
 Readys that arrive during a save are saved together in the next one. Their committed entries are
@@ -35,7 +35,7 @@ Raft round and three syncs. On an idle loop the delay is microseconds.
 
 
 class Outlet(Protocol):
-    """The member's callbacks, which the writer calls once data is durable."""
+    """The callbacks through which the WAL writer reports back to its member."""
 
     def send(self, messages: Sequence[Message]) -> None:
         """Send Raft messages whose data is now durable."""
@@ -51,7 +51,9 @@ class Outlet(Protocol):
 
 
 class Writer:
-    """Queues Readys, persists them, and then sends the messages that depend on them."""
+    """Writes Raft's output (``Ready`` batches) to disk, then sends the messages that
+    depend on it.
+    """
 
     def __init__(
         self,
@@ -92,7 +94,9 @@ class Writer:
 
     @property
     def is_free(self) -> bool:
-        """True if the next entry may be proposed now."""
+        """True if the next entry may be proposed: the disk is idle and no batching delay is
+        running.
+        """
         return not (self._gathering or self.busy)
 
     def held_up(self, ticks: int) -> bool:

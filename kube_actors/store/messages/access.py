@@ -55,7 +55,10 @@ class Role:
 
 @message("store.access")
 class Access:
-    """All users and roles at one auth revision. ``token_key`` signs tokens while it is enabled."""
+    """The complete auth state: all etcd users and roles at one auth revision.
+
+    ``token_key`` is the key that signs tokens while authentication is enabled.
+    """
 
     enabled: bool = False
     revision: int = 1
@@ -233,14 +236,20 @@ AccessQuestion = GetUser | ListUsers | GetRole | ListRoles | MayRead | MayEnter 
 
 @message("store.get_password")
 class GetPassword:
-    """Get a ``User`` with the password hash. Only for use by the etcd endpoint."""
+    """Request a user's record including the password hash, so that a login can be checked.
+
+    Only the server for etcd's API may send this. The response is ``User``.
+    """
 
     name: str
 
 
 @message("store.issue_token")
 class IssueToken:
-    """Issue a token for a user whose password, set at auth revision ``since``, was verified."""
+    """Request an auth token for a user whose password has been verified.
+
+    ``since`` is the auth revision at which that password was set.
+    """
 
     name: str
     since: int

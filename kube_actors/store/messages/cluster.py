@@ -32,7 +32,7 @@ class Members:
 
 @message("store.list_members")
 class ListMembers:
-    """List the members; linearizable unless ``serializable``."""
+    """List the group's members. The read is linearizable unless ``serializable`` is set."""
 
     serializable: bool = False
 
@@ -85,17 +85,18 @@ class MoveLeader:
 
 @message("store.member_started")
 class MemberStartedBefore:
-    """Legacy form of ``MemberStarted`` without an incarnation, found in older logs."""
+    """Legacy form of ``MemberStarted`` that carries no disk ID. It is found in older logs."""
 
     member: int
 
 
 @message("store.member_incarnation")
 class MemberStarted:
-    """Register a member's incarnation. Any other incarnation under that ID is rejected afterwards.
+    """Register which disk a member runs on, so that a replaced disk is detected.
 
-    Proposed only by members, once per run. The response is ``Members``; fails with
-    ``MemberRestarted``, ``MemberRemoved`` or ``MemberNotFound``.
+    ``incarnation`` is the disk's random ID. Any other incarnation under that member ID is rejected
+    afterwards. Only members propose this, once per start. The response is ``Members``; it fails
+    with ``MemberRestarted``, ``MemberRemoved`` or ``MemberNotFound``.
     """
 
     member: int
@@ -104,7 +105,7 @@ class MemberStarted:
 
 @message("store.member_restarted")
 class MemberRestarted(ActorError):
-    """The group knows another incarnation under this member ID, whose votes and log are lost."""
+    """The group knows this member ID with a different disk, whose votes and log are now lost."""
 
     id: int
 

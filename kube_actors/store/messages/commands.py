@@ -45,9 +45,11 @@ Request = (
 
 @message("store.on_behalf")
 class OnBehalf:
-    """A request made as an etcd user: the holder of ``token``, else the certificate's user.
+    """Wraps a store request so that it runs with the permissions of an etcd user.
 
-    The response is that of ``request``. Raises AccessRefused.
+    The user is the holder of the auth token in ``token``. Without a token it is ``certified``, the
+    name from the client's certificate. The response is that of the wrapped request. Raises
+    AccessRefused.
     """
 
     request: Request | Range | LeaseKeepAlive | LeaseTimeToLive | ListLeases | AccessQuestion
@@ -57,9 +59,10 @@ class OnBehalf:
 
 @message("store.by_user")
 class ByUser:
-    """A write with its user and the auth revision at authentication ("" and 0 if anonymous).
+    """A write in the log, with the etcd user who made it, so that it is authorized when applied.
 
-    Only members create it. It is authorized when it is applied.
+    ``revision`` is the auth revision at which the user was authenticated. An anonymous write has
+    the user "" and the revision 0. Only members create this message.
     """
 
     user: str
@@ -76,9 +79,11 @@ Proposal = Request | ByUser | LeaseCheckpoint | MemberStarted | MemberStartedBef
 @with_fast_init
 @message("store.command")
 class Command:
-    """A request in the log, identified by (member, incarnation, sequence) for deduplication.
+    """A request in the Raft log, with an identity that ensures it is applied only once.
 
-    The proposing member no longer waits for any sequence number below ``floor``.
+    The identity consists of the proposing member, the ID of that member's current run
+    (``incarnation``) and a sequence number. The member no longer waits for any sequence number
+    below ``floor``.
     """
 
     member: int
@@ -102,7 +107,7 @@ class Command:
 
 
 def asked(request: Proposal) -> Proposal:
-    """Return the request itself, unwrapping ``ByUser``."""
+    """Return a proposed request without the wrapper (``ByUser``) that names its user, if any."""
     return request.request if type(request) is ByUser else request
 
 
@@ -115,7 +120,11 @@ class Batch:
 
 @frozen
 class EntryData:
-    """An encoded batch in parts. Raft treats it as bytes, of which it only needs the length."""
+    """The payload of a log entry: an encoded batch of commands, with the values kept separate.
+
+    The values can thus be shared instead of copied. Raft treats this as bytes, of which it only
+    needs the length.
+    """
 
     header: bytes
     values: tuple[bytes, ...] = field(repr=False)
@@ -125,13 +134,20 @@ class EntryData:
 
 
 def encode_batch(batch: Batch) -> bytes:
-    """Encode for the log. The result is an ``EntryData`` in all but its declared type."""
+    """Encode a batch of commands as the payload of a Raft log entry.
+
+    The result is declared as ``bytes`` for Raft, but is really an ``EntryData``, which keeps the
+    values separate to avoid copying them.
+    """
     frame = encode(batch)
     return cast(bytes, EntryData(frame.header, frame.blobs))
 
 
 def decode_batch(data: bytes) -> Batch:
-    """Decode what ``encode_batch`` made, or its flat form. Raises MalformedMessage."""
+    """Decode a log entry's payload into a batch of commands. Raises MalformedMessage.
+
+    Accepts the result of ``encode_batch``, or the contiguous bytes that are stored on disk.
+    """
     parts = parts_of(data)
     return (_decoded if len(parts) <= _SHARED_BYTES_MAX else _decoded.__wrapped__)(parts)
 
@@ -146,7 +162,11 @@ def _decoded(parts: EntryData) -> Batch:
 
 
 def parts_of(data: bytes) -> EntryData:
-    """Split entry data into header and values. Raises MalformedMessage if flat data is corrupt."""
+    """Return a log entry's payload as a separate header and values.
+
+    A payload in its on-disk form (contiguous bytes) is split. Raises MalformedMessage if it is
+    corrupt.
+    """
     whole: object = data
     if isinstance(whole, EntryData):
         return whole
@@ -154,7 +174,10 @@ def parts_of(data: bytes) -> EntryData:
 
 
 def parts_within(data: bytes, start: int, end: int) -> EntryData:
-    """Split the flat entry data in ``data[start:end]`` into parts. Raises MalformedMessage."""
+    """Split the on-disk payload of a log entry, ``data[start:end]``, into header and values.
+
+    Raises MalformedMessage.
+    """
     size = end - start
     try:
         if size < _COUNT.size:

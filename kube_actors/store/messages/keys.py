@@ -200,10 +200,11 @@ class Watch:
 
 @message("store.watched")
 class Watched:
-    """One or more whole revisions of events, in order; no events means progress.
+    """One response on a watch stream: the events of one or more whole revisions, in order.
 
-    ``revision``: every event up to and including it has been delivered.
-    The first item of every stream is an empty one: the watch is established at ``revision``.
+    Every event up to and including ``revision`` has now been delivered. A response without events
+    is a progress notification. Every stream begins with one, which says that the watch is
+    established.
     """
 
     revision: int
@@ -212,7 +213,10 @@ class Watched:
 
 @message("store.watched_part")
 class WatchedPart:
-    """Some events of one revision that is too large for one message; a ``Watched`` ends it."""
+    """Some of the watch events of a revision that is too large for one message.
+
+    More parts may follow. A ``Watched`` message completes the revision.
+    """
 
     events: tuple[Event, ...]
 

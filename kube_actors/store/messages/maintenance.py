@@ -104,7 +104,10 @@ class GetHash:
 
 @message("store.hashed")
 class Hashed:
-    """Hash of all readable versions up to ``revision``. Comparable only if both revisions match."""
+    """A member's hash of all readable key versions up to ``revision``.
+
+    Two hashes can be compared only if both ``revision`` and ``compact_revision`` are equal.
+    """
 
     revision: int
     compact_revision: int

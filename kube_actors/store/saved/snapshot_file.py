@@ -67,7 +67,7 @@ class SavedSnapshot:
 
 
 def encode_saved(snapshot: StateSnapshot) -> Iterator[bytes]:
-    """Yield the file in blocks of about a megabyte."""
+    """Encode a snapshot as a backup file, and yield the file in blocks of about a megabyte."""
     metadata = snapshot.metadata
     digest = hashlib.sha256()
     sequence = 0

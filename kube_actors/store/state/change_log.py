@@ -10,7 +10,10 @@ from kube_actors.store.messages import KeyValue
 
 
 class ChangeLog:
-    """The changes of every revision from ``first`` on."""
+    """The key versions that each revision wrote, which watches read as their events.
+
+    ``first`` is the oldest revision that is still kept.
+    """
 
     def __init__(self, first: int) -> None:
         self.first = first
@@ -31,7 +34,7 @@ class ChangeLog:
         return _all_of(self._revisions[index])
 
     def size(self, revision: int) -> int:
-        """Return ``len(self.at(revision))`` cheaply: this is called several times per write."""
+        """Count the changes of one revision, cheaply: this is called several times per write."""
         index = revision - self.first
         if not 0 <= index < len(self._revisions):
             return 0
@@ -39,7 +42,10 @@ class ChangeLog:
         return len(changes) if type(changes) is tuple else 1
 
     def after(self, revision: int, most: int) -> list[KeyValue] | None:
-        """Return the changes after ``revision`` (at least ``first`` - 1); None if over ``most``."""
+        """Return all changes made after a revision, or None if there are more than ``most``.
+
+        The revision must be at least ``self.first - 1``.
+        """
         index = revision + 1 - self.first
         found: list[KeyValue] = []
         for one in self._revisions[index : index + most + 1]:

@@ -50,7 +50,7 @@ def check_state_format(data: bytes) -> None:
 
 @message("store.roster_page")
 class RosterPageBefore:
-    """Legacy form of ``RosterPage`` without incarnations, found in older snapshots."""
+    """Legacy form of a snapshot's membership section, without the members' disk IDs."""
 
     group: int = 0
     highest: int = 0
@@ -61,7 +61,7 @@ class RosterPageBefore:
 
 @message("store.roster_started")
 class Started:
-    """A member that has a log, with its incarnation ID."""
+    """A snapshot's record of a member that has a log, and of its disk's random ID (incarnation)."""
 
     member: int
     incarnation: int
@@ -80,7 +80,10 @@ class RosterPage:
 
 @message("store.roster_and_access")
 class GuardedPage:
-    """A ``RosterPage`` with auth data, written instead of it if there are users or roles."""
+    """The section of a snapshot that holds membership and alarms together with users and roles.
+
+    Without any users or roles, a plain ``RosterPage`` is written instead.
+    """
 
     roster: RosterPage
     access: Access
@@ -146,7 +149,7 @@ def _versions(keyspace: FrozenKeyspace) -> Iterable[tuple[KeyValue, ...]]:
 
 
 def decode_state(data: bytes) -> FrozenState:
-    """Read what ``encode_state`` wrote, joined. Raises BadSnapshot."""
+    """Decode a snapshot from the concatenated blocks of ``encode_state``. Raises BadSnapshot."""
     return run(decoding(data))
 
 
@@ -210,7 +213,10 @@ class _Reader:
         return True
 
     def times(self, count: int) -> range:
-        """Return ``range(count)``; raise BadSnapshot if too few bytes remain for that many."""
+        """Check an item count that was read from the snapshot, and return ``range(count)``.
+
+        Raises BadSnapshot if the remaining data is too short to hold that many items.
+        """
         if count > len(self._data) - self.at:
             raise BadSnapshot(f"{count} items announced at {self.at}, too many for what follows")
         return range(count)

@@ -12,7 +12,11 @@ from kube_actors.store.state.roster import FrozenRoster
 
 @frozen
 class FrozenKeyspace:
-    """A keyspace snapshot: ``base`` versions before ``first_change``, then ``changes``."""
+    """An immutable snapshot of the keyspace, including its history.
+
+    ``changes`` holds the key versions that each revision wrote, starting at the revision
+    ``first_change``. ``base`` holds the versions from before that revision.
+    """
 
     revision: int
     compact_revision: int
@@ -32,7 +36,11 @@ class FrozenLease:
 
 @frozen
 class FrozenSession:
-    """Deduplication state of one member's run: sequence numbers ``applied`` from ``floor`` on."""
+    """A snapshot's record of which requests of one member were applied, for deduplication.
+
+    ``incarnation`` identifies the member's run. ``applied`` lists the sequence numbers of its
+    applied requests. Numbers below ``floor`` are no longer tracked, and are rejected.
+    """
 
     member: int
     incarnation: int

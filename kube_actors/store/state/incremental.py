@@ -24,10 +24,10 @@ STEP_VERSIONS_MAX = ITEMS_PER_STEP + PIECE_MAX
 
 
 class WorkBudget:
-    """Work budget: counts the versions read and written, and signals when to yield.
+    """Counts the key versions that an operation handles, and tells it when to let other tasks run.
 
     It counts work, not time, so runs are the same on any machine. Call ``begin`` after yielding.
-    ``most`` is the largest amount of work done in one step so far.
+    ``most`` is the largest amount of work done so far without yielding.
     """
 
     __slots__ = ("_began_at", "done", "most")
@@ -57,7 +57,7 @@ def in_order(keys: Iterable[bytes]) -> Steps[Iterator[bytes]]:
 
 
 def run(steps: Steps[T]) -> T:
-    """Run all steps without yielding and return the result."""
+    """Run an incremental operation (a generator) to its end at once, and return its result."""
     while True:
         try:
             next(steps)
@@ -67,7 +67,10 @@ def run(steps: Steps[T]) -> T:
 
 
 async def run_in_turns(steps: Steps[T]) -> T:
-    """Run all steps, yielding to the event loop between them, and return the result."""
+    """Run an incremental operation (a generator) to its end, and return its result.
+
+    Other tasks may run wherever the generator yields.
+    """
     while True:
         try:
             next(steps)

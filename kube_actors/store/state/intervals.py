@@ -32,7 +32,7 @@ class Names:
         self.live.add(name)
 
     def between(self, key: bytes, range_end: bytes, *, dead: bool) -> Iterator[bytes]:
-        """Iterate over the live keys of a range, and over the deleted ones too if ``dead``.
+        """Iterate in order over the keys of a range. Deleted keys are included if ``dead`` is true.
 
         The index must not change during iteration.
         """

@@ -35,7 +35,10 @@ _DELETE = EventType.DELETE
 
 
 class Keyspace:
-    """The versions of all keys. A ``KeyValue`` whose version is 0 is a tombstone."""
+    """The MVCC key-value data: every version of every key since the last compaction.
+
+    A ``KeyValue`` whose version is 0 is a tombstone.
+    """
 
     def __init__(self) -> None:
         self.revision = FIRST_REVISION
@@ -98,7 +101,10 @@ class Keyspace:
         return kvs, next(names, b"") if len(looked_at) == most else b""
 
     def pieces(self, key: bytes, range_end: bytes) -> Iterator[list[KeyValue]]:
-        """Yield a whole range as the transaction sees it, in pieces smaller than a step."""
+        """Yield all keys of a range, including uncommitted writes, in small chunks.
+
+        The caller can let other tasks run between two chunks.
+        """
         while key:
             kvs, key = self.piece(key, range_end, most=ITEMS_PER_STEP // 4)
             yield kvs
@@ -110,7 +116,10 @@ class Keyspace:
         return self._names.count(key, range_end)
 
     def changed_after(self, revision: int, most: int) -> list[KeyValue] | None:
-        """Return what was written after a readable revision; None if that is more than ``most``."""
+        """Return the key versions written after a revision, which must not be compacted.
+
+        Returns None if there are more than ``most``, or if a transaction has uncommitted changes.
+        """
         return None if self._pending else self._changes.after(revision, most)
 
     def changes(
@@ -226,7 +235,9 @@ class Keyspace:
 
     @property
     def untrimmed(self) -> int:
-        """The number of compacted revisions that still hold memory, including the last one."""
+        """The number of revisions up to and including the compact revision with memory left to
+        free.
+        """
         if self._clean_at == self.compact_revision:
             return 0
         older = max(0, min(self.compact_revision, self.revision + 1) - self._changes.first)
@@ -235,10 +246,11 @@ class Keyspace:
         return left
 
     def trim(self, changes: int | None = None) -> int:
-        """Free up to ``changes`` compacted changes (None: all) and return how many were freed.
+        """Free the memory of compacted history, and return how many changes were freed.
 
-        Changes *at* the compact revision stay, because a watch may start there; the versions they
-        replaced are freed. A key that changed many times is processed once.
+        ``changes`` is the most to free; None frees all. Changes *at* the compact revision stay,
+        because a watch may start there; the versions they replaced are freed. A key that changed
+        many times is processed once.
         """
         room = left = sys.maxsize if changes is None else changes
         last: dict[bytes, int] = {}
@@ -369,9 +381,9 @@ class Keyspace:
             yield
 
     def hash(self, revision: int = 0) -> int:
-        """Hash every readable version up to ``revision`` (0: all), equal on equal members.
+        """Hash every readable key version up to a revision (0: the newest).
 
-        Raises Compacted or FutureRevision.
+        Members with the same data get the same hash. Raises Compacted or FutureRevision.
         """
         self.check_revision(revision)
         self.trim()
@@ -380,10 +392,14 @@ class Keyspace:
     def hash_slice(
         self, after: "bytes | Place", revision: int, work: int, digest: int = 0
     ) -> "tuple[int, Place | None]":
-        """Hash about ``work`` more versions, starting at ``after`` (empty: from the beginning).
+        """Compute one part of the keyspace's hash, so that hashing can be spread over many calls.
 
-        Returns the digest so far and the position to resume at, None at the end. No compaction may
-        happen between slices. Writes may, because versions newer than ``revision`` are ignored.
+        Hashes about ``work`` key versions. ``after`` and ``digest`` are the position and the hash
+        from the previous call; an empty position starts at the beginning. Returns the new hash and
+        position, which is None at the end.
+
+        No compaction may happen between calls. Writes may, because versions newer than ``revision``
+        are ignored.
         """
         if not after:
             digest = crc32(b"%d" % self.compact_revision)

@@ -1,7 +1,7 @@
 """Replicated lease state: leases and their attached keys, without deadlines.
 
 Every member knows the leases, their TTLs and their keys. Only the leader decides when one has
-expired (``member/leases/keeper.py``). It proposes a revoke like any other request, so that all
+expired (``member/leases/lessor.py``). It proposes a revoke like any other request, so that all
 members delete the keys in the same revision.
 """
 

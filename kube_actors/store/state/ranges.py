@@ -58,14 +58,15 @@ def reading(keyspace: Keyspace, request: Range) -> Steps[Ranged]:
 
 
 def read_range(keyspace: Keyspace, request: Range) -> Ranged:
-    """Run ``reading`` to completion."""
+    """Read a whole range at once, including the current transaction's uncommitted writes."""
     return run(reading(keyspace, request))
 
 
 def following(request: Range, pages: Sequence[Ranged]) -> Range:
-    """Return the request for the page after ``pages``, whose last must have a ``next_key``.
+    """Build the request for the next page of a range read, given the pages read so far.
 
-    It reads at the first page's revision and is serializable: no further ReadIndex is needed.
+    The last page must have a ``next_key``. The request reads at the first page's revision and is
+    serializable: no further ReadIndex is needed.
     """
     change: dict[str, Any] = {"key": pages[-1].next_key, "serializable": True}
     if request.revision <= 0:

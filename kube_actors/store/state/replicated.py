@@ -98,7 +98,11 @@ class State:
             return error.with_traceback(None)
 
     def time_to_live(self, request: LeaseTimeToLive, remaining_s: int) -> LeaseState:
-        """Describe a lease, of which ``remaining_s`` remains; one that is gone has ttl_s -1."""
+        """Build the response to a lease's time-to-live request.
+
+        ``remaining_s`` is the time left according to the leader. A lease that is gone gets a TTL of
+        -1.
+        """
         if request.id not in self.leases:
             return LeaseState(request.id, -1)
         lease = self.leases.get(request.id)
@@ -106,7 +110,7 @@ class State:
         return LeaseState(lease.id, remaining_s, lease.ttl_s, keys)
 
     def freeze(self) -> FrozenState:
-        """Collect references to everything, for a snapshot."""
+        """Return an immutable snapshot of the state. Keys and values are shared, not copied."""
         return run(self.freezing())
 
     def freezing(self) -> Steps[FrozenState]:

@@ -24,7 +24,11 @@ from kube_actors.store.messages import (
 
 @message("store.roster_change")
 class RosterChange:
-    """The context of a configuration entry. ``info`` describes the member that it adds, if any."""
+    """The member metadata that is attached to a Raft configuration entry, as its context.
+
+    ``highest`` is the highest member ID ever assigned. ``info`` describes the member that the entry
+    adds, if any.
+    """
 
     highest: int
     info: MemberInfo | None = None
@@ -32,10 +36,10 @@ class RosterChange:
 
 @frozen
 class FrozenRoster:
-    """A roster snapshot.
+    """An immutable snapshot of the group's member list.
 
     ``group`` distinguishes this group from restored copies; it is 0 if the group was never
-    restored. ``started`` holds (member, incarnation) pairs.
+    restored. ``started`` pairs each started member's ID with the random ID of its disk.
     """
 
     group: int = 0
@@ -51,12 +55,15 @@ def belonging(config: ConfigState) -> tuple[int, ...]:
 
 
 def encode_change(change: RosterChange) -> bytes:
-    """Encode for the context of a configuration entry."""
+    """Encode member metadata so that it can be attached to a Raft configuration entry."""
     return encode(change).header
 
 
 def change_of(entry: Entry) -> tuple[ConfigState, RosterChange | None]:
-    """Decode a configuration entry. One that leaves a joint configuration has no roster change."""
+    """Decode a configuration entry into the Raft configuration and its member metadata.
+
+    An entry that leaves a joint configuration has no metadata.
+    """
     config, context = decode_config(entry.data)
     if not context:
         return config, None
@@ -83,7 +90,9 @@ class Roster:
 
     @property
     def identity(self) -> int:
-        """The identity of the group: ``group``, or -1 while this member has not learned it."""
+        """The ID that tells this group from restored copies, or -1 until this member has learned
+        it.
+        """
         return self.group if self.config.voters else -1
 
     @property
@@ -149,9 +158,10 @@ class Roster:
         return self.members()
 
     def start(self, member: int, incarnation: int) -> Members:
-        """Register a member's incarnation, rejecting it if another is already registered.
+        """Record the random ID of a member's disk (its incarnation), and return all members.
 
-        Raises MemberNotFound, MemberRemoved, MemberRestarted.
+        Raises MemberRestarted if another disk is already recorded for the member. Also raises
+        MemberNotFound, MemberRemoved.
         """
         if self.was_removed(member):
             raise MemberRemoved(member)

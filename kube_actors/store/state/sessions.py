@@ -21,7 +21,7 @@ class _Session:
 
 
 class Sessions:
-    """One session per member that ever proposed."""
+    """Remembers which requests of each member were applied, so that none is applied twice."""
 
     def __init__(self) -> None:
         self._sessions: dict[int, _Session] = {}
@@ -53,7 +53,7 @@ class Sessions:
         return not known or sequence < session.floor or sequence in session.applied
 
     def incarnation(self, member: int) -> int:
-        """Return the newest incarnation of a member that ever proposed; 0 for none."""
+        """Return the ID of a member's latest run that proposed a request, or 0 if none did."""
         session = self._sessions.get(member)
         return session.incarnation if session is not None else 0
 

@@ -63,9 +63,11 @@ class _Path:
 
 
 def applying_txn(keyspace: Keyspace, leases: Leases, txn: Txn) -> Steps[TxnDone]:
-    """Apply all of one branch, in one revision if it writes at all; in steps if it is large.
+    """Apply a transaction: evaluate its comparisons, then run the chosen branch.
 
-    Raises Compacted, FutureRevision, LeaseNotFound or InvalidRequest, having changed nothing.
+    All its writes share one revision. This is a generator, which yields during a large transaction
+    so that other tasks can run. Raises Compacted, FutureRevision, LeaseNotFound or InvalidRequest,
+    having changed nothing.
     """
     succeeded = yield from _deciding(keyspace, txn)
     operations = txn.success if succeeded else txn.failure

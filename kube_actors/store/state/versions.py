@@ -27,8 +27,9 @@ _recent = [KeyValue(b"", Blob(b""), 0, 0, 0)] * _RECENT
 def shared(
     place: int, key: bytes, value: Blob, created: int, revision: int, count: int, lease: int
 ) -> KeyValue:
-    """Return an interned ``KeyValue``, shared by members of one process that apply it together.
+    """Return a ``KeyValue`` with these fields, reusing an equal recent one to save memory.
 
+    Members in one process apply the same write at about the same time, and so share the object.
     ``place`` is the index of the change within its revision.
     """
     at = (revision + place * _STRIDE) % _RECENT
@@ -57,10 +58,10 @@ def superfluous(versions: Sequence[KeyValue], revision: int) -> int:
 def hash_versions(
     versions: Sequence[KeyValue], first: int, revision: int, work: int, digest: int
 ) -> tuple[int, int, int]:
-    """Hash the versions from index ``first`` up to ``revision``, until ``work`` is used up.
+    """Add one key's versions, from index ``first`` up to a revision, to a running hash.
 
-    Returns the digest, the index to resume at and the remaining work. A version costs one unit,
-    plus one per ``HASHED_BYTES`` of its value.
+    ``work`` limits how much is hashed: a version costs one unit, plus one per ``HASHED_BYTES`` of
+    its value. Returns the hash, the index to resume at and the units left.
     """
     last = upto(versions, revision)
     while first < last and work > 0:

@@ -1,8 +1,8 @@
-"""Server side of watches: delivers change log events in order, once each, in whole revisions.
+"""Server side of watches: delivers events in order, once each, in whole revisions.
 
-Identical watches share a feed, and many watches can share one session. A lagging watcher is tracked
-by its revision alone, so a slow one delays no other. This package reads the keyspace and knows
-nothing of Raft or disks.
+Events are filtered once for all identical watches, and many watches can share one stream. A lagging
+watcher is tracked by its revision alone, so a slow one delays no other. This package reads the
+keyspace and knows nothing of Raft or disks.
 """
 
 from kube_actors.store.watch.watches import Watches

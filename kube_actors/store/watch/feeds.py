@@ -63,7 +63,7 @@ class Interest:
 
 
 class Watcher(Protocol):
-    """A subscriber of a feed.
+    """The interface through which events are delivered to one watch.
 
     ``next_revision`` is the first revision not yet sent to it, or an earlier one if no matching
     event lies in between.
@@ -79,9 +79,11 @@ class Watcher(Protocol):
         """True if the reader has left."""
 
     def send_nowait(self, watched: Watched) -> None:
-        """Send events. Raises WouldBlock if it cannot now, BrokenResourceError if the reader left.
+        """Send events to the watch's client without waiting.
 
-        The events may be batched with other watchers' and flushed by a ``Feeds.told`` callback.
+        The events may be batched with other watchers' and flushed by a callback registered with
+        ``Feeds.told``. Raises WouldBlock if they cannot be sent now, and BrokenResourceError if the
+        client has left.
         """
 
     def catch_up(self) -> None:
@@ -122,14 +124,17 @@ class Feeds:
         self._reporting: Steps[None] | None = None
 
     def feed_for(self, interest: Interest) -> Feed:
-        """Return the feed of an interest; it exists while it has watchers."""
+        """Return the group of watchers with this key range and filters, creating it if needed.
+
+        The group is removed when its last watcher leaves.
+        """
         feed = self._feeds.get(interest)
         if feed is None:
             feed = self._feeds[interest] = Feed(interest, {})
         return feed
 
     def join(self, watcher: Watcher) -> None:
-        """Add a watcher that is behind. It calls ``settle`` once it has caught up."""
+        """Register a new watcher, which starts unsynced. Call ``settle`` once it has caught up."""
         watcher.feed.watchers[watcher] = None
         self.count += 1
 
@@ -243,7 +248,10 @@ class Feeds:
         return True
 
     def told(self, send: Callable[[], None]) -> None:
-        """Register ``send`` to run once the current batch was offered to a feed's watchers."""
+        """Register a callback that flushes batched events.
+
+        It runs once, after the current events were offered to a group of identical watchers.
+        """
         self._told.append(send)
 
     def progress(self) -> None:
@@ -319,7 +327,7 @@ class Feeds:
         """Return a lagging watcher's next batch of missed events, and advance the watcher.
 
         The batch is bounded in events, bytes and changes examined, but never splits a revision. A
-        large revision is returned alone, for callers that cannot use ``parts``.
+        large revision is returned alone; use the method ``parts`` to get it in pieces instead.
         """
         keyspace, interest = self.keyspace, watcher.feed.interest
         found: list[Event] = []

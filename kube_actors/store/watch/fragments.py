@@ -7,7 +7,10 @@ from kube_actors.store.watch.feeds import size_of_event
 
 
 def split(events: tuple[Event, ...], bytes_max: int) -> list[tuple[Event, ...]]:
-    """Cut events where a part would become larger than ``bytes_max``; one event is never cut."""
+    """Split watch events into groups of at most ``bytes_max`` bytes.
+
+    An event that is larger than that forms a group of its own.
+    """
     parts: list[tuple[Event, ...]] = []
     part: list[Event] = []
     size = 0
@@ -29,7 +32,11 @@ def items_of(
     *,
     more: bool = False,
 ) -> list[SessionItem | SharedItem]:
-    """Build the session items for these watches, one per part. ``more``: others will follow."""
+    """Build the messages that deliver events to several watches on a shared stream.
+
+    There is one message for each group of events in ``parts``. All but the last are marked as
+    fragments, and the last is too if ``more`` is true.
+    """
     items: list[SessionItem | SharedItem] = []
     last = len(parts) - 1
     for place, events in enumerate(parts):

@@ -45,7 +45,7 @@ DUPLICATE = "mvcc: duplicate watch ID provided on the WatchStream"
 
 @define(eq=False)
 class SessionWatcher:
-    """One watch of a session; see ``feeds.Watcher``."""
+    """One watch among those that share a stream (a session). It implements ``feeds.Watcher``."""
 
     session: "Session"
     watch_id: int
@@ -70,7 +70,7 @@ class SessionWatcher:
 
 
 class Session:
-    """One stream and its watches by id."""
+    """The server side of one watch stream that carries many watches, like etcd's Watch RPC."""
 
     def __init__(
         self, delivery: Delivery, feeds: Feeds, spawn: Callable[..., Any], item_bytes_max: int
@@ -281,7 +281,10 @@ class Session:
 
 @define(eq=False)
 class Gathered:
-    """A feed's event batch, split into fragments, and the IDs of the watches that receive it."""
+    """A batch of events about to be sent, and the IDs of the identical watches that receive it.
+
+    ``parts`` holds the events split into fragments.
+    """
 
     watched: Watched
     parts: list[tuple[Event, ...]]
@@ -290,7 +293,10 @@ class Gathered:
 
 @define(eq=False)
 class LargeRevision:
-    """A large revision being sent to some watches in parts. ``found`` is the part held back."""
+    """The progress of sending a revision that has too many events for one message.
+
+    ``found`` holds the latest events, which are held back until it is known whether more follow.
+    """
 
     revision: int
     parts: Iterator[Watched | WatchedPart]

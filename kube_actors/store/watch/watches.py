@@ -1,7 +1,8 @@
-"""Watch server of one member: serves watches from the change log, on own or shared streams.
+"""The watch server of one member, which serves watches from the history of changes.
 
-A slow watcher catches up in its own task and delays no other. Nothing is buffered for it: its
-position is a revision. It ends, with ``Compacted``, only if that revision is compacted.
+A watch either has a stream to itself or shares one with others. A slow watcher catches up in its
+own task and delays no other. Nothing is buffered for it: its position is a revision. It ends, with
+``Compacted``, only if that revision is compacted.
 """
 
 from collections.abc import Callable
@@ -19,7 +20,7 @@ from kube_actors.store.watch.sessions import WatchSessions
 
 @define(eq=False)
 class OwnStream:
-    """A watcher on a stream of its own; see ``feeds.Watcher``."""
+    """A watch that has a stream to its client all to itself. It implements ``feeds.Watcher``."""
 
     delivery: Delivery
     writer: StreamWriter
@@ -35,7 +36,10 @@ class OwnStream:
         return self.delivery.cancelled
 
     def send_nowait(self, watched: Watched) -> None:
-        """Send on the watch's own stream. Raises WouldBlock without credit."""
+        """Send events to the watch's client without waiting.
+
+        Raises WouldBlock if the stream's flow-control window is full.
+        """
         self.writer.send_nowait(watched)
 
     def catch_up(self) -> None:
@@ -44,10 +48,11 @@ class OwnStream:
 
 
 class Watches:
-    """All watchers of one member. ``spawn`` starts a task that belongs to the member.
+    """Serves all watches of one member.
 
-    ``item_bytes_max``: about how much catching up sends at a time, and where a session splits
-    a batch into fragments.
+    ``spawn`` starts a task that belongs to the member. ``item_bytes_max`` is the approximate size
+    limit of a batch of events for a lagging watcher. On a shared stream, larger batches are split
+    into fragments.
     """
 
     def __init__(

@@ -50,7 +50,10 @@ class Expiry:
         return 0 if deadline is None else max(0, ceil(deadline - now_s))
 
     def over(self, now_s: float, count_max: int) -> list[int]:
-        """Return expired leases in deadline order. Each recurs after ``REVOKE_AGAIN_S``."""
+        """Return up to ``count_max`` expired leases, in deadline order.
+
+        A lease that still exists ``REVOKE_AGAIN_S`` seconds later is returned again.
+        """
         found: list[int] = []
         while self._heap and self._heap[0][0] <= now_s and len(found) < count_max:
             _, lease = heappop(self._heap)
