@@ -30,7 +30,10 @@ class InvalidConfig(ValueError):
 
 
 def check_argument(right: bool, name: str, words: str, value: object) -> None:
-    """Raise InvalidConfig unless ``right``; ``words`` describes the values ``name`` accepts."""
+    """Raise InvalidConfig for the argument called ``name`` if the condition ``right`` is false.
+
+    The error message quotes ``words``, a description of the accepted values, and the given value.
+    """
     if not right:
         raise InvalidConfig(f"{name} takes {words}, not {value!r}")
 
@@ -355,7 +358,11 @@ def master_count_error(masters: int) -> str:
 def node_specs(
     nodes: int | Sequence[NodeSpec], runtime: str, isolation: str = "auto"
 ) -> tuple[NodeSpec, ...]:
-    """Name the nodes ``node-1`` … and give a bare count the chosen runtime and isolation."""
+    """Turn a node count or a list of node specifications into a tuple of named nodes.
+
+    Unnamed nodes become ``node-1``, ``node-2`` and so on. ``runtime`` and ``isolation`` apply only
+    if a count is given.
+    """
     if isinstance(nodes, int):
         if nodes < 0:
             raise InvalidConfig(f"a cluster has 0 or more nodes, not {nodes}")

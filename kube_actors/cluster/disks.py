@@ -18,9 +18,10 @@ CLOSE_S, CLOSE_ATTEMPTS = 0.1, 50
 
 
 class StoreDisks:
-    """One disk per master number: in ``data_dir``, in memory, or created by ``given``.
+    """Provides the storage of each Raft member, and keeps it across the member's restarts.
 
-    ``restored`` holds disks initialised from a snapshot.
+    Disks are files under ``data_dir``, or in memory if that is None. ``given`` is an optional
+    function that creates them instead. ``restored`` holds disks initialised from a snapshot.
     """
 
     def __init__(
@@ -34,7 +35,7 @@ class StoreDisks:
         self._disks: dict[int, Disk] = dict(restored or {})
 
     def open(self, number: int) -> Disk:
-        """Return the disk of a starting member; ``given`` is called again on every start."""
+        """Return the disk of a starting member. A custom disk factory is called on every start."""
         if self._given is not None:
             disk = self._disks[number] = self._given(number)
             return disk
@@ -45,10 +46,10 @@ class StoreDisks:
         return self._disks[number]
 
     async def rebuild(self, faults: Faults, master: int) -> int:
-        """Stop a master, put its store's log aside and start it again; return the old number.
+        """Restart a master with an empty Raft log, and return its previous member number.
 
-        It gets everything from the others, so they must have a majority without it. Raises
-        DiskError.
+        The old log is set aside, and the data is replicated again from the other members, which
+        must have a quorum without it. Raises DiskError.
         """
         name = f"master/{master}"
         faults.kill(name)

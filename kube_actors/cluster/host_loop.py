@@ -1,6 +1,7 @@
-"""Guards on the host's event loop: keep it ticking, and detect use from another loop or a fork.
+"""Protects a cluster that runs in the event loop of the embedding program.
 
-Every hook is optional: an unrecognised loop is left unchanged.
+It keeps time mocks such as freezegun from stopping the loop's timers, and detects use from another
+loop or a forked child. A loop of an unrecognised kind is left unchanged.
 """
 
 import asyncio
@@ -49,7 +50,7 @@ def _current_loop() -> Any:
 
 
 class HostLoop:
-    """Records the event loop, thread and process in which it was created."""
+    """Remembers the event loop, thread and process of a cluster, to detect use from others."""
 
     def __init__(self) -> None:
         self._loop = _current_loop()
@@ -73,7 +74,10 @@ class HostLoop:
 
     @contextmanager
     def hosting(self, cluster: object) -> Iterator[None]:
-        """Keep the loop's clock real, and forked children out of it, while ``cluster`` runs."""
+        """Protect the event loop while ``cluster`` runs inside the block.
+
+        Time mocks cannot stop the loop's clock, and a forked child that returns to the loop exits.
+        """
         keep_on_fork(cluster)
         _running[self] = None
         try:
@@ -188,18 +192,21 @@ def _pin_trio(clock: Any) -> Callable[[], object]:
 
 
 class CheckedLibrary:
-    """Async backend of the embedder's actor: waiting in the wrong loop or process fails at once."""
+    """Wraps the event loop primitives behind the cluster's public client with a safety check.
+
+    A call from the wrong event loop or from a forked child raises at once instead of waiting.
+    """
 
     def __init__(self, library: Library, loop: HostLoop) -> None:
         self._library, self._check = library, loop.check
         self.time, self.sleep, self.begin_task = library.time, library.sleep, library.begin_task
 
     def slot(self) -> Slot:
-        """Create the slot for a call's response; raises RuntimeError."""
+        """Create the future for a call's response. Raises RuntimeError in the wrong loop."""
         self._check()
         return self._library.slot()
 
     def parking(self) -> WaitQueue:
-        """Make the wait queue of a stream; raises RuntimeError."""
+        """Create the wait queue of a stream. Raises RuntimeError in the wrong loop."""
         self._check()
         return self._library.parking()

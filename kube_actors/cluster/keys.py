@@ -81,7 +81,10 @@ class KeysUnreadable(OSError):
 
 
 def token_in(path: Path, data: bytes) -> str:
-    """Return the bearer token of a file; raises ``ValueError`` with its name if there is none."""
+    """Parse a bearer token from ``data``, the content of the file at ``path``.
+
+    Raises ValueError, naming the file, if it is empty or not ASCII.
+    """
     token = decode_text(data, path).strip()
     if not token.isascii():
         raise ValueError(f"{path} must hold a token in ASCII")
@@ -145,7 +148,7 @@ def keys_for(
 
 
 def write_kubeconfig(path: Path, kubeconfig: dict[str, Any]) -> Path:
-    """Write a kubeconfig for its owner only: it holds a key; raises OSError."""
+    """Write a kubeconfig that only its owner can read, as it holds a key. Raises OSError."""
     make_private_directory(path.parent)
     write_private(path, yaml.safe_dump(kubeconfig, sort_keys=False).encode())
     return path

@@ -27,9 +27,10 @@ class AlreadyRunning(RuntimeError):
 
 
 class Lifecycle:
-    """Base class that starts and stops the context manager returned by ``_live``.
+    """Base class that lets a cluster run with ``async with``, or with ``start`` and ``stop``.
 
-    Annotated attributes exist only after startup; reading one earlier raises NotRunning.
+    A subclass implements ``_live``, a context manager that sets everything up and tears it down.
+    Its annotated attributes exist only after startup; reading one earlier raises NotRunning.
     """
 
     _block: "_DetachedBlock | _InlineBlock | None" = None

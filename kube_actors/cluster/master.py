@@ -157,7 +157,11 @@ async def run_store_member(
     machine: Machine,
     removed: Callable[[], None] = lambda: None,
 ) -> None:
-    """Run a member; return, with ``machine.trouble`` set, if a restart could not help it."""
+    """Run one Raft member of the store, and record in ``machine.trouble`` why it stopped.
+
+    It returns normally when a restart would not help, as with a corrupt log or after removal from
+    the group. Other errors are raised, so that the supervisor restarts it.
+    """
     number = config.member
     machine.trouble = ""
     try:

@@ -28,7 +28,11 @@ def is_endless(path: str, query: bytes) -> bool:
 
 
 class HostServers:
-    """The listening sockets of the servers through which requests have come."""
+    """Detects the shutdown of the external ASGI servers, such as uvicorn, that mount the API.
+
+    It watches their listening sockets, so that open watches can be ended and do not block the
+    shutdown.
+    """
 
     def __init__(self) -> None:
         self._listeners: dict[tuple[str, int | None], list[Listener]] = {}

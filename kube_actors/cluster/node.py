@@ -85,9 +85,10 @@ async def run_node(
     images: Mapping[str, Image | tuple[str, ...]],
     actor: Actor,
 ) -> None:
-    """Run the node's actors until cancelled; its containers are killed only when the node stops.
+    """Run a node's kubelet and proxy until cancelled, with its files under ``directory``.
 
-    Its files are under ``directory``. Like its actors, it may hibernate while idle.
+    Containers survive restarts of the kubelet, and are killed only when the node stops. While idle,
+    the node need not hold an event loop task.
     """
     runtime = await _open_runtime(plan, actor, directory, images)
     try:

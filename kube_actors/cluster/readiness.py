@@ -57,11 +57,12 @@ async def wait_ready(
     timeout_s: float,
     engine: bool,
 ) -> None:
-    """Wait until the cluster is ready. ``engine`` is True for an external store.
+    """Wait until the store has a leader, all API servers are serving and all nodes are Ready.
 
-    The remaining ``waves`` of nodes start once the masters are serving. Raises NotReady after
-    ``timeout_s`` seconds, or at once if the store cannot be opened. Time during which this process
-    is starved of CPU does not count.
+    ``waves`` is an iterator whose steps each start a batch of nodes; it is run once the masters are
+    serving. ``engine`` is True for an external store. Raises NotReady after ``timeout_s`` seconds,
+    or at once if the store cannot be opened. Time during which this process is starved of CPU does
+    not count.
     """
     missing, of_nodes = "the store has no leader", "the nodes have not been read yet"
     with anyio.move_on_after(timeout_s) as patience, growing():

@@ -53,7 +53,10 @@ Rebuild = Callable[[int], Awaitable[int]]
 
 
 class StoreAdministration:
-    """Handles store administration requests, trying the members in ``masters`` in order."""
+    """Handles etcdctl-like requests to the store: membership, alarms, snapshots and rebuilds.
+
+    ``masters`` is the number of masters, whose store members are tried in order.
+    """
 
     def __init__(self, actor: Actor, masters: int, rebuild: Rebuild) -> None:
         self._actor = actor

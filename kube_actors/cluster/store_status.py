@@ -51,7 +51,7 @@ class MemberSizes:
 
 @frozen
 class Defragmented:
-    """One member's sizes before and after."""
+    """A store member's storage sizes before and after its defragmentation."""
 
     before: MemberSizes
     after: MemberSizes
@@ -66,7 +66,10 @@ class DefragmentedStore:
 
 @frozen
 class Rebuilt:
-    """Result of a rebuild: ``member`` is the previous member number of ``master``."""
+    """The result of discarding a master's store data so that it is replicated again.
+
+    ``master`` is the master's number, and ``member`` the Raft member number that it had before.
+    """
 
     master: int
     member: int
@@ -74,7 +77,7 @@ class Rebuilt:
 
 @frozen
 class ChaosDone:
-    """A verb and the targets it was carried out on."""
+    """The result of a fault injection request: the action, such as "kill", and its targets."""
 
     done: str
     targets: tuple[str, ...]

@@ -1,7 +1,7 @@
-"""Faults at the API's door as data: which requests a rule means, when it strikes, what happens.
+"""Rules for injecting faults into API requests: which requests, when, and with what effect.
 
-One class for Python, the command line and what is kept of them. Each kind of fault says what a
-client must make of it: Kubernetes' API promises little about networks, and much about reads.
+The same classes serve the Python API, the command line and saved rules. Each kind of fault also
+states whether Kubernetes' guarantees allow it, and so whether a correct client must survive it.
 """
 
 from collections.abc import Mapping
@@ -36,10 +36,12 @@ ApiFault = Literal[
 
 @frozen
 class FaultKind:
-    """``parameters`` are the fields of a rule that only such kinds have.
+    """The description of one kind of API fault, such as a delay or a dropped watch event.
 
-    ``of_events``: it strikes events of watches that are open, not requests. ``allowed`` says on
-    which ground a correct client must survive it; "" for what goes beyond Kubernetes' promises.
+    ``meaning`` says what happens. ``allowed`` says why a correct client must survive it, and is ""
+    if the fault violates Kubernetes' guarantees. ``parameters`` names the rule fields that
+    configure it. ``of_events`` is True if it affects the events of open watches instead of
+    requests.
     """
 
     meaning: str
@@ -121,7 +123,7 @@ KINDS: Final[Mapping[str, FaultKind]] = MappingProxyType(
         "repeat-event": FaultKind("an event comes twice", "", of_events=True),
     }
 )
-"""Every kind of fault; what is not here is refused."""
+"""Every supported kind of fault; a rule with any other is rejected."""
 
 EVENTS: Final = ("ADDED", "MODIFIED", "DELETED")
 CODES: Final = (403, 404, 409, 410, 429, 500, 503)
@@ -134,27 +136,30 @@ _PARAMETERS: Final = ("code", "retry_after_s", *_TIMES, "changes", "revision", "
 
 @frozen
 class FaultRule:
-    """Which requests, when, and what happens to them; what is not said restricts nothing.
+    """A rule that injects a fault into matching API requests. An omitted filter matches everything.
 
     **Who**: ``users``, ``user_agents``, ``addresses`` and ``certificates`` (``CN=ann,O=staff``).
-    **What**: ``verbs`` as RBAC has them,
-    ``groups`` ("" is core), ``resources`` (``pods``, ``pods/status``, ``pods/*``), ``namespaces``,
-    ``names`` and a ``labels`` selector. Each is a list of which one must fit, with ``*`` for any
-    text. Names and labels are those of a request's one object. A fault of events asks them of the
-    object in the event, and ``events`` names those it means: ADDED, MODIFIED, DELETED.
 
-    **When**: ``after`` so many matches, of these each ``every``-th, with ``probability`` by
-    ``seed``, at most ``times`` (0: until healed), from ``begin_s`` to ``end_s`` (0: no end) seconds
-    after the rule was added, while the store is from ``begin_revision`` to before ``end_revision``.
+    **What**: ``verbs`` (as in RBAC), ``groups`` ("" is core), ``resources`` (``pods``,
+    ``pods/status``, ``pods/*``), ``namespaces``, ``names`` and a ``labels`` selector. In each list
+    one entry must match, and ``*`` matches any text. Names and labels are those of the request's
+    object or, for a fault of watch events, of the event's object. ``events`` selects the event
+    types: ADDED, MODIFIED, DELETED.
 
-    **How**: ``code`` and ``retry_after_s`` (0: not said) of a status, ``delay_s`` and up to
-    ``jitter_s`` more of a delay (0: until it is healed), which ends when the rule is healed. A
-    stale read knows neither the last ``changes`` of its resource nor, if that is said, anything
-    after the ``revision``: any resourceVersion, the same for all resources; or nothing of the last
-    ``age_s`` seconds, to a tenth. A clock is ``skew_s`` ahead, or behind if that is negative.
+    **When**: ``after`` is the number of matches to skip. Of the rest, one in ``every`` is chosen,
+    and is affected with ``probability``, drawn from ``seed``. ``times`` limits the number of faults
+    (0: no limit). ``begin_s`` and ``end_s`` (0: no end) bound the time since the rule was added.
+    ``begin_revision`` and ``end_revision`` (exclusive) bound the store's revision.
 
-    Without ``beyond`` only that happens which Kubernetes' promises allow, and a correct client
-    survives it. Raises Malformed.
+    **How**: An error response has the status ``code``, and ``retry_after_s`` (0: omitted). A delay
+    lasts ``delay_s`` (0: indefinitely) plus up to ``jitter_s``, and ends when the rule is removed.
+    A stale read misses the latest writes to its resource; ``changes`` says how many. It can also be
+    made to miss everything after ``revision`` (any resourceVersion, the same for all resources), or
+    the last ``age_s`` seconds, to a tenth. A skewed clock is ``skew_s`` ahead, or behind if that is
+    negative.
+
+    By default only faults that Kubernetes' guarantees allow are injected, so a correct client
+    survives them. Set ``beyond`` to permit the others. Raises Malformed.
     """
 
     fault: ApiFault
@@ -241,10 +246,9 @@ _LISTS: Final = tuple(field.name for field in fields(FaultRule) if field.default
 
 @frozen
 class FaultHit:
-    """A request, or an event of a watch, that a rule struck; ``at_s`` is since the
-    first rule of all was added.
+    """The record of one fault that was injected into an API request or a watch event.
 
-    ``name`` is that of the object, as far as it is known.
+    ``at_s`` is the time since the first rule was added. ``name`` is the object's name, if known.
     """
 
     rule: str
@@ -262,7 +266,7 @@ class FaultHit:
 
 @frozen
 class StandingRule:
-    """A rule that is not healed, how many requests matched it and how many it struck."""
+    """An active fault rule, with the numbers of requests that it matched and that it affected."""
 
     rule: FaultRule
     matched: int
@@ -271,7 +275,7 @@ class StandingRule:
 
 @frozen
 class ApiFaults:
-    """The rules that stand, and the last requests that were struck, the oldest first."""
+    """The active API fault rules, and the most recently injected faults, oldest first."""
 
     rules: tuple[StandingRule, ...] = ()
     hits: tuple[FaultHit, ...] = ()
@@ -279,7 +283,10 @@ class ApiFaults:
 
 @frozen
 class ApiChaos:
-    """Add rules, or heal them by name, or all; then the answer is an ``ApiFaults``."""
+    """A request to add API fault rules, or to remove ("heal") named rules or all of them.
+
+    The response lists the active rules and the recently injected faults.
+    """
 
     add: tuple[FaultRule, ...] = ()
     heal: tuple[str, ...] = ()

@@ -30,7 +30,10 @@ class Nothing:
 
 @frozen
 class AddedMember:
-    """Add a member. ``name`` is that in its certificate; ``peer_urls`` are informational."""
+    """A request to add a member to the store's Raft group.
+
+    ``name`` must match the new member's certificate; ``peer_urls`` are informational.
+    """
 
     name: str
     peer_urls: tuple[str, ...] = ()
@@ -62,14 +65,17 @@ class DisarmedAlarm:
 
 @frozen
 class RebuiltStore:
-    """Rebuild the store of the master with this number."""
+    """A request to discard one master's store data and replicate it again from the others."""
 
     master: int = field(validator=_number)
 
 
 @frozen
 class ChaosVerb:
-    """Run a verb of ``Faults``; one target may list several comma-separated names."""
+    """A request to inject or heal a fault: an action such as "kill", and its targets.
+
+    One target may list several comma-separated names.
+    """
 
     verb: str
     targets: tuple[str, ...] = ()

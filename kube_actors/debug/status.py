@@ -30,8 +30,9 @@ class MemberState:
 
 @frozen
 class StoreState:
-    """The store's status. ``members`` is keyed by master number; ``engine`` means
-    external store.
+    """The status of the store and of its members, which are keyed by master number.
+
+    ``engine`` is True if an external store replaces the embedded Raft group.
     """
 
     members: Mapping[str, MemberState]
@@ -61,8 +62,10 @@ class MasterState:
     serves: bool = True
 
     def has(self, part: str, master: str) -> bool:
-        """Check whether a component of this master works; unknown remote actors count as
-        working.
+        """Check whether a component, such as "apiserver" or "scheduler", is working on this master.
+
+        ``part`` is the component, and ``master`` this master's name, such as ``master/2``. If the
+        master's actors are unknown, as for another process, they are assumed to be running.
         """
         runs = not self.actors or master.replace("master", part) in self.actors
         return runs and (self.serves or part != "apiserver")
@@ -98,7 +101,10 @@ class ClusterStatus:
 
     @property
     def silent_parts(self) -> list[str]:
-        """Parts of masters that are up, yet do not answer: ``apiserver/2``."""
+        """The control-plane components that are not working although their master is up.
+
+        Each is named by component and master number, such as ``apiserver/2``.
+        """
         return [
             name.replace("master", part)
             for name, master in self.masters.items()
@@ -112,6 +118,6 @@ class ClusterStatus:
         return _STATUS.read(cls, plain)
 
     def plain(self) -> dict[str, Any]:
-        """Return it as plain JSON data, without what is None."""
+        """Return the status as plain JSON data, omitting fields that have their default value."""
         written: dict[str, Any] = _STATUS.write(self)
         return written

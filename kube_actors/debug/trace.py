@@ -49,7 +49,10 @@ class Traced:
 
 @frozen
 class AskedTrace:
-    """Start recording, or ``stop``. The response is a ``Trace`` that skips ``after`` records."""
+    """A request for the next page of recorded API requests, which also turns recording on.
+
+    ``after`` is the number of records to skip. If ``stop`` is true, recording is turned off.
+    """
 
     after: int = 0
     stop: bool = False

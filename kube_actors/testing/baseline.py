@@ -35,7 +35,10 @@ class NotRestored(TimeoutError):
 
 @define
 class Baseline:
-    """The saved value of each key, and the revision at which it was last saved or restored."""
+    """A saved copy of a cluster's objects, to which the cluster can be reset between tests.
+
+    ``revisions`` has the revision at which each key was last saved or restored, to detect changes.
+    """
 
     values: Mapping[bytes, KeyValue]
     revisions: dict[bytes, int]
@@ -82,7 +85,7 @@ class Baseline:
 
 
 def generations(kvs: Iterable[KeyValue]) -> list[list[KeyValue]]:
-    """Sort stored objects by how many owners stand above them, the topmost first."""
+    """Group stored objects by their depth in the ownerReferences tree, owners first."""
     owners: dict[str, list[str]] = {}
     uids: dict[bytes, str] = {}
     for kv in kvs:

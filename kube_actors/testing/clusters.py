@@ -11,7 +11,7 @@ DEFAULTS: Mapping[str, Any] = {"masters": 1, "nodes": 1, "runtime": "simulated"}
 
 
 class Clusters:
-    """Lends clusters to one test after the other; all end with the ``with`` block."""
+    """A pool of running clusters that tests reuse; leaving the ``with`` block stops them all."""
 
     def __init__(self) -> None:
         self._idle: dict[str, BlockingCluster] = {}

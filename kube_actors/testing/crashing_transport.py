@@ -12,7 +12,11 @@ from kube_actors.client import ApiRequest, ApiResponse, FailoverTransport
 
 
 class CrashingTransport(FailoverTransport):
-    """Calls ``crash`` when the ``writes``-th write within a ``window`` of time is answered."""
+    """An API client transport that simulates a crash right after a chosen write.
+
+    It counts the writes answered during ``window``, a start and end time. When the count reaches
+    ``writes``, it calls the ``crash`` callback.
+    """
 
     def __init__(
         self,

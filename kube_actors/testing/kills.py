@@ -1,4 +1,7 @@
-"""Operator crashes in ``World.run``: faults in the schedule, which shrink like all others."""
+"""Kills and restarts the operator under test in a simulation.
+
+The kills are part of the fault schedule, so minimizing a failing run also removes needless ones.
+"""
 
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
@@ -21,7 +24,10 @@ LIFE_WRITES = 2.0
 
 
 def draw_kills(seed: int, name: str, seconds: float) -> Iterator[Fault]:
-    """Generate random kills for one operator; the first counts writes from its start."""
+    """Generate a seeded random schedule of kills for one operator, spanning ``seconds``.
+
+    Each kill happens at a given time, or a few writes after it. The first is scheduled at time 0.
+    """
     draw, at_s = Random(f"{seed}/{name}"), 0.0
     while at_s < seconds:
         writes = 1 + int(draw.expovariate(1 / LIFE_WRITES))
@@ -35,7 +41,10 @@ async def live(
     kills: Sequence[Fault],
     world: ClusterWorld,
 ) -> None:
-    """Run an operator, and start it again whatever ends it."""
+    """Run an operator in a simulated cluster, killing it as scheduled in ``kills``.
+
+    It is restarted after a kill, after an API error, and if it returns.
+    """
     begun_s, left = anyio.current_time(), [each for each in kills if name in each.targets]
     while True:
         async with world.client(name) as client:

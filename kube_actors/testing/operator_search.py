@@ -1,4 +1,4 @@
-"""The ``kube_actors_test`` fixture: an operator fault search controlled by pytest's options."""
+"""The ``kube_actors_test`` fixture, which looks for an operator's bugs by injecting faults."""
 
 import re
 from collections.abc import Iterable, Sized
@@ -21,7 +21,10 @@ from kube_actors.trials import (
 
 @frozen
 class OperatorSearch:
-    """Runs an operator fault search. Command-line options override the test's arguments."""
+    """A callable that runs an operator many times under injected faults, to find its bugs.
+
+    Its fields hold pytest's command-line options, which override the arguments of the call.
+    """
 
     test: str = ""
     seeds: Iterable[int] | None = None

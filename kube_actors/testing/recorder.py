@@ -25,7 +25,11 @@ from kube_actors.simulation.report import html
 
 
 class OperatorRecorder:
-    """The recorder of one run. The simulation writes ``recording``; ``operators`` are addresses."""
+    """Records what the operators under test do and see during one simulated run, for a report.
+
+    ``operators`` holds their actor addresses. The simulation adds its own timeline to
+    ``recording``.
+    """
 
     def __init__(self, seed: int, operators: Collection[str]) -> None:
         self.record, self.recording = trials.Record(seed), Recording("world", seed)
@@ -88,7 +92,12 @@ class OperatorRecorder:
     def report(
         self, faultless: "OperatorRecorder", oracle: str, text: str, again: str, folder: Path
     ) -> None:
-        """Write a trial's report, whose timeline is that of the whole cluster. Raises OSError."""
+        """Write the report of a failed run to ``folder``, with a timeline of the whole cluster.
+
+        ``faultless`` recorded a run without faults, for comparison. ``oracle`` names the check that
+        failed, ``text`` describes the failure, and ``again`` is the command that reproduces it.
+        Raises OSError.
+        """
         record = self.record
         record.breaches = {oracle: text}
         for window in self.recording.windows:

@@ -86,7 +86,10 @@ class WorldBroken(AssertionError):
 
 
 class World:
-    """The ``world`` fixture. Call ``run`` once per test; ``digests`` has one per passing seed."""
+    """The ``world`` fixture, which tests operators in simulated clusters with injected faults.
+
+    Call ``run`` once per test. Afterwards ``digests`` holds a hash of each passing run, by seed.
+    """
 
     def __init__(
         self, settings: WorldSettings, test: str = "", trying: OperatorSearch | None = None

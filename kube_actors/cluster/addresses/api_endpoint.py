@@ -26,9 +26,10 @@ _LEADING = ("endpoints", "ports", "subsets")
 async def run_api_endpoint(
     client: Client, config: ApiServerConfig, health: Health, member: int
 ) -> None:
-    """Keep the Service pointed at this master whenever ``member`` leads. Runs forever.
+    """Keep the ``kubernetes`` Service pointed at this master while it is the Raft leader.
 
-    One check is not enough: a starting master points the Service at itself, and may then die.
+    ``member`` is this master's number. The check repeats forever, because a starting master points
+    the Service at itself, and may then die.
     """
     while True:
         status = health.members.get(member)

@@ -25,9 +25,10 @@ _FIRST = {"loopback": 127, "namespaces": 240}
 
 @contextmanager
 def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
-    """Reserve and yield the cluster's addresses, reusing the data directory's last block if free.
+    """Reserve a /16 of addresses on this host, and yield the cluster's CIDRs within it.
 
-    Raises NoFreeBlock. Nothing is reserved if all nodes are simulated.
+    The range recorded in the data directory is reused if it is free. Nothing is reserved if all
+    nodes are simulated. Raises NoFreeBlock.
     """
     version = 6 if (ipv6 := config.ip_family == "ipv6") else 4
     if config.data_dir is None or not (config.data_dir / "store").exists():

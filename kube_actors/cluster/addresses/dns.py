@@ -26,7 +26,10 @@ logger = logging.getLogger(__name__)
 def dns_sockets(
     plan: AddressPlan, make: Callable[[int], socket.socket] | None = None, *, wanted: bool
 ) -> Iterator[DnsSockets | None]:
-    """Hold the port for as long as the cluster lives; None where no address can be bound."""
+    """Open the sockets of the cluster DNS server, and keep them open inside the block.
+
+    Yields None if DNS is turned off, the addresses are simulated, or binding fails.
+    """
     if not wanted or not plan.real:
         yield None
         return
@@ -59,12 +62,15 @@ async def probe_cluster_dns(plan: AddressPlan) -> tuple[str, ...]:
 
 
 def pods_dns(sockets: DnsSockets | None) -> tuple[str, ...]:
-    """Return the pods' nameservers; none unless on port 53, since resolv.conf has no ports."""
+    """Return the nameservers to put in the pods' resolv.conf.
+
+    The result is empty if cluster DNS is not on port 53, because that file cannot name a port.
+    """
     return (sockets.address,) if sockets is not None and sockets.port == PORT else ()
 
 
 def dns_endpoint(sockets: DnsSockets | None) -> str:
-    """Return address and port, "" without a server."""
+    """Return the ``address:port`` of the cluster DNS server, or "" if it has no sockets."""
     return with_port(sockets.address, sockets.port) if sockets is not None else ""
 
 
@@ -111,7 +117,10 @@ async def apply_with_retry(client: Client, wanted: Object) -> None:
 
 
 def dns_objects(address: str, port: int) -> list[Object]:
-    """Return what kubeadm installs with CoreDNS, but for its pods. Pure."""
+    """Build the Service, EndpointSlice and RBAC objects of cluster DNS.
+
+    They match what kubeadm installs for CoreDNS, without the pods.
+    """
     labels = {
         "k8s-app": NAME,
         "kubernetes.io/cluster-service": "true",

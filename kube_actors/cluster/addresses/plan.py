@@ -68,7 +68,7 @@ class AddressPlan:
         return ":" in self.services
 
     def in_family(self, *, ipv6: bool) -> "AddressPlan":
-        """Return this plan, or with ``ipv6`` its IPv6 counterpart."""
+        """Return this plan converted to IPv6 if ``ipv6`` is true, and otherwise unchanged."""
         twins = attrs.evolve(
             self, services=ipv6_counterpart(self.services), nodes=ipv6_counterpart(self.nodes)
         )
@@ -79,13 +79,16 @@ SIMULATED_PLAN = AddressPlan("10.0.0.0/16", "10.1.0.0/16", "10.64.0.0", 24, real
 
 
 def real_plan(block: int, first: int = 127) -> AddressPlan:
-    """Plan a cluster's addresses in ``first``.``block``.0.0/16, where real processes listen."""
+    """Return the CIDRs for a cluster whose pods are real processes that bind their addresses.
+
+    All lie in one /16, whose first two octets are ``first`` and ``block``.
+    """
     own = f"{first}.{block}"
     return AddressPlan(f"{own}.0.0/20", f"{own}.16.0/20", f"{own}.32.0", 25, real=True)
 
 
 class BlockClaim:
-    """A reserved loopback block; ``close`` releases it."""
+    """A reservation of one 127.N.0.0/16 loopback range for a cluster; ``close`` releases it."""
 
     def __init__(self, block: int, holder: socket.socket) -> None:
         self.block = block
@@ -98,7 +101,10 @@ class BlockClaim:
 
 
 def claim_block(start: int = 0) -> BlockClaim:
-    """Reserve the first free block, searching from ``start``; raises NoFreeBlock."""
+    """Reserve a 127.N.0.0/16 loopback range that no other cluster on this host is using.
+
+    ``start`` is the offset at which the search begins. Raises NoFreeBlock.
+    """
     span = LAST_BLOCK - FIRST_BLOCK + 1
     last: OSError | None = None
     for offset in range(span):
@@ -113,7 +119,10 @@ def claim_block(start: int = 0) -> BlockClaim:
 
 
 def reclaim_block(block: int) -> BlockClaim:
-    """Hold the block that stored Services already have their addresses in; raises NoFreeBlock."""
+    """Reserve the loopback range 127.BLOCK.0.0/16 again, since stored Services have IPs in it.
+
+    Raises NoFreeBlock if another cluster is using it.
+    """
     try:
         return _hold(block)
     except OSError as error:

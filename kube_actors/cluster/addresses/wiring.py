@@ -50,10 +50,11 @@ subjects: [{{kind: User, name: "{USER}"}}]
 
 @define
 class PodNetwork:
-    """The pod networking resources of one cluster.
+    """The pod networking of one cluster: its CIDRs, DNS sockets and network namespaces.
 
-    ``api`` is the address at which pods reach the API, served by ``listener`` if there is a
-    ``fabric``. ``suffix`` is appended to actor names when each master runs its own set.
+    ``api`` is the address at which pods reach the API. ``fabric`` is set if pods have their own
+    network namespaces; ``listener`` is then the API's socket inside that network. ``suffix`` is
+    appended to actor names when each master runs its own set.
     """
 
     plan: AddressPlan
@@ -69,7 +70,10 @@ class PodNetwork:
 
     @property
     def unenforced(self) -> dict[str, str]:
-        """API warnings, by resource, for objects that have no effect on this real network."""
+        """The warnings that the API returns for resources that this network does not enforce.
+
+        They are keyed by resource. On loopback addresses, this applies to NetworkPolicies.
+        """
         return {"networkpolicies": _NO_POLICIES} if self.plan.real and not self.fabric else {}
 
     def plan_of(self, node: NodeSpec) -> AddressPlan:
@@ -91,14 +95,18 @@ class PodNetwork:
         root.start(Child(f"load-balancer{self.suffix}", balancer))
 
     def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
-        """Start the services and, with network namespaces, NetworkPolicies and link faults."""
+        """Start cluster DNS and the controller for LoadBalancer Services.
+
+        With network namespaces, also enforce NetworkPolicies and apply injected network faults to
+        the traffic between nodes.
+        """
         self.start_services(tasks, root, client)
         if self.fabric is not None:
             tasks.start_soon(self._start_policies, root, client)
             root.start(Child("links", partial(self._follow, self.fabric, faults)))
 
     async def resolve(self, actor: Actor, question: Resolve) -> tuple[str, ...]:
-        """Ask the actor ``dns``; raises ActorError."""
+        """Send a query to the cluster DNS actor and return the records. Raises ActorError."""
         self._asked.set()
         with anyio.move_on_after(_DNS_START_S):
             await self._answering.wait()

@@ -11,7 +11,10 @@ from kube_actors.store import Store, StoreClient
 
 
 class InspectionHandler:
-    """Handler of the inspection requests; ``engine`` is an external store, if there is one."""
+    """Answers the debug API's requests for dashboard data, request traces and API faults.
+
+    ``engine`` is the client of an external store, if the cluster uses one.
+    """
 
     QUESTIONS = ("chaos/api", "history", "rows", "trace", "traffic")
 

@@ -19,7 +19,10 @@ class Recorder:
         self._count = 0
 
     def answer(self, asked: object) -> dict[str, Any]:
-        """Answer an ``AskedTrace`` with a ``Trace``, as plain data. Raises Malformed."""
+        """Return the next page of recorded API requests as JSON data, and start or stop recording.
+
+        ``asked`` is the decoded request body, with the fields of ``AskedTrace``. Raises Malformed.
+        """
         said = REQUESTS.read(AskedTrace, asked)
         others = [each for each in self._book.listeners if each != self._hear]
         self._book.listeners = others if said.stop else [*others, self._hear]

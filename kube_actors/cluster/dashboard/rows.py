@@ -39,10 +39,12 @@ class _AskedHistory:
 
 
 async def rows(store: Store, asked: object) -> dict[str, Any]:
-    """Return the rows changed ``since`` a revision, or a page of all rows at ``revision`` (0: now).
+    """Return the dashboard's summary rows, one per workload, pod, node or event.
 
-    The response has ``rows`` by key (null if deleted), their ``revision``, and ``after``, the
-    cursor of the next page. Raises ValueError for a compacted revision, and ActorError.
+    ``asked`` is the request body. If it has a ``since`` revision, only later changes are returned;
+    otherwise a page of all rows at its ``revision`` (0: now). The response has ``rows`` by key
+    (null if deleted), their ``revision``, and ``after``, the cursor of the next page. Raises
+    ValueError for a compacted revision, and ActorError.
     """
     said = REQUESTS.read(_AskedRows, asked)
     now = (await store.range(Range(b"/", serializable=True))).revision
@@ -114,9 +116,10 @@ def _row(kv: KeyValue) -> dict[str, Any] | None:
 
 
 async def history(store: Store, asked: object) -> dict[str, Any]:
-    """Return the ``versions`` of a row's object up to ``revision``, newest first.
+    """Return the recent versions of one object shown in the dashboard, newest first.
 
-    Raises ValueError for any other key, such as a Secret's, and ActorError.
+    ``asked`` is the request body, with the object's store key and the newest revision to include.
+    Raises ValueError for kinds that the dashboard does not show, such as Secrets, and ActorError.
     """
     said = REQUESTS.read(_AskedHistory, asked)
     key, revision = said.key.encode(), said.revision

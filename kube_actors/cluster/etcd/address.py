@@ -19,10 +19,11 @@ class CannotListen(OSError):
 
 @frozen
 class EtcdListen:
-    """The listen address of member 1: a host and port, or the ``path`` of a Unix socket.
+    """Where to serve the etcd API: a host and port, or the ``path`` of a Unix socket.
 
-    ``subjects`` lists the common names accepted in certificates from the cluster's own CA.
-    ``advertised`` replaces ``host`` in the URL. ``option`` names the setting in error messages.
+    This is the first member's address; those of the others are derived from it. ``subjects`` lists
+    the common names accepted in certificates from the cluster's own CA. ``advertised`` replaces
+    ``host`` in the URL. ``option`` names the setting in error messages.
     """
 
     host: str = ""
@@ -73,7 +74,10 @@ class EtcdListen:
         return cls(host.strip("[]"), int(port), scheme == "https", subjects=subjects, option=option)
 
     def of_member(self, number: int) -> "EtcdListen":
-        """Return where another member is served by the same process. Raises InvalidConfig."""
+        """Derive the listen address of member ``number`` from this one, which is member 1's.
+
+        Members get consecutive ports, or a socket path with a numeric suffix. Raises InvalidConfig.
+        """
         if number == 1:
             return self
         if self.path:

@@ -37,7 +37,10 @@ async def serve_endpoint(
     tls: "ClientCertificates | None",
     cluster_id: int,
 ) -> None:
-    """Serve gRPC and HTTP for the first of ``members`` on ``listener``, until cancelled."""
+    """Serve the etcd API over gRPC and HTTP on ``listener``, until cancelled.
+
+    ``members`` lists the store members' addresses; the endpoint represents the first one.
+    """
     from kube_actors.etcd import serve_etcd
 
     http = partial(serve_connection, limits=_HTTP_LIMITS)
@@ -57,10 +60,10 @@ async def serve_members(
     cluster_id: int,
     name: str,
 ) -> AsyncIterator[list[str]]:
-    """Serve ``count`` members of this process while the block lasts; yield their URLs.
+    """Serve an etcd endpoint for each of this process's ``count`` members; yield their URLs.
 
-    Each is listed as ``name-N`` with its URL, in the background, so that clients can sync their
-    endpoints. Raises CannotListen and InvalidConfig.
+    In the background, each URL is published in the member list under ``name`` plus the member's
+    number, so that clients can sync their endpoints. Raises CannotListen and InvalidConfig.
     """
     numbers = range(1, count + 1)
     opened: list[tuple[Any, EtcdListen]] = []
@@ -99,9 +102,10 @@ async def _announce(actor: Actor, member: Address, url: str, name: str) -> None:
 def issue_certificates(
     keys: ClusterKeys, directory: Path, subjects: Sequence[str] = ()
 ) -> "ClientCertificates":
-    """Write ``ca.crt`` and the client ``etcd-root`` to ``directory``; return the server's TLS.
+    """Set up TLS for the etcd endpoints, and return the server's TLS configuration.
 
-    Raises PkiError.
+    The files that a client needs are written to ``directory``: the CA certificate ``ca.crt``, and a
+    certificate and key for etcd's root user. Raises PkiError.
     """
     pki = PkiDirectory(directory)
     make_private_directory(directory)
@@ -119,7 +123,11 @@ def issue_certificates(
 def client_certificates(
     chain: Path, key: Path, pki: PkiDirectory, subjects: Sequence[str]
 ) -> "ClientCertificates":
-    """Accept certificates of the etcd clients' authority, and the cluster's for ``subjects``."""
+    """Build the TLS configuration of an etcd endpoint that requires client certificates.
+
+    It accepts any certificate from the etcd clients' CA. One from the cluster's CA is accepted only
+    if its common name is in ``subjects``.
+    """
     from kube_actors.etcd import ClientCertificates
 
     other = str(pki.path / "ca.crt") if subjects else None

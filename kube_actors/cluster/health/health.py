@@ -24,9 +24,10 @@ _USER, _GROUPS = "system:kube-actors-health", ("system:masters",)
 
 
 class Health:
-    """Tracks each master's latest ``MemberStatus``; None while the master does not respond.
+    """Polls each master's Raft member and API server, and reports to the API load balancer.
 
-    With an external ``engine`` there are no store members, and all masters share its status.
+    ``engine`` is the client of an external store. If it is given there are no Raft members, and all
+    masters share that store's status.
     """
 
     def __init__(
@@ -68,7 +69,7 @@ class Health:
 
     @property
     def read_only(self) -> bool:
-        """No master reaches a quorum of the store."""
+        """True if no master can reach a quorum of the store, so that writes fail."""
         return all(status is None or status.read_only for status in self._known.values())
 
     async def run(self) -> None:

@@ -17,7 +17,7 @@ ELECTION_S = 3.0
 
 
 class HealthLogger:
-    """Logs changes against the last reported state; the initial state is not logged."""
+    """Logs changes in the health of store members and nodes, but not their initial state."""
 
     def __init__(self) -> None:
         self._answers: dict[int, bool] = {}
@@ -86,7 +86,7 @@ class HealthLogger:
             log_event(_log, level, f"node/{name}", event)
 
     def reset(self) -> None:
-        """Do nothing: the next change reports whatever was missed."""
+        """Ignore a reset of the node cache; the next change reports whatever was missed."""
 
 
 _ANSWERS = {True: ("member-back", logging.INFO), False: ("member-lost", logging.WARNING)}

@@ -14,11 +14,12 @@ NODE_ACTORS = ("node", "kubelet", "proxy", "client")
 
 @attrs.frozen
 class Join:
-    """The masters by name. Every process is given the same list, in any order.
+    """The masters of a multi-process cluster and their addresses, as given with ``--join``.
 
-    An initial member's number is its index among the sorted names, so all agree without
-    communicating. ``numbers`` holds the numbers that the Raft group assigned to later members.
-    ``admitted`` holds masters that the group knows but this process was not given.
+    Every process is given the same list, in any order. An initial member's number is its index
+    among the sorted names, so all agree without communicating. ``numbers`` holds the numbers that
+    the Raft group assigned to later members. ``admitted`` holds masters that the group knows but
+    this process was not given.
     """
 
     masters: dict[str, Endpoint]
@@ -37,7 +38,7 @@ class Join:
 
     @property
     def places(self) -> dict[int, str]:
-        """The masters by number, in order."""
+        """The masters' names, keyed and sorted by master number."""
         return dict(sorted((self.number(name), name) for name in self.names))
 
     def is_master(self, name: str) -> bool:
@@ -72,7 +73,7 @@ class Join:
         return target.startswith("apiserver/") and self.may_hold(name, source)
 
     def node_of(self, address: str) -> str:
-        """Return the name of the node whose process has an address, "" when it is a master's."""
+        """Return the name of the node that an actor address belongs to, or "" for a master's."""
         kind, _, rest = address.partition("/")
         name = rest.partition("/")[0]
         return name if kind in NODE_ACTORS and not self.is_master(name) else ""

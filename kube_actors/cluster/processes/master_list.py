@@ -21,7 +21,10 @@ ASK_S = 5.0
 
 
 class MasterList:
-    """The current masters. ``changed`` is called with their member slots when those change."""
+    """Tracks which processes are masters, as members join and leave the Raft group.
+
+    ``changed`` is a callback that receives the masters' numbers whenever the list changes.
+    """
 
     def __init__(self, join: Join, name: str) -> None:
         self.join = join
@@ -31,15 +34,21 @@ class MasterList:
         self.changed: Callable[[tuple[int, ...]], None] = lambda places: None
 
     def may_hold(self, name: str, address: str) -> bool:
-        """Check whether a process may register an actor address."""
+        """Check whether the process ``name`` may register an actor address.
+
+        A master may register any address, and a node only those that carry its own name.
+        """
         return self.join.may_hold(name, address)
 
     def may_send(self, name: str, source: str, target: str) -> bool:
-        """Check whether a process may send from one address to another."""
+        """Check whether the process ``name`` may send a message from ``source`` to ``target``.
+
+        A master may send anything. A node may send only from its own addresses to API servers.
+        """
         return self.join.may_send(name, source, target)
 
     def node_of(self, address: str) -> str:
-        """Return the name of the node whose process has an address, "" when it is a master's."""
+        """Return the name of the node that an actor address belongs to, or "" for a master's."""
         return self.join.node_of(address)
 
     def update(self, members: Sequence[MemberInfo]) -> None:

@@ -57,7 +57,10 @@ class IssuedCertificate:
 
 @attrs.frozen
 class PkiDirectory:
-    """The PKI directory at ``path``. Its methods raise PkiError."""
+    """A directory with the CAs, certificates and shared secrets of a multi-process cluster.
+
+    Its methods raise PkiError.
+    """
 
     path: Path
 
@@ -161,7 +164,7 @@ class PkiDirectory:
     # What processes read.
 
     def tls(self, name: str) -> Tls:
-        """Return the contexts with which ``name`` talks to the other processes."""
+        """Return the mutual TLS contexts with which the process ``name`` talks to its peers."""
         certificate, key = self.path / f"{name}.crt", self.path / f"{name}.key"
         for path in (self.path / "ca.crt", certificate, key):
             if not path.exists():
@@ -207,11 +210,14 @@ class PkiDirectory:
         return _issued(name, self._certificate(self.path / f"{name}.crt")).hosts
 
     def block(self) -> int:
-        """Return the loopback block that all processes of the cluster share."""
+        """Return the N of 127.N.0.0/16, the loopback range that the cluster's processes share."""
         return self._number("block")
 
     def number(self, name: str) -> int:
-        """Return the number under which ``name`` was issued; no two processes share one."""
+        """Return the unique number that the process ``name`` was assigned with its certificate.
+
+        A node's IP address and pod CIDR are derived from it.
+        """
         return self._number(f"{name}.number")
 
     # Files.
