@@ -1,8 +1,8 @@
-"""Names of earlier releases that today's code no longer uses, in tables.
+"""Backward compatibility: keeps the names of earlier releases working, without warnings.
 
-Nothing imports this package until a program asks for an old name through one of the hooks in
-``_compat_hooks`` and ``_compat_finder``. Old names raise no warning. The tables refer to today's
-code by strings, so that an old name loads only the package it belongs to.
+This package is imported only when a program asks for an old name, through a hook in
+``_compat_hooks`` or ``_compat_finder``. Its tables name the replacements as strings, so that an old
+name loads only the package it belongs to.
 """
 
 from kube_actors._compat.lookup import old_attribute, old_keywords, old_name, set_old_attribute

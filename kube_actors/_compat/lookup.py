@@ -1,4 +1,4 @@
-"""Resolution of old names through the tables."""
+"""Looks up the replacements for old exported names, attributes and keyword arguments."""
 
 from operator import attrgetter
 from pkgutil import resolve_name
@@ -20,7 +20,9 @@ def old_name(package: str, name: str) -> Any:
 
 
 def old_attribute(instance: object, member: str) -> Any:
-    """Return the value of an old ``Class.attribute`` for ``instance``."""
+    """Read a renamed attribute of ``instance``; ``member`` is its old name, as
+    ``Class.attribute``.
+    """
     target = ATTRIBUTES[member]
     if ":" in target:
         return resolve_name(target).__get__(instance)
@@ -35,10 +37,12 @@ def set_old_attribute(instance: object, member: str, value: Any) -> None:
 def old_keywords(
     function: str, keywords: dict[str, Any], *, old_wins: bool = False
 ) -> dict[str, Any]:
-    """Translate the old keyword arguments of ``function``; others pass unchanged.
+    """Return the keyword arguments of a call to ``function``, with old names replaced by new ones.
+
+    If an argument is given under both names and ``old_wins`` is true, the old name's value is used.
 
     Raises:
-        TypeError: An argument was given under both of its names, and not ``old_wins``.
+        TypeError: An argument is given under both names, and ``old_wins`` is false.
     """
     renamed = KEYWORDS[function]
     for old, new in renamed.items():

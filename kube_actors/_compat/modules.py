@@ -21,7 +21,10 @@ def old_module(name: str) -> ModuleSpec | None:
 
 
 def current_name(name: str) -> str:
-    """Follow the moves of a module and of its packages, outermost first."""
+    """Return the current name of a module that may have been renamed or moved.
+
+    Renames of its parent packages are applied too, outermost first.
+    """
     package, _, last = name.rpartition(".")
     if name in MODULES or not package:
         return MODULES.get(name, name)
@@ -30,7 +33,11 @@ def current_name(name: str) -> str:
 
 
 class _Alias(ModuleType):
-    """Reads and writes the attributes of today's module, so that patches take effect too."""
+    """Stands in for a renamed module when a program imports it by its old name.
+
+    Attribute reads and writes are forwarded to the renamed module, so patching through the old name
+    works too.
+    """
 
     __target__: ModuleType
 

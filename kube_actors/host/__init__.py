@@ -1,8 +1,7 @@
-"""The operating system and the process that a cluster is a guest of.
+"""Portable access to the operating system and to the Python process in which a cluster runs.
 
-Calls that differ between Linux, macOS and Windows have one portable form here, chosen by what the
-interpreter offers. Descriptors that are registered here are closed in a forked child. This package
-imports nothing else of the project.
+Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
+are registered here are closed in a forked child. This package imports nothing else of the project.
 """
 
 from kube_actors.host.clocks import real_monotonic, real_time

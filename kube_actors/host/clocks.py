@@ -23,10 +23,10 @@ real_monotonic: Callable[[], float] = _fresh_time_module().monotonic
 
 
 def real_time() -> float:
-    """Return the Unix time that C libraries such as OpenSSL see, to about a second.
+    """Return the true Unix time, as C libraries such as OpenSSL see it, to about a second.
 
-    time-machine patches every clock function of the interpreter, so this dates a temporary file.
-    Raises OSError.
+    The time-machine library patches every clock function of the interpreter, so this reads the
+    modification time of a new temporary file. Raises OSError.
     """
     with tempfile.NamedTemporaryFile() as file:
         return os.fstat(file.fileno()).st_mtime

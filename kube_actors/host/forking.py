@@ -31,9 +31,10 @@ def on_fork(in_child: Callable[[], None], **others: Callable[[], None]) -> None:
 
 
 def close_on_fork(resource: Resource) -> Resource:
-    """Keep a socket or descriptor from forked children, and return it.
+    """Register a socket or descriptor to be closed in forked children, and return it.
 
-    A bare descriptor must be closed with ``close_descriptor``, because its number is reused.
+    A bare descriptor must later be closed with ``close_descriptor``, which unregisters it, because
+    its number is reused.
     """
     if isinstance(resource, int):
         _descriptors.add(resource)
@@ -44,9 +45,10 @@ def close_on_fork(resource: Resource) -> Resource:
 
 
 def keep_on_fork(owner: object) -> None:
-    """Never finalize ``owner`` or what it refers to in a forked child, not even at its exit.
+    """Keep an object alive forever in forked children, so that its cleanup never runs there.
 
-    Its ``finally`` blocks would wait for threads that are gone, or kill the parent's processes.
+    This includes whatever it refers to, and holds even at the child's exit. Its ``finally`` blocks
+    would wait for threads that are gone, or kill the parent's processes.
     """
     _kept.add(owner)
 

@@ -8,13 +8,16 @@ from typing import NamedTuple
 
 
 class Listener(NamedTuple):
-    """A descriptor, and the inode that tells its socket from a later one with the same number."""
+    """Identifies a listening socket that other code in this process owns.
+
+    The inode distinguishes it from a later socket that reuses the descriptor's number.
+    """
 
     descriptor: int
     inode: int
 
     def is_open(self) -> bool:
-        """Return whether its owner has not closed it yet."""
+        """Return whether the socket is still open."""
         try:
             return os.fstat(self.descriptor).st_ino == self.inode
         except OSError:
@@ -22,9 +25,10 @@ class Listener(NamedTuple):
 
 
 def find_listeners(host: str, port: int | None) -> list[Listener]:
-    """Find the sockets that accept connections to an address; without a port, to a Unix path.
+    """Find this process's sockets that listen on the given host and port.
 
-    Finds none where the descriptors of a process cannot be listed, as on Windows.
+    If ``port`` is None, ``host`` is the path of a Unix socket. The result is empty on systems where
+    a process cannot list its descriptors, such as Windows.
     """
     try:
         descriptors = sorted(map(int, os.listdir("/dev/fd")))

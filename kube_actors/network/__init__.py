@@ -1,11 +1,9 @@
 """Pod networking with one network namespace per node and per pod, with or without root.
 
-Pods connect to their node by a veth pair, and nodes to the ``ClusterNetwork``, where the API and
-DNS listen. Everything is routed, so every packet passes its node's nftables. The host's network is
-untouched, and everything disappears with its last process. This process stays outside:
-``connect_tcp`` gets its socket from inside a namespace when the address is there. ``tether`` links
-the namespaces of a CRI engine. The ``connect_*`` functions never connect to the fake address of a
-simulated pod, node or Service. ``HttpConnection`` is the HTTP client built on them.
+Veth pairs connect pods to their node and nodes to a router namespace, so every packet passes its
+node's nftables, the host's network is untouched, and everything disappears with its last process.
+This process stays outside and reaches pods through the ``connect_*`` functions, which get their
+socket from inside a namespace and refuse the fake address of a simulated pod, node or Service.
 """
 
 from typing import TYPE_CHECKING

@@ -27,11 +27,13 @@ _BATCH_CHARACTERS = 10_000
 
 
 class ClusterNetwork:
-    """The router namespace between the nodes, and the owner of all the cluster's namespaces.
+    """Creates and owns a cluster's network namespaces, including the router between its nodes.
 
-    Namespaces are identified by numbers; the router's is ``number``, and its IP is ``address``.
-    ``inside`` is a command prefix that gives the right to enter them. The creator must call
-    ``close``. With ``dual_stack`` every address has an IPv6 counterpart. Raises NoNetwork.
+    Each namespace is identified by a number. The router's is in ``number``, and its IP, where the
+    API and DNS listen, is ``address``. ``inside`` is a command prefix that gives the right to enter
+    the namespaces. If ``dual_stack`` is true, every address has an IPv6 counterpart.
+
+    The creator must call ``close``. Raises NoNetwork if the host cannot create namespaces.
     """
 
     def __init__(self, address: str, *, dual_stack: bool = False) -> None:
@@ -76,7 +78,11 @@ class ClusterNetwork:
         return self._ask(f"new {routes:d} {self.has_ipv6:d}")
 
     async def namespace_aside(self) -> int:
-        """Create a namespace in a thread: it takes milliseconds, and pods start in hundreds."""
+        """Create a network namespace in a worker thread, and return its number.
+
+        Creating one takes milliseconds, which would stall the event loop when hundreds of pods
+        start.
+        """
         return await anyio.to_thread.run_sync(self.namespace, limiter=self._making)
 
     def drop(self, number: int) -> None:
@@ -89,7 +95,10 @@ class ClusterNetwork:
         return f"/proc/{self._holder.pid}/fd/{number}"
 
     def socket(self, number: int, kind: int, family: int = 0, protocol: int = 0) -> socket.socket:
-        """Create a non-blocking socket in a namespace, by default of our family. Raises OSError."""
+        """Create a non-blocking socket inside the network namespace with the given number.
+
+        The address family defaults to that of the router's address. Raises OSError.
+        """
         family = family or socket_family(self.address)
         made = socket.socket(fileno=self._ask(f"socket {number} {family:d} {kind:d} {protocol}"))
         made.set_inheritable(False)
@@ -97,13 +106,16 @@ class ClusterNetwork:
         return made
 
     def route(self, cidr: str, number: int) -> None:
-        """Make this process connect to ``cidr`` from namespace ``number``."""
+        """Make this process's connections to ``cidr`` start inside the given network namespace."""
         for each in stacked(cidr, self.dual_stack):
             self._routed.append(ip_network(each))
             ROUTES[self._routed[-1]] = partial(self.socket, number, family=socket_family(each))
 
     def house(self, address: str, number: int) -> None:
-        """Register the namespace that owns ``address``, so that its loopback can be reached."""
+        """Record that the pod or node with this IP lives in the network namespace ``number``.
+
+        This process can then connect to ports that the pod or node has bound only to localhost.
+        """
         self._homes[number] = address
         HOMES[address] = partial(self.socket, number, socket.SOCK_STREAM)
 
@@ -116,7 +128,11 @@ class ClusterNetwork:
         return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
 
     async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
-        """Set the packet loss rate for each pair of node links, replacing the previous rates."""
+        """Inject packet loss between nodes, replacing the previous loss rates.
+
+        ``losses`` maps the router's interfaces for a source and a target node to the share of
+        packets to drop, from 0 to 1.
+        """
         rules = (
             f"iifname {one} oifname {other} "
             f"numgen random mod 1000 <= {math.ceil(loss * 1000) - 1} drop"
@@ -126,9 +142,11 @@ class ClusterNetwork:
         await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
-        """Change a namespace's nftables in one transaction, or several if too large without root.
+        """Run nftables commands in the network namespace with the given number.
 
-        The lines of one command stay together, unless they alone exceed the limit.
+        They form one transaction if possible. Without root, a transaction's size is limited, and a
+        larger one is split. The lines of one command stay together, unless they alone exceed the
+        limit.
         """
         commands = list(commands)
         long = bool(self.inside) and sum(map(len, commands)) > _BATCH_CHARACTERS
@@ -161,7 +179,10 @@ def _script(name: str) -> list[str]:
 
 
 def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:
-    """Divide commands into batches of at most so many characters, or of a single line."""
+    """Split nft commands into batches whose total length is at most ``characters``.
+
+    A longer command is split into lines, and a longer line becomes a batch of its own.
+    """
     batch: list[str] = []
     size = 0
     for command in commands:

@@ -1,7 +1,8 @@
 """Latency injection between nodes, without netem and without root.
 
-The fabric drops the packets, but a packet socket has already captured them and re-sends them after
-the delay. Each keeps its virtio header, so segmentation and checksum offload still work.
+The router between the nodes drops the packets, but a packet socket has already captured them and
+re-sends them after the delay. Each keeps its virtio header, so segmentation and checksum offload
+still work.
 """
 
 import socket
@@ -28,9 +29,10 @@ _MAC = bytes.fromhex(MAC.replace(":", ""))
 async def forward_delayed(
     fabric: ClusterNetwork, nodes: Sequence[NodeNetwork], delay_s: Callable[[str, str], float]
 ) -> None:
-    """Forward delayed packets until cancelled; raises OSError.
+    """Capture packets between nodes and re-send them after a delay, until cancelled.
 
-    ``delay_s`` is called per packet with the source and target links; 0 leaves the packet alone.
+    ``delay_s`` is called for each packet with the router's interfaces for the source and the target
+    node. It returns the delay in seconds, or 0 to leave the packet alone. Raises OSError.
     """
 
     @lru_cache(maxsize=1024)

@@ -1,8 +1,9 @@
-"""The guard that keeps outgoing connections away from the addresses of simulated objects.
+"""Prevents outgoing connections to the made-up IP addresses of simulated pods, nodes and Services.
 
-Each apiserver registers a lookup over its objects, and every ``connect_*`` function checks its
-destination here before it opens a socket. Ranges are not blocked: the user's own servers may lie in
-them. Lookups belong to the event loop that registered them, so no other thread reads their state.
+Each apiserver registers a function that looks up an address among its objects. Every ``connect_*``
+function checks its destination here before it opens a socket. Whole ranges are not blocked, because
+the user's own servers may lie in them. A lookup function is used only on the event loop that
+registered it, so no other thread reads its state.
 """
 
 import errno
@@ -45,9 +46,10 @@ def guard_addresses(lookup: Lookup) -> Iterator[None]:
 
 
 def check_destination(host: str) -> None:
-    """Raise ``SimulatedAddress`` if a simulated object has this address and this machine has not.
+    """Raise ``SimulatedAddress`` if ``host`` is the made-up IP of a simulated pod, node or Service.
 
-    Host names pass: they are never made up.
+    An address that is also assigned to this machine is allowed. So are host names, which are never
+    made up.
     """
     if not is_remote(host):
         return

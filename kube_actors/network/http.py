@@ -60,14 +60,17 @@ class HttpConnection:
     async def open(
         cls, host: str, port: int, context: ssl.SSLContext | None, server_name: str
     ) -> "HttpConnection":
-        """Connect through the guard, and shake hands with ``server_name`` if there is a context."""
+        """Connect to a server, with TLS for ``server_name`` if an SSL context is given.
+
+        The made-up address of a simulated pod, node or Service is refused.
+        """
         connection = cls(await connect_tcp(host, port))
         if context is not None:
             await connection.start_tls(context, server_name)
         return connection
 
     async def start_tls(self, context: ssl.SSLContext, server_name: str) -> None:
-        """Shake hands; the connection is closed if that fails."""
+        """Upgrade the connection to TLS; it is closed if the handshake fails."""
         try:
             self.stream = await TLSStream.wrap(
                 self.stream, hostname=server_name, ssl_context=context, standard_compatible=False
@@ -103,7 +106,10 @@ class HttpConnection:
         self.status = status
 
     async def read(self) -> bytes:
-        """Return the next piece of the body, or b"" at its end; after a 101, of the raw stream."""
+        """Return the next piece of the response body, or b"" at its end.
+
+        After a 101 (Switching Protocols) response, it returns the raw bytes of the connection.
+        """
         if self._chunked and not self._left and not self._complete:
             await self._next_chunk()
         if self._complete:

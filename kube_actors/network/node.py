@@ -53,7 +53,7 @@ class HostPort(NamedTuple):
 
     @property
     def loopback(self) -> str:
-        """Its address, if only the node itself can reach that."""
+        """The port's ``hostIP`` if that is an IPv4 loopback address, otherwise ""."""
         # The API takes any text for a hostIP, and this one is written into rules.
         with suppress(ValueError):
             return self.address if IPv4Address(self.address).is_loopback else ""
@@ -67,11 +67,12 @@ class _Pod(NamedTuple):
 
 
 class NodeNetwork:
-    """The network of one node and its pods. Methods raise OSError.
+    """The network namespaces of one node and of its pods. Methods raise OSError.
 
-    ``link`` is the node's interface in the fabric, and ``path`` its namespace file. ``balancers``
-    is the loopback block of the host's load balancers, which pods route to their node like
-    Services.
+    ``fabric`` is the cluster's network, whose router connects the nodes. ``link`` is the router's
+    interface for this node, and ``path`` is the file of the node's namespace. ``balancers`` is the
+    block of loopback addresses on which the host's load balancers listen; pods route it to their
+    node like Service addresses.
     """
 
     def __init__(self, fabric: ClusterNetwork, address: str, pod_cidr: str, balancers: str) -> None:
@@ -86,7 +87,9 @@ class NodeNetwork:
         self._changing = anyio.Lock()
 
     async def open(self) -> None:
-        """Connect the node to the fabric. This process then reaches its pods from the node."""
+        """Connect the node to the cluster's router, and make its pods reachable for this
+        process.
+        """
         fabric, ways = self.fabric, zip(self.pod_cidrs, self._both(self.address), strict=True)
         pods = (f"route add {cidr} via {own} dev {self.link} onlink" for cidr, own in ways)
         await self._wire(

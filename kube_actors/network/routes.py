@@ -31,10 +31,11 @@ def _socket_for(host: str, kind: int) -> socket.socket | None:
 
 
 async def connect_tcp(host: str, port: int, *, guarded: bool = True) -> ByteStream:
-    """As ``anyio.connect_tcp``, to pods and Services too. Raises OSError.
+    """Open a TCP connection like ``anyio.connect_tcp``, but also reach pods and Services.
 
-    The address of a simulated object raises ``SimulatedAddress``. ``guarded=False`` is for
-    addresses from the cluster's own configuration, which no API object may make unreachable.
+    Raises OSError, or its subclass ``SimulatedAddress`` for the made-up address of a simulated
+    object. ``guarded=False`` skips that check. It is for addresses from the cluster's own
+    configuration, which must stay reachable whatever API objects exist.
     """
     if guarded:
         check_destination(host)
@@ -49,7 +50,10 @@ async def connect_tcp(host: str, port: int, *, guarded: bool = True) -> ByteStre
 
 
 async def connect_within(host: str, port: int) -> ByteStream:
-    """Connect to a port of ``host``, even one bound only to its loopback. Raises OSError."""
+    """Connect to a port of the pod or node at ``host``, even if it listens only on localhost.
+
+    Raises OSError.
+    """
     for family, loopback in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
         if home := HOMES.get(host):
             with suppress(OSError):
@@ -86,7 +90,10 @@ def connection_error_reason(error: BaseException) -> str:
 
 
 async def connect_udp(host: str, port: int) -> ConnectedUDPSocket:
-    """As ``anyio.create_connected_udp_socket``, to pods and Services too. Raises OSError."""
+    """Open a connected UDP socket as anyio does, but also reach pods and Services.
+
+    Raises OSError.
+    """
     check_destination(host)
     made = _socket_for(host, socket.SOCK_DGRAM)
     if made is None:

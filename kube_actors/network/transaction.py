@@ -1,8 +1,8 @@
-"""Replacement for ``nft -f -`` with the largest unprivileged send buffer; run by
-``ClusterNetwork``.
+"""A script that replaces ``nft -f -`` for large transactions when running without root.
 
-A transaction is one netlink message. nft before 1.0.8 enlarges its buffer only in a way that needs
-root, so it stays at 208 kB even where ``net.core.wmem_max`` allows megabytes.
+A transaction is one netlink message, so it must fit into the socket's send buffer. nft before 1.0.8
+enlarges that buffer only in a way that needs root, so it stays at 208 kB even where
+``net.core.wmem_max`` allows megabytes. This script asks for the largest buffer allowed.
 """
 
 import ctypes

@@ -1,8 +1,9 @@
-"""A veth link from a CRI pod's network namespace to the host's loopback addresses.
+"""Lets a pod of a CRI engine reach the cluster's Services, which listen on the host's loopback.
 
-A CRI pod has its own loopback, where no Service listens. It gets a second link that reaches only
-the cluster's block, even with forged packets. The routes, filter and settings belong to the link,
-which ends with the namespace: nothing is left on the host, and the engine's network is untouched.
+Such a pod has its own loopback, where no Service listens. It gets an extra veth link that reaches
+only the cluster's block of loopback addresses, even with forged packets. The routes, filter and
+settings belong to the link, which ends with the pod's namespace. So nothing is left on the host,
+and the engine's network is untouched.
 """
 
 import os
@@ -17,9 +18,11 @@ _LOCALNET = "/proc/sys/net/ipv4/conf/{}/route_localnet"
 
 
 async def tether(pid: int, address: str, block: str) -> None:
-    """Route ``block`` from the namespace of ``pid`` to the host. Needs root; raises OSError.
+    """Link a pod's network namespace to the host, and route the CIDR ``block`` over that link.
 
-    That namespace must have ``address``, because an engine's PIDs may differ from ours.
+    ``pid`` is a process of the pod, and ``address`` is the pod's IP. The process's namespace is
+    checked for that IP, because the CRI engine's PIDs may differ from ours. Needs root; raises
+    OSError.
     """
     _check(pid, address)
     tools, link, source = find_tools("nsenter", "ip", "tc", "tee"), f"kube{pid}", _SOURCES[pid]

@@ -1,4 +1,4 @@
-"""Pod IP allocation (IPAM): by the node's proxy, or from the pod CIDR if there is no proxy."""
+"""Pod IP allocation (IPAM): asks the node's kube-proxy actor, or without one uses the pod CIDR."""
 
 from ipaddress import ip_network
 

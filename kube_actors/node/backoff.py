@@ -25,7 +25,11 @@ class Backoff:
 
 
 def grow(backoff: Backoff | None, policy: BackoffPolicy, now: float) -> Backoff:
-    """Return the delay for the failure after the attempt that starts ``now``."""
+    """Return the backoff state after an attempt that starts at time ``now``.
+
+    Its delay applies if that attempt fails: the base delay at first, then twice the previous one,
+    up to the maximum.
+    """
     if backoff is None or is_forgotten(backoff, policy, now):
         return Backoff(policy.base_s, now)
     return Backoff(min(backoff.delay_s * 2, policy.max_s), now)

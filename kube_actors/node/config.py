@@ -25,17 +25,20 @@ DEFAULT_CAPACITY: Mapping[str, str] = {
 
 @frozen
 class KubeletConfig:
-    """Configuration of one kubelet.
+    """The configuration of one kubelet.
 
-    With ``proxy`` None the kubelet allocates pod IPs from ``pod_cidr`` itself. ``cluster_dns`` are
-    the pods' name servers, on port 53. ``handlers`` are the node's known RuntimeClass handlers.
+    ``proxy`` is the actor that assigns pod IPs; if it is None, the kubelet allocates them from
+    ``pod_cidr`` itself. ``cluster_dns`` are the pods' name servers, on port 53. ``handlers`` are
+    the node's known RuntimeClass handlers.
+
     ``lease_*`` and ``status_report_s`` time the heartbeats. ``restart_*`` and ``image_*`` are the
     initial and maximum backoff for restarts and pulls. ``thresholds`` define disk and PID pressure
-    on a node with files; a pressure condition stays for ``pressure_transition_s`` after it ends.
-    ``shutdown_grace_s`` limits the shutdown of ordinary, then critical pods.
+    on a node that runs real containers; a pressure condition stays for ``pressure_transition_s``
+    after it ends. ``shutdown_grace_s`` is the time that a node shutdown gives ordinary pods, and
+    then critical pods.
 
-    ``record_normal_events=False`` keeps only warnings. It is the default for runtimes without
-    files, where Pulled, Created and Started would be most of a large cluster's writes.
+    ``record_normal_events=False`` keeps only warnings. It is the default for simulated runtimes,
+    where Pulled, Created and Started would be most of a large cluster's writes.
     """
 
     node_name: str

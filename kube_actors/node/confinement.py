@@ -41,9 +41,10 @@ def segment(name: str) -> str:
 
 @contextmanager
 def opened(base: Path, parts: Sequence[str], *, make: bool = False) -> Iterator[int]:
-    """Open a directory below ``base`` and yield its descriptor; ``make`` creates missing ones.
+    """Open the directory at the path ``parts`` below ``base``, and yield its descriptor.
 
-    Raises Escapes if a component is a symbolic link or not a directory, and OSError.
+    If ``make`` is true, missing directories are created. Raises Escapes if a component is a
+    symbolic link or not a directory, and OSError.
     """
     descriptor = os.open(base, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
@@ -117,10 +118,11 @@ def replace_file(base: Path, parts: Sequence[str], data: bytes, mode: int) -> No
 
 
 def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False) -> bytes:
-    """Read the first (or ``last``) ``most`` bytes of a regular file below ``base``.
+    """Read the beginning of a regular file below ``base``, or its end if ``last`` is true.
 
-    Pipes and devices are rejected, because reading them could block forever. Raises like
-    ``opened``.
+    ``most`` is the maximum number of bytes. Pipes and devices are rejected, because reading them
+    could block forever. Raises Escapes for those and for a symbolic link among the parent
+    directories, and OSError.
     """
     *above, name = parts
     with opened(base, above) as directory:
@@ -134,9 +136,10 @@ def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False
 
 
 def inside_of(base: Path, parts: Sequence[str]) -> Path:
-    """Return a path below ``base`` after checking its links; create a directory there if missing.
+    """Return the path ``parts`` below ``base``, after checking that no link leads out of ``base``.
 
-    Raises Escapes if the path resolves outside ``base``, and OSError.
+    If nothing exists at the path, a directory is created. Raises Escapes if the path resolves
+    outside ``base``, and OSError.
     """
     root = Path(os.path.realpath(base))
     real = Path(os.path.realpath(root.joinpath(*parts)))

@@ -36,7 +36,10 @@ _SHUTDOWN = "Pod was terminated in response to imminent node shutdown."
 
 
 class Evictor:
-    """A kubelet's eviction manager; reports pressure conditions in the context's ``troubles``."""
+    """Evicts pods when the node runs short of resources, and stops them when it shuts down.
+
+    It also adds the pressure conditions to ``context.troubles``, which the Node's status reports.
+    """
 
     def __init__(self, context: NodeContext, usage: UsageMeter) -> None:
         self._context = context

@@ -1,8 +1,9 @@
-"""The kubelet actor ``kubelet/<node>``: runs the pods bound to its node and reports status.
+"""The kubelet actor ``kubelet/<node>``: runs the pods bound to its node and reports their status.
 
-It holds only in-memory pod state. The runtime outlives it, so after a crash it adopts the running
-containers. Its main function runs the pod informer and may hibernate; tasks exist only while there
-is work. It handles ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
+It keeps pod state only in memory. The container runtime outlives it, so after a crash it adopts the
+running containers. Its main function runs the pod informer and may be suspended while idle; other
+tasks exist only while there is work. It answers the messages ``ReadLog``, ``ReadPods``,
+``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from collections.abc import Awaitable

@@ -34,9 +34,11 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class NodeReporter:
-    """Sends a node's heartbeats; ``report`` is next due at ``due_at`` (unix seconds).
+    """Registers a Node and sends its heartbeats: Lease renewals and status updates.
 
-    Changes to ``troubles`` are reported; ``seen`` is called with the Node when it changes.
+    The kubelet calls ``report`` at the Unix time ``due_at``. ``troubles`` is the kubelet's set of
+    unhealthy condition types; a change to it triggers a status update. The callback ``seen`` gets
+    the Node object whenever that changes.
     """
 
     def __init__(
@@ -100,7 +102,12 @@ class NodeReporter:
         return True
 
     def note_revision(self, revision: int) -> None:
-        """Register again if a restore of the store lost the Node; a deleted one stays deleted."""
+        """Arrange to register the Node again if it vanished because the store was restored from
+        backup.
+
+        ``revision`` is the latest store revision that the kubelet has seen. A Node that somebody
+        deleted is not registered again.
+        """
         if not self._uid and restored_between(int(self._version or 0), revision):
             self._registered = False
 

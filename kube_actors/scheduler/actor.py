@@ -57,10 +57,12 @@ Attempt = tuple[str, float, Writing]
 
 @attrs.frozen
 class SchedulerConfig:
-    """Scheduler settings. ``identity`` is the Lease holder; pods select a profile by name.
+    """The settings of one scheduler actor.
 
-    With ``election=None`` the scheduler assumes it is the only one. An empty ``lease`` is named
-    after the first profile. ``rate`` limits its API requests and, separately, its events.
+    ``identity`` names it as the holder of the leader election Lease. If ``election`` is None, it
+    assumes that it is the only scheduler. If ``lease`` is empty, the Lease is named after the first
+    profile. Pods select a profile by name. ``rate`` limits its API requests and, separately, its
+    events.
     """
 
     identity: str

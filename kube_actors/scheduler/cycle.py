@@ -38,9 +38,10 @@ NOT_THIS = FilterFailure("NodeName", ("node(s) didn't match the requested node n
 
 @attrs.frozen
 class Placement:
-    """The chosen node, with the numbers of ``evaluated`` and ``feasible`` nodes.
+    """The node chosen for a pod, and how many nodes were evaluated and found feasible.
 
-    ``slots`` and ``scores`` list the feasible nodes, so that extenders can choose another.
+    ``slots`` has the cache indexes of the feasible nodes and ``scores`` their scores, so that
+    extenders can choose another node.
     """
 
     node_name: str
@@ -87,7 +88,11 @@ def schedule(
     random: Random,
     profile: Profile = DEFAULT_PROFILE,
 ) -> Placement | Unschedulable:
-    """Choose a node for a pod; the caller rotates ``start`` so that all nodes get evaluated."""
+    """Choose the best node for a pod, or return why no node fits.
+
+    ``start`` is the position in the node list at which the search begins. The caller advances it
+    from pod to pod, so that all nodes get evaluated.
+    """
     if not snapshot.order:
         return Unschedulable("no nodes available to schedule pods", {}, NO_NODES)
     needs = pod.needs
@@ -294,9 +299,10 @@ def _refusal(
 def refused_by(
     pod: PodInfo, snapshot: Snapshot, others: Mapping[str, FilterFailure]
 ) -> Unschedulable:
-    """Build the result for a pod that extenders rejected (``others``, by node name).
+    """Build the unschedulable result for a pod whose feasible nodes extenders have all rejected.
 
-    The pod must have no ``hindrance``.
+    ``others`` has the extenders' reasons by node name. The caller must have checked with
+    ``hindrance`` that no problem with the pod's claims rules out every node.
     """
     misfits = {
         name: others.get(name) or misfit_of(pod, snapshot, node) or UNSAID

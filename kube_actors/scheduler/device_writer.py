@@ -22,9 +22,10 @@ _CONFLICT, _BUSY, _UNKNOWN = 409, 429, 500
 
 
 class DeviceWriter:
-    """Writer of ResourceClaim allocations.
+    """Writes the devices chosen for a pod to the status of its ResourceClaims.
 
-    ``changed(key, freed)`` is called when a claim's assumed allocation ends.
+    The devices count as taken in ``inventory`` until the write ends. Then the callback ``changed``
+    gets the claim's (namespace, name), and True if the write failed and the devices are free again.
     """
 
     def __init__(
@@ -35,7 +36,7 @@ class DeviceWriter:
         self._changed = changed
 
     def promise(self, chosen: DeviceChoice) -> None:
-        """Mark the devices as taken until ``reserve`` has finished."""
+        """Mark the chosen devices as taken in the cache, until ``reserve`` has written them."""
         for claim, allocation in chosen:
             if claim.allocation is None:
                 self._inventory.promise(claim.key, allocation)

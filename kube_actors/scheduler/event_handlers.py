@@ -38,10 +38,11 @@ _MATCHES = ("matchExpressions", "matchFields")
 
 
 class EventHandlers:
-    """Informers of one leadership term; ``mine`` has the profiles whose pods are queued.
+    """Runs the informers that keep the scheduler's cache and queue up to date while it leads.
 
-    ``forget`` is called with the uid of every pod that no longer needs a node. With ``extenders``,
-    full pod and node objects are kept.
+    ``mine`` has this scheduler's profiles by name; only pods that name one of them are queued.
+    ``forget`` is called with the uid of every pod that no longer needs a node. If there are
+    extenders, the full pod and node objects are kept, to be sent to them.
     """
 
     def __init__(
@@ -109,19 +110,22 @@ class EventHandlers:
 
     @property
     def news(self) -> QueueingHints:
-        """The events collected since the last ``pass_on``, for callers to add to."""
+        """The cluster changes that the queue has not been told about yet; callers may add more."""
         self._changed.set()
         return self._news
 
     def pass_on(self) -> None:
-        """Pass the collected events to the queue, and reset ``changed``."""
+        """Tell the queue about recent cluster changes, so that it retries the pods they may help.
+
+        Afterwards ``changed`` waits for the next change.
+        """
         self._changed = anyio.Event()
         if self._news:
             self._queue.wake(self._news)
             self._news = QueueingHints(self._snapshot)
 
     def wake(self) -> None:
-        """Wake up ``changed`` after the queue was modified."""
+        """Wake the scheduling loop, which waits in ``changed``, after the queue was modified."""
         self._changed.set()
 
     async def changed(self) -> None:
@@ -142,7 +146,10 @@ class EventHandlers:
         return self._nodes.stored("", name)
 
     def device_claim_changed(self, key: tuple[str, str], freed: bool) -> None:
-        """Notify pods that wait for a ResourceClaim, and all DRA pods if devices were ``freed``."""
+        """Note that a ResourceClaim changed, so that the pods that wait for it are retried.
+
+        If ``freed`` is true, devices were released, and all pods that wait for devices are retried.
+        """
         self._on_claim(*key)
         if freed:
             self._on_devices()

@@ -40,9 +40,11 @@ class Extenders:
     async def judge(
         self, pod: Object, scores: dict[str, int], node: Callable[[str], Object | None]
     ) -> dict[str, FilterFailure]:
-        """Call filter and prioritize, updating ``scores`` in place; return the rejections.
+        """Let the extenders filter and score the feasible nodes for a pod.
 
-        Raises ExtenderFailed.
+        ``scores`` maps node names to scores and is updated in place: rejected nodes are removed,
+        and the extenders' scores are added. ``node`` looks up a Node object by name. Returns the
+        reasons for the rejections by node name. Raises ExtenderFailed.
         """
         refused: dict[str, FilterFailure] = {}
         asked = [each for each in self._clients if each.cares_for(pod)]
@@ -74,8 +76,10 @@ class Extenders:
         snapshot: Snapshot,
         whole: Callable[[PodInfo], Object | None],
     ) -> Sequence[Candidate]:
-        """Return the candidates that extenders accept, with their victims; raises
-        ExtenderFailed.
+        """Let the extenders review the nodes on which pods could be preempted for ``pod``.
+
+        Returns the nodes that they accept, each with the victims that they name. ``whole`` looks up
+        the full object of a victim. Raises ExtenderFailed.
         """
         for extender in self._clients:
             if not (candidates and extender.preempt_verb and extender.cares_for(pod)):

@@ -30,7 +30,11 @@ class Binding(Enum):
 
 
 class PodWriter:
-    """Pod writes of one leadership term; ``name`` is the scheduler name used in conditions."""
+    """Binds pods, evicts preemption victims and reports why pods cannot be scheduled.
+
+    A new one is created each time the scheduler becomes the leader. ``name`` is the scheduler's
+    name in the messages of pod conditions.
+    """
 
     def __init__(self, actor: Actor, client: Client, events: EventRecorder, name: str) -> None:
         self._actor = actor

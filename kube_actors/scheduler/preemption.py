@@ -26,9 +26,10 @@ PODS_MAX = 2000
 
 @attrs.frozen
 class Preemption:
-    """The node to preempt on and its victims, at least one.
+    """The decision to evict one or more pods (``victims``) from a node, to make room for a pod.
 
-    ``candidates`` lists all that were found, so that extenders can choose another.
+    ``candidates`` lists every node on which preemption would work, so that extenders can choose
+    another.
     """
 
     node_name: str
@@ -38,7 +39,10 @@ class Preemption:
 
 @attrs.frozen
 class NoPreemption:
-    """The reason why preemption cannot help now; ``keep`` retains the pod's nomination."""
+    """The result when preemption cannot help a pod now; ``message`` says why.
+
+    If ``keep`` is true, the pod keeps its nominated node.
+    """
 
     message: str
     keep: bool = False
@@ -53,7 +57,7 @@ class Candidate:
     violations: int
 
     def better_than(self, other: "Candidate") -> bool:
-        """Compare by kube-scheduler's criteria, in their order."""
+        """Check whether preempting on this node is preferable, by kube-scheduler's criteria."""
         if self._costs() != other._costs():
             return self._costs() < other._costs()
         # Victims that started later lose less work.
@@ -78,10 +82,11 @@ def preempt(
     start: int = 0,
     profile: Profile = DEFAULT_PROFILE,
 ) -> Preemption | NoPreemption:
-    """Choose a node and its victims; ``start`` rotates where the search begins.
+    """Choose a node and the pods to evict from it so that ``pod`` fits, or return why none helps.
 
-    In a large cluster only the profile's share of nodes is searched, and fewer if they have many
-    pods.
+    ``refused`` is the result of the failed scheduling attempt, and ``start`` is the position among
+    the nodes at which the search begins. In a large cluster only a share of the nodes is searched,
+    as set in the profile, and fewer if they have many pods.
     """
     misfits = refused.misfits
     refusal = _not_eligible(pod, snapshot, misfits)

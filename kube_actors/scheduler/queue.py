@@ -19,7 +19,11 @@ from kube_actors.scheduler.pods import PodInfo
 
 @attrs.frozen
 class QueueTimes:
-    """Queue timing in seconds: initial and maximum backoff, and the unschedulable flush."""
+    """The scheduling queue's timing, in seconds.
+
+    The backoff after a failed attempt doubles from its initial to its maximum value. An
+    unschedulable pod is retried after ``unschedulable_flush_s`` even if nothing has changed.
+    """
 
     initial_backoff_s: float = 1.0
     max_backoff_s: float = 10.0
@@ -28,9 +32,10 @@ class QueueTimes:
 
 @attrs.frozen
 class SchedulingFailure:
-    """The plugins that rejected a pod.
+    """Records that a pod fits no node, and which plugins rejected it.
 
-    Pods with an equal ``alike`` key are rejected too, as long as nothing changes.
+    ``alike`` is a key for grouping such pods: while the cluster is unchanged, pods with the same
+    key would be rejected too.
     """
 
     pod: PodInfo
@@ -39,14 +44,17 @@ class SchedulingFailure:
 
 
 class Hint(Protocol):
-    """A queueing hint: tells which rejected pods a set of cluster events may help."""
+    """A batch of cluster changes, which the queue asks whether an unschedulable pod may now fit."""
 
     def concerns(self, plugins: frozenset[str]) -> bool:
-        """Check whether the events may help any pod rejected by exactly these plugins."""
+        """Check whether this batch of cluster changes affects any of the given filter plugins.
+
+        If it does not, the queue skips all pods that only those plugins rejected.
+        """
         ...
 
     def helps(self, refusal: SchedulingFailure) -> bool:
-        """Check whether the events may help this rejected pod."""
+        """Check whether this batch of cluster changes may make the rejected pod schedulable."""
         ...
 
 
@@ -155,9 +163,11 @@ class SchedulingQueue:
             self._leave(self._waiting[uid])
 
     def failed(self, uid: str, now_s: float, refusal: SchedulingFailure | None = None) -> None:
-        """Requeue a pod: as unschedulable if there is a ``refusal``, otherwise for backoff.
+        """Put a pod back into the queue after a failed scheduling attempt.
 
-        Events that arrived during the attempt count, or the pod would wait for the flush.
+        If ``refusal`` is given, no node fitted, and the pod waits for a cluster change that may
+        help it. Otherwise it is retried after its backoff. Changes during the attempt are
+        considered too, or the pod would wait until the periodic retry.
         """
         waiting = self._waiting.get(uid)
         if waiting is None:
@@ -183,7 +193,10 @@ class SchedulingQueue:
         waiting.group, waiting.place = group, "resting"
 
     def wake(self, hint: Hint) -> None:
-        """Retry one pod of every unschedulable group that the events may help."""
+        """Retry the unschedulable pods that the cluster changes in ``hint`` may help.
+
+        Of each group of equivalent pods, only one is retried at first.
+        """
         self._news_number += 1
         if self._trying:
             self._news.append((self._news_number, hint))

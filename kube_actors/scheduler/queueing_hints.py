@@ -17,7 +17,10 @@ ROOM = frozenset({"NodePorts", "NodeResourcesFit", "NodeVolumeLimits", "VolumeRe
 
 
 class QueueingHints:
-    """Cluster events since the queue was last notified; falsy while there are none."""
+    """Collects cluster changes, and tells the queue which unschedulable pods they may help.
+
+    An instance is falsy while it has recorded no change.
+    """
 
     def __init__(self, snapshot: Snapshot) -> None:
         self._snapshot = snapshot
@@ -58,7 +61,10 @@ class QueueingHints:
         self._plugins.update(names)
 
     def concerns(self, plugins: frozenset[str]) -> bool:
-        """Check whether the events may help any pod that these plugins rejected."""
+        """Check whether the recorded changes affect any of the given filter plugins.
+
+        If they do not, the queue skips all pods that only those plugins rejected.
+        """
         return bool(
             self._nodes
             or (self._room and not ROOM.isdisjoint(plugins))
@@ -68,7 +74,7 @@ class QueueingHints:
         )
 
     def helps(self, refusal: SchedulingFailure) -> bool:
-        """Check whether the events may make this rejected pod schedulable."""
+        """Check whether the recorded changes may make this rejected pod schedulable."""
         if not self._plugins.isdisjoint(refusal.plugins):
             return True
         pod = refusal.pod

@@ -25,7 +25,10 @@ class _RateLimitedTransport(FailoverTransport):
 
 
 def paced(client: Client, rate: Rate | None, metrics: Metrics) -> Client:
-    """Return a client for the same user with its own token bucket; ``client`` if no rate."""
+    """Return a rate-limited client for the same user, with a token bucket of its own.
+
+    If ``rate`` is None, the given client is returned unchanged.
+    """
     if rate is None:
         return client
     transport = _RateLimitedTransport(client.transport, rate, metrics)

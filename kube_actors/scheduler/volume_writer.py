@@ -17,7 +17,10 @@ BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 
 
 class VolumeWriter:
-    """Writer of volume choices, which stay reserved in ``storage`` until they are written."""
+    """Writes to the API which volume the scheduler has chosen for each of a pod's claims.
+
+    Until then the volumes are reserved in the scheduler's cache, ``storage``.
+    """
 
     def __init__(self, client: Client, storage: Storage) -> None:
         self._client = client
@@ -31,7 +34,10 @@ class VolumeWriter:
                 self._storage.promised[choice.volume] = (claim.namespace, claim.name)
 
     async def write(self, chosen: Sequence[VolumeChoice], node_name: str) -> None:
-        """Write all choices; a failed one is made again in the pod's next attempt."""
+        """Point each chosen volume at its claim, or ask for one to be provisioned for the node.
+
+        If a write fails, that volume is chosen anew in the pod's next scheduling attempt.
+        """
         for choice in chosen:
             try:
                 if choice.volume:

@@ -36,7 +36,11 @@ class Reference:
 
 @frozen
 class Sources:
-    """The data that a pod's references resolve against; a missing object has no entry."""
+    """The data from which a container's environment variables and volume files are filled.
+
+    ``objects`` holds the ConfigMaps and Secrets that the pod references; a missing one has no
+    entry.
+    """
 
     objects: Mapping[Reference, Object] = field(factory=dict)
     services: tuple[Object, ...] = ()

@@ -1,7 +1,8 @@
 """Container images: OCI images, and host programs that substitute for them.
 
-A ``Catalogue`` maps image names, with or without a tag, to what is executed. Real images are
-loaded from files or pulled from registries into the machine's ``ImageStore``.
+A ``Catalogue`` maps image names, with or without a tag, to the host programs that run in their
+place. Real images are loaded from files or pulled from registries into the machine's
+``ImageStore``.
 """
 
 from kube_actors.node.images.catalogue import BUILTIN_IMAGES, PYTHON, Catalogue, Image, split_name

@@ -95,7 +95,11 @@ def within(root: Path, path: str) -> Path:
 
 
 def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
-    """Unpack a plain tar into a directory. Raises BadImage, OSError and ``tarfile.TarError``."""
+    """Unpack an uncompressed layer tar into the directory ``layer``.
+
+    ``left`` is the image's remaining size budget, and is reduced. Raises BadImage, OSError and
+    ``tarfile.TarError``.
+    """
     with (
         closing(_members(archived)) as members,
         (layer / _ENTRIES).open("w", encoding="ascii") as entries,
@@ -114,7 +118,11 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
 
 
 def lay(layer: Path, root: Path, left: Allowance) -> None:
-    """Apply an unpacked layer to the image's root directory. Raises BadImage and OSError."""
+    """Apply a layer's files and whiteouts to the image's root directory.
+
+    ``layer`` is a directory that ``unpack`` has filled. ``left`` limits how many more files the
+    image may have, and is reduced. Raises BadImage and OSError.
+    """
     # Store hashes only: a million long paths would take gigabytes.
     laid: set[int] = set()
     with (layer / _ENTRIES).open(encoding="ascii") as entries:

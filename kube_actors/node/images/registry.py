@@ -1,8 +1,9 @@
-"""Blocking pulls by the OCI Distribution Specification and Docker's token authentication.
+"""Pulls images from registries, with blocking I/O.
 
-Redirects, retries and tokens follow containerd (core/remotes/docker). Each origin on the way gets
-only the authorization that it asked for itself, and the pod's credentials go only to the image's
-own registry and to the token service that this registry names.
+It follows the OCI Distribution Specification and Docker's token authentication. Redirects, retries
+and tokens are handled as in containerd (core/remotes/docker). A server reached by a redirect gets
+only the authorization that it asked for itself. The pod's credentials go only to the image's own
+registry and to the token service that this registry names.
 """
 
 import io

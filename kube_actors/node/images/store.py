@@ -93,7 +93,10 @@ class HeldImage:
 
 
 class StoredImage:
-    """An open image, safe from garbage collection until closed. Raises OSError if missing."""
+    """A handle to an image in the local store, which prevents its garbage collection until closed.
+
+    Creating one raises OSError if the image is missing.
+    """
 
     def __init__(self, place: Path) -> None:
         self.id, self.root = f"sha256:{place.name}", place / "root"
@@ -106,7 +109,11 @@ class StoredImage:
             raise
 
     def user(self, uid: int | None, gid: int | None) -> tuple[int, int, list[int]]:
-        """Return UID, GID and supplementary groups, by default the image's. Raises BadImage."""
+        """Return the UID, GID and supplementary groups that a container of this image runs with.
+
+        The arguments override the image's own user and group, unless they are None. Raises
+        BadImage.
+        """
         name, _, group = (self._user if uid is None else str(uid)).partition(":")
         user = next((e for e in self._table("passwd") if name in (e[0], e[2])), ["", "", name, "0"])
         groups = self._table("group")

@@ -1,8 +1,8 @@
 """Pod lifecycle logic: pure functions that compute a pod's next actions and its status.
 
-``Observed`` holds the kubelet's knowledge of a pod. ``decide`` turns it into a ``Plan``, and
-``compute_status`` into the pod's status; ``NodeAllocation`` rejects pods that do not fit. Nothing
-here is async, so every rule has a table test.
+From a pod and its observed state, ``decide`` computes what the kubelet does next and
+``compute_status`` what it reports, while ``NodeAllocation`` rejects pods that do not fit the node.
+Nothing here is async, so every rule has a table test.
 """
 
 from kube_actors.node.lifecycle.actions import (

@@ -58,10 +58,11 @@ class Start:
 
 @frozen
 class Stop:
-    """Action: start stopping a container within ``grace_s``, or shorten its grace period.
+    """Action: begin stopping a container within ``grace_s`` seconds, or shorten its grace period.
 
-    ``why`` is the reason, if the pod keeps running. The preStop hook starts now. If there is one,
-    or the container ``waits`` for others, the stop signal is left to a later ``Signal``.
+    ``why`` gives the reason if only this container stops, and is empty if the whole pod terminates.
+    The preStop hook starts at once. The stop signal is deferred to a later ``Signal`` action if
+    there is such a hook, or if ``waits`` is true because other containers must exit first.
     """
 
     name: str
@@ -73,7 +74,10 @@ class Stop:
 
 @frozen
 class Signal:
-    """Action: send the stop signal that ``Stop`` deferred; kill the container after ``grace_s``."""
+    """Action: send a container its stop signal, and kill it after ``grace_s`` seconds.
+
+    This follows a ``Stop`` action that had to wait for a preStop hook or for other containers.
+    """
 
     container_id: str
     grace_s: float

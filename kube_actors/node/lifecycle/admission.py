@@ -64,7 +64,10 @@ def offer_of(node: Object) -> NodeInfo:
 
 @frozen
 class PodAllocation:
-    """A pod's resource requests and host ports; ``resources`` is its spec's, by container."""
+    """What a pod occupies on its node: its total resource requests and its host ports.
+
+    ``resources`` has each container's ``resources`` field by name, to detect a resize.
+    """
 
     requests: Mapping[str, int]
     ports: tuple[HostPort, ...]
@@ -159,7 +162,11 @@ class NodeAllocation:
     def resize(
         self, held: PodAllocation, wanted: PodAllocation, offer: NodeInfo
     ) -> Rejection | None:
-        """Replace ``held`` with ``wanted``, or return an Infeasible or Deferred rejection."""
+        """Change a pod's allocation from its current one (``held``) to a new one (``wanted``).
+
+        Returns None on success. Otherwise nothing changes, and the rejection's reason is Infeasible
+        if the node is too small, or Deferred if other pods are in the way.
+        """
         for name, asked in wanted.requests.items():
             if asked > (capacity := offer.allocatable.get(name, asked)):
                 numbers = f"requested: {asked}, capacity: {capacity}"

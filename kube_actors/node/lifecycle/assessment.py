@@ -34,7 +34,11 @@ class BackoffPolicies:
 
 
 class Need(StrEnum):
-    """A container's next step; DONE is final, and NOTHING means it is created or running."""
+    """What the kubelet has to do next for a container.
+
+    NOTHING means that the container is already created or running. DONE means that it has exited
+    and will not be restarted.
+    """
 
     START = "start"
     PULL = "pull"
@@ -45,10 +49,12 @@ class Need(StrEnum):
 
 @readonly
 class Assessment:
-    """One container's next step (``need``), with its latest and previous run.
+    """The kubelet's conclusion about one container: what to do next, and why.
 
-    ``reason``, ``message`` and ``until`` explain a WAIT; ``image`` is the image to PULL.
-    ``outlived`` marks a run from before the latest restart of all the pod's containers.
+    ``need`` is the next step. If that is to wait, ``reason``, ``message`` and ``until`` say why and
+    how long; if it is to pull, ``image`` is the image. ``run`` and ``previous`` are the container's
+    latest two instances. ``outlived`` is true if the latest was started before a
+    ``RestartAllContainers`` rule last restarted the pod.
     """
 
     container: Container
@@ -86,7 +92,10 @@ class Assessment:
 
 @readonly
 class Containers:
-    """The assessments of a pod's containers, in spec order; ``round`` is as in ``Origin``."""
+    """The next step for each of a pod's containers, in spec order.
+
+    ``round`` counts how often a ``RestartAllContainers`` rule has restarted the pod.
+    """
 
     every: tuple[Assessment, ...]
     round: int

@@ -27,7 +27,8 @@ def container_status(
 
     ``waiting_reason`` is the default reason for a waiting container (ContainerCreating …). ``old``
     holds the last reported entries by name; their last state is kept if the runtime has no previous
-    run. If the pod is ``ending``, no container is shown as waiting for a restart.
+    run. ``ending`` is true if the pod is terminating or finished; then no container is shown as
+    waiting for a restart.
     """
     name, container = found.name, found.container
     reported = old.get(name) or {}
@@ -74,10 +75,11 @@ def _declared_user(pod: Object, container: Entry, observed: Observed) -> User | 
 
 
 def finalize(init: list[Entry], apps: list[Entry], *, initialized: bool) -> None:
-    """Mark the containers of a finished pod that were due to start, and never did, as terminated.
+    """Mark a finished pod's containers as terminated if they were due to start but never did.
 
-    As in the kubelet's ``TerminatePod``, those behind an init container that did not complete
-    stay waiting: that one explains the failure.
+    The status entries are changed in place. As in the kubelet's ``TerminatePod``, containers that
+    come after an incomplete init container stay waiting, since that init container explains the
+    failure.
     """
     begun = [
         i for i, each in enumerate(init) if "waiting" not in each["state"] or each["lastState"]

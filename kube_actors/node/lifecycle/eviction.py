@@ -26,9 +26,11 @@ class DiskUsage:
 
 
 def eviction_rank(priority: int, used: int, requested: int | None) -> tuple[bool, int, int]:
-    """Return the eviction sort key: over its request first, then by priority, then by excess.
+    """Return the key by which pods are sorted for eviction; the lowest is evicted first.
 
-    ``requested`` is None for resources that cannot be requested: inodes and PIDs.
+    Pods that use more than they request come first, then those of lower priority, then those that
+    exceed their request the most. ``requested`` is None for resources that cannot be requested:
+    inodes and PIDs.
     """
     excess = used - (requested or 0)
     return requested is not None and excess <= 0, priority, -excess

@@ -118,9 +118,10 @@ class Observed:
 
 
 def recover_runs(pod: Object, known: Runs, now: float) -> tuple[Runs, frozenset[str]]:
-    """Rebuild from the pod's status the runs that the runtime has lost.
+    """Reconstruct, from the pod's status, the container instances that the runtime has lost.
 
-    Returns all runs, and the names of the containers that have only a rebuilt one. A lost running
+    ``known`` has the instances (runs) that the runtime still knows, by container name. Returns all
+    runs, and the names of the containers that have only a reconstructed one. A lost running
     container counts as exited with 137 and reason ContainerStatusUnknown. It remains the previous
     run until the status reports its replacement.
     """

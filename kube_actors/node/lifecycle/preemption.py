@@ -1,8 +1,8 @@
-"""Critical pod preemption: selects the pods to evict (pkg/kubelet/preemption). Pure.
+"""Selects the pods that the kubelet evicts to admit a critical pod (pkg/kubelet/preemption). Pure.
 
-Guaranteed pods are evicted only for what evicting all other pods cannot free, and Burstable pods
-only for what BestEffort pods cannot free. Within a QoS class, the pod that leaves the smallest
-shortfall is evicted first.
+BestEffort pods go first. Burstable pods are evicted only if that is not enough, and Guaranteed pods
+only if both together are not enough. Within a QoS class, the pod that leaves the smallest shortfall
+is evicted first.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -28,7 +28,10 @@ class PreemptionCandidate:
 def preempted(
     lacking: Amounts, tenants: Sequence[PreemptionCandidate]
 ) -> list[PreemptionCandidate]:
-    """Return the pods to evict to free ``lacking``; none if evicting all would not suffice."""
+    """Choose which of the pods in ``tenants`` to evict to free the resources in ``lacking``.
+
+    The result is empty if even evicting all of them would free too little.
+    """
     if _left(lacking, tenants):
         return []
     chosen: list[PreemptionCandidate] = []

@@ -51,7 +51,10 @@ def is_outdated(container: Container, run: ContainerStatus) -> bool:
 def restarts(
     pod: Object, container: Container, role: Role, run: ContainerStatus, *, stopped: bool
 ) -> bool:
-    """Check whether an exited container restarts; one the kubelet ``stopped`` counts as failed."""
+    """Check whether an exited container is to be restarted.
+
+    ``stopped`` is true if the kubelet stopped it, which counts as a failure whatever the exit code.
+    """
     if role is Role.EPHEMERAL:
         return False
     if _action(container, run.exit_code) or (stopped and is_outdated(container, run)):
@@ -68,7 +71,11 @@ def may_restart_all(container: Container) -> bool:
 
 
 def current_round(containers: list[tuple[Container, Role]], observed: Observed) -> int:
-    """Count the pod's ``RestartAllContainers`` restarts; runs of earlier rounds get replaced."""
+    """Count how often a ``RestartAllContainers`` rule has restarted this pod.
+
+    An exit that has just triggered the rule is included. Containers that were started at a lower
+    count have to be replaced.
+    """
     found = 0
     for container, role in containers:
         run = observed.newest(container["name"])

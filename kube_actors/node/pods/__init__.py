@@ -1,7 +1,8 @@
-"""Pod workers: per-pod state, and execution of the plans from ``lifecycle``.
+"""Pod workers: keep each pod's state, and carry out the actions that ``lifecycle`` computes.
 
-The worker executes a pod's plan with the starter, mounter and prober, and reports its status; the
-queue schedules syncs. They share a ``NodeContext`` and do not depend on the kubelet.
+They mount volumes, start and probe containers and report the pod's status, whenever a work queue
+says that a pod needs a sync. They share their state through a ``NodeContext`` and do not depend on
+the kubelet class.
 """
 
 from kube_actors.node.pods.allocator import Allocator

@@ -43,7 +43,11 @@ _PREEMPTED = "Preempted in order to admit critical pod"
 
 
 class Allocator:
-    """A kubelet's resource allocator; the kubelet keeps ``offer`` up to date."""
+    """Admits pods to a node, and tracks the resources that are allocated to them.
+
+    ``offer`` holds the Node's labels, taints and allocatable resources; the kubelet keeps it up to
+    date.
+    """
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
@@ -63,7 +67,11 @@ class Allocator:
             self._admit(entry, pod)
 
     async def settle(self, entry: PodEntry) -> bool:
-        """Admit or reject a pod; return False while the Node is unreadable or preemption runs."""
+        """Admit or reject a pod that is still undecided, and return whether it is decided now.
+
+        Returns False if the Node cannot be read, or while other pods are being evicted to make
+        room.
+        """
         if entry.share or entry.rejection or entry.over or entry.gone:
             return True
         try:

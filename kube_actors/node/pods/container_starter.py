@@ -206,7 +206,10 @@ class ContainerStarter:
         )
 
     def hook(self, pod: Object, name: str, which: str) -> dict[str, Any] | None:
-        """Return a container's ``postStart`` or ``preStop`` hook; if simulated, only ``sleep``."""
+        """Return a container's ``postStart`` or ``preStop`` hook, or None if there is none to run.
+
+        Simulated containers run only ``sleep`` hooks.
+        """
         lifecycle = container_of(pod, name).get("lifecycle") or {}
         hook: dict[str, Any] | None = lifecycle.get(which) or None
         return hook if self._runtime.uses_files or "sleep" in (hook or ()) else None

@@ -28,7 +28,10 @@ class Reported:
 
 @define(slots=True, eq=False)
 class Probe:
-    """One probe of one container run; ``flying`` is true while it is in flight."""
+    """The state of one liveness, readiness or startup probe of a running container.
+
+    ``track`` holds its recent results. ``flying`` is true while it is being executed.
+    """
 
     container_id: str
     spec: ProbeSpec
@@ -83,7 +86,10 @@ class PodEntry:
     resolved: dict[Reference, Object] | None = None
 
     def seen(self, record: Record) -> bool:
-        """Store a pod from the informer; return False if an API response already covered it."""
+        """Store a version of the pod that the informer delivered, and return whether it is news.
+
+        It is not if the kubelet already has that version, or a later one, from an API response.
+        """
         self.record = record
         reported = self.reported
         if reported is not None and reported.resource_version <= record.resource_version:

@@ -16,7 +16,10 @@ from kube_actors.node.runtimes import Mount
 def managed_mounts(
     directory: Path, pod: Object, container: Mapping[str, Any], ip: str, config: KubeletConfig
 ) -> tuple[Mount, ...]:
-    """Write the pod's /etc files and return their mounts, except paths the container mounts."""
+    """Write the pod's hosts, hostname and resolv.conf files, and return their mounts under /etc.
+
+    A file is left out of the result if the container mounts a volume of its own at that path.
+    """
     domain = config.cluster_domain
     own = {mount["mountPath"].rstrip("/") for mount in container.get("volumeMounts") or ()}
     texts = {

@@ -57,7 +57,7 @@ def _not_set_up(volume: str, why: object) -> VolumeProblem:
 
 
 class VolumeMounter:
-    """A kubelet's volume manager; does nothing for a runtime without files."""
+    """Sets up, refreshes and removes pods' volumes on disk; it does nothing for simulated pods."""
 
     def __init__(self, config: KubeletConfig, referenced: ReferencedObjects) -> None:
         self._config = config
@@ -197,7 +197,10 @@ class VolumeMounter:
     def managed(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], ip: str
     ) -> tuple[Mount, ...]:
-        """Write /etc/hosts etc. and return their mounts, if supported. Raises OSError."""
+        """Write the pod's /etc/hosts, /etc/hostname and /etc/resolv.conf, and return their mounts.
+
+        The result is empty if the pod's sandbox cannot mount these files. Raises OSError.
+        """
         directory, sandbox = self.pod_directory(entry), self._config.runtime.sandbox(entry.uid)
         if directory is None or sandbox is None or "hostAliases" not in sandbox.enforces:
             return ()

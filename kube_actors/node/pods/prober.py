@@ -1,8 +1,8 @@
 """Probe manager: schedules startup, liveness and readiness probes on the node's timers.
 
-A real probe runs in a short task. A scripted one returns at once and is not repeated until its
-result can change, so idle simulated pods cost nothing. A pod is resynced only when a result
-changes.
+A real container's probe runs in a short task. A simulated container's result is known at once, and
+is not asked for again until it can change, so idle simulated pods cost nothing. A pod is synced
+again only when a result changes.
 """
 
 from functools import partial

@@ -38,7 +38,10 @@ class PodQueue:
         self.closed = False
 
     def open(self, step: Step) -> None:
-        """Sync every pod with ``step`` now, and again whenever it is enqueued."""
+        """Start the queue: sync every pod now, and again whenever it is enqueued.
+
+        ``step`` is the function that syncs one pod.
+        """
         self._step = step
         for uid in self._pods:
             self.look(uid)
@@ -62,7 +65,7 @@ class PodQueue:
             self.at(when, partial(self._look_again, entry.uid, when))
 
     def at(self, when: float, happen: Callable[[], None]) -> None:
-        """Call ``happen`` at ``when`` (unix seconds); the callback must not block."""
+        """Schedule a callback for the Unix time ``when``; the callback must not block."""
         self._timers.at(when, happen)
         self.nudge()
 

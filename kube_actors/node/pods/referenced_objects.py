@@ -36,7 +36,11 @@ class _Mounted:
 
 
 class ReferencedObjects:
-    """A kubelet's cache of referenced objects, for runtimes that use files."""
+    """Fetches and watches the ConfigMaps, Secrets and other objects that a node's pods refer to.
+
+    Only real containers need their contents. The callback ``changed`` gets the UID of each pod
+    whose volumes have to be refreshed.
+    """
 
     def __init__(self, client: Client, tasks: Tasks, changed: Callable[[str], None]) -> None:
         self._client = client.with_timeouts(attempt_s=ATTEMPT_S)

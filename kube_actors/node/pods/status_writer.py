@@ -22,7 +22,11 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class StatusWriter:
-    """Pod status writer; calls ``written`` with a pod's UID when a response may change its plan."""
+    """Writes pod statuses to the API server in the background.
+
+    The callback ``written`` gets a pod's UID when the outcome of a write means that the pod has to
+    be synced again.
+    """
 
     def __init__(self, client: Client, tasks: Tasks, written: Callable[[str], None]) -> None:
         self._client = client.with_timeouts(attempt_s=ATTEMPT_S)

@@ -65,7 +65,10 @@ _GONE = (404, 409)
 
 
 class PodWorker:
-    """Syncs the pods of one kubelet; ``entry`` is the pod in every method."""
+    """Syncs the pods of one kubelet: starts and stops their containers and reports their status.
+
+    The ``entry`` parameter of its methods is the kubelet's state for the pod in question.
+    """
 
     def __init__(self, context: NodeContext, addresses: Addresses, allocator: Allocator) -> None:
         config = context.config

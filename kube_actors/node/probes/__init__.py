@@ -1,7 +1,7 @@
 """Container probes and lifecycle hooks: scheduling, thresholds and handlers.
 
-``thresholds`` turns results into verdicts; ``handlers`` runs a probe or hook. ``lifecycle`` decides
-what happens to the container, from a ``ProbeView``.
+``handlers`` runs a probe or hook, and ``thresholds`` turns consecutive results into a pass or fail.
+What then happens to the container is decided in the ``lifecycle`` package.
 """
 
 from kube_actors.node.probes.connections import ProbeErrored, ProbeFailed

@@ -32,14 +32,17 @@ async def run_probe(
     runtime: ContainerRuntime,
     timeout_s: float,
 ) -> str:
-    """Run a probe; one that errors, but not one that fails, is tried up to three times.
+    """Run a probe against a container.
+
+    A probe that could not be executed is tried up to three times in all. One that finds the
+    container unhealthy is not repeated.
 
     Returns:
-        The warning of a probe that succeeded with one, else "".
+        A warning if the probe succeeded with one, else "".
 
     Raises:
         ProbeFailed: The container is unhealthy.
-        ProbeErrored: The last attempt, too, could not be carried out.
+        ProbeErrored: The probe could not be executed in any attempt.
     """
     for _ in range(ATTEMPTS_MAX - 1):
         with suppress(ProbeErrored):

@@ -28,7 +28,11 @@ class ProbeSpec:
 
 @frozen
 class ProbeTrack:
-    """One probe's result streak and next run time; ``verdict`` is None until a threshold is met."""
+    """The progress of one probe: its run of equal results, and when it is next due.
+
+    ``verdict`` is True once the success threshold is met, False once the failure threshold is, and
+    None before either.
+    """
 
     next_at: float
     verdict: bool | None = None
@@ -76,12 +80,13 @@ def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack
 
 
 def is_early(track: ProbeTrack, spec: ProbeSpec) -> bool:
-    """Check whether the next probe is an extra one, whose failure is neither counted nor reported.
+    """Check whether the next probe is an extra, early attempt whose failure is to be ignored.
 
     The upstream kubelet's probe timer is independent of the container's start, so a container
     usually has some time before its first probe. Here, a startup probe without a delay also runs
     right at the start. A container that has never been ready gets readiness probes at intervals of
-    40 ms, 80 ms and so on, up to the period.
+    40 ms, 80 ms and so on, up to the period. Failures of these attempts are neither counted nor
+    reported.
     """
     if spec.kind is ProbeKind.STARTUP:
         return track.last is None and not spec.initial_delay_s

@@ -1,8 +1,8 @@
-"""Scheduler cache: the cluster's state, updated incrementally and never rescanned.
+"""The scheduler's cache of the cluster's state, updated incrementally and never rescanned.
 
-``Snapshot`` holds the nodes and their pods. Its ``topology_counts`` counts pods per topology domain
-for each queried rule, and its ``equivalence`` cache per-node plugin results for pods of one
-template. Every scheduling decision reads the cache and updates it immediately.
+``Snapshot`` holds the nodes and their pods, the pod counts per topology domain, and the plugin
+results that pods of one template can share. Every scheduling decision reads the cache and updates
+it immediately.
 """
 
 from kube_actors.scheduler.cache.budgets import Budget, project_budget

@@ -11,7 +11,11 @@ from kube_actors.scheduler.pods import PodInfo
 
 @attrs.frozen
 class Budget:
-    """A PodDisruptionBudget: ``allowed`` disruptions, and names of already ``disrupted`` pods."""
+    """The fields of a PodDisruptionBudget that preemption reads.
+
+    ``allowed`` is how many more pods may be evicted. ``disrupted`` has the names of the pods that
+    the budget already counts as disrupted.
+    """
 
     namespace: str
     name: str

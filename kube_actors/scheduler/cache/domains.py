@@ -1,7 +1,8 @@
-"""Topology domains (zones, hosts) of a topology key, and pod counts per domain.
+"""Tracks which topology domain (such as a zone) each node is in, and counts pods per domain.
 
-A ``Region`` maps each eligible node to its domain; any number of ``Tally`` objects share it. Both
-are updated incrementally, so no query scans all nodes or all pods.
+A ``Region`` maps nodes to domains, and any number of pod counters (``Tally``) share it. Both are
+updated incrementally, so no query scans all nodes or all pods. Nodes are identified by their slot,
+which is their index in the scheduler cache.
 """
 
 from collections.abc import Iterator
@@ -16,10 +17,13 @@ from kube_actors.scheduler.pods import NodeRequirements
 
 @attrs.frozen(cache_hash=True)
 class Span:
-    """A topology ``key`` and the nodes eligible for it, which must have all labels in ``beside``.
+    """Defines how nodes are grouped into topology domains, and which nodes take part.
 
-    Nodes that the node affinity of ``needs`` excludes are ineligible, as are those with taints that
-    are not ``tolerated``. None disables the respective check.
+    Nodes with the same value for the label ``key`` form one domain. A node takes part only if:
+
+    - it also has every label that is listed in ``beside``,
+    - it matches the node selector and node affinity in ``needs`` (unless that is None), and
+    - the tolerations in ``tolerated`` cover its taints (unless that is None).
     """
 
     key: str
@@ -41,10 +45,11 @@ class Span:
 
 
 class Region:
-    """Mapping of nodes to the topology domains of one ``Span``; ``len`` counts the domains.
+    """Records which topology domain (such as a zone) each node is in, for one topology key.
 
-    ``domains`` has each slot's domain number, 0 for none; ``members`` has the slots of each domain.
-    Numbers are reused, so that lists indexed by domain stay short.
+    Nodes are identified by their index in the cache (slot), and domains by a number. ``domains``
+    gives the domain of each slot, 0 for none. ``members`` gives the slots in each domain, and
+    ``len`` counts the domains. Numbers are reused, so that lists indexed by domain stay short.
     """
 
     def __init__(self, span: Span) -> None:
@@ -60,11 +65,14 @@ class Region:
         return len(self._numbers)
 
     def has(self, slot: int, domain: str | None) -> bool:
-        """Check whether a slot is recorded as in ``domain`` (None: in no domain)."""
+        """Check whether the node at index ``slot`` is recorded in ``domain`` (None: in none)."""
         return slot < len(self.domains) and self._names[self.domains[slot]] == domain
 
     def place(self, slot: int, domain: str | None) -> None:
-        """Move a node into a domain (None: out of all); none of its pods may be counted yet."""
+        """Move the node at index ``slot`` into a domain, or out of all if ``domain`` is None.
+
+        The node's pods must be left out of the pod counts while it moves.
+        """
         while len(self.domains) <= slot:
             self.domains.append(0)
         before = self.domains[slot]
@@ -100,7 +108,10 @@ class Region:
 
 
 class Tally:
-    """Pod counts per topology domain: ``counts`` by domain number, ``pods`` in total."""
+    """Counts pods in each topology domain, for one affinity or spread rule.
+
+    ``counts`` is indexed by the domain's number, and ``pods`` is the total.
+    """
 
     __slots__ = ("_levels", "counts", "pods", "region")
 
@@ -119,7 +130,10 @@ class Tally:
         return min((level for level, domains in self._levels.items() if domains), default=0)
 
     def below(self, most: int) -> Iterator[int]:
-        """Yield the slots of domains with at most ``most`` pods, emptiest domain first."""
+        """Yield the index of every node whose domain has no more than ``most`` pods.
+
+        The nodes of the emptiest domains come first.
+        """
         for level in sorted(self._levels):
             if level <= most:
                 for number in self._levels[level]:

@@ -1,7 +1,7 @@
-"""Equivalence cache: per-node filter and score results for pods of one template.
+"""Equivalence cache: lets pods of one template reuse each node's filter and score results.
 
-These results depend only on the node and the pod's ``NodeRequirements``, so they hold for every pod
-with equal needs until that node changes.
+These results depend only on the node and on what the pod requires of it. So they hold for every pod
+with the same requirements, until that node changes.
 """
 
 from collections import OrderedDict
@@ -39,10 +39,11 @@ class NodeResult(NamedTuple):
 
 
 class NodeResults:
-    """Cached results of all nodes for one ``NodeRequirements``, as lists indexed by node slot.
+    """The cached filter and score results of all nodes, for pods with the same requirements.
 
-    ``fits`` marks the feasible nodes. ``unasked`` holds the nodes that have changed or were never
-    evaluated. ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
+    The lists are indexed by the node's position in the cache (its slot). ``fits`` marks the
+    feasible nodes. ``unasked`` holds the nodes that have changed or were never evaluated.
+    ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
     """
 
     __slots__ = ("fits", "points", "said", "shunned", "unasked")
@@ -64,21 +65,28 @@ class NodeResults:
         self.points[slot] = answer.points
 
     def grow(self, more: int) -> None:
-        """Extend the lists by ``more`` slots."""
+        """Make room in the result lists for additional nodes; ``more`` is their number."""
         self.said.extend([None] * more)
         self.fits.extend([False] * more)
         self.points.extend([0] * more)
 
 
 class EquivalenceCache:
-    """LRU cache of ``NodeResults``, keyed by profile name and ``NodeRequirements``."""
+    """An LRU cache of per-node plugin results, shared by pods with the same requirements.
+
+    There is one entry for each combination of scheduling profile and pod requirements.
+    """
 
     def __init__(self) -> None:
         self._kept: OrderedDict[tuple[str, NodeRequirements], NodeResults] = OrderedDict()
         self._slots = 0
 
     def of(self, profile: str, needs: NodeRequirements) -> NodeResults:
-        """Return the mutable cache entry, to be read and filled before the snapshot changes."""
+        """Return the per-node results for a profile and a pod's requirements, creating them if new.
+
+        The caller reads the entry and fills in what is missing, before the cluster snapshot
+        changes.
+        """
         key = (profile, needs)
         known = self._kept.get(key)
         if known is not None:

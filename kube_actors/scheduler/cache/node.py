@@ -15,9 +15,10 @@ from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo, amounts
 
 @attrs.frozen
 class NodeInfo:
-    """A node without its pods; ``allocatable`` has the same units as ``NodeRequirements.requests``.
+    """The fields of a Node object that scheduling reads.
 
-    ``images`` maps every name of an image on the node to its size in bytes.
+    ``allocatable`` is in millicores, bytes or counts, like a pod's requests. ``images`` maps every
+    name of an image on the node to its size in bytes.
     """
 
     name: str
@@ -46,11 +47,12 @@ def project_node(node: Object) -> NodeInfo:
 
 
 class NodeState:
-    """One node with its pods; ``requested``, ``cpu`` and ``memory`` are running totals.
+    """A node in the scheduler cache, with its pods and the resources that they request in total.
 
-    The last two count 100m and 200 MiB for pods without requests, so that scoring still spreads
-    them, as kube-scheduler's ``NonZeroRequested`` does. ``slot`` is the node's index in every
-    per-node list; ``mounting`` holds the pods with claims or disks.
+    ``requested`` is the exact total. ``cpu`` and ``memory`` are totals for scoring: they count 100m
+    and 200 MiB for pods without requests, so that those are spread too, as kube-scheduler's
+    ``NonZeroRequested`` does. ``slot`` is the node's index in every per-node list. ``mounting``
+    holds the pods that have volume claims or inline disks.
     """
 
     __slots__ = ("cpu", "info", "memory", "mounting", "pods", "ports", "requested", "slot")

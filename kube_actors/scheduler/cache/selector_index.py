@@ -1,8 +1,8 @@
-"""Selector index: matches rules to pods and pods to rules without comparing every pair.
+"""Index keys for matching pods with affinity and spread rules, without comparing every pair.
 
-A ``Shelf`` is an index key. A pod is indexed under each of its labels, a rule under the values of
-one label that its selector requires. The two are compared only if they share a key, and they share
-at most one.
+A pod is indexed under each of its labels. A rule is indexed under the values of one label that its
+selector requires. A pod and a rule are compared only if they share a key (here called a shelf), and
+they share at most one.
 """
 
 from collections.abc import Iterator
@@ -25,7 +25,10 @@ def shelves_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
 
 
 def shelves_of_scope(scope: Scope) -> tuple[Shelf, ...]:
-    """Return the index keys of a rule; none if it selects nothing."""
+    """Return the keys under which to index an affinity or spread rule, given what it selects.
+
+    A rule that selects nothing has no keys.
+    """
     if scope.selector.nothing:
         return ()
     if scope.namespace_selector is not None:

@@ -9,7 +9,7 @@ from kube_actors.scheduler.pods import InterPodConstraints, Scope, SpreadConstra
 
 @attrs.frozen
 class Service:
-    """A Service's sorted ``selector``; an empty one selects no pod."""
+    """A Service's name and label selector, as sorted pairs. An empty selector selects no pod."""
 
     namespace: str
     name: str
@@ -39,16 +39,21 @@ class Services:
             self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
 
     def spread(self, pod: InterPodConstraints) -> tuple[SpreadConstraint, ...]:
-        """Return a pod's spread constraints; the profile's defaults apply if it has siblings."""
+        """Return the topology spread constraints that apply to a pod.
+
+        A pod without its own gets the profile's defaults, provided that it has a controller or a
+        Service whose pods it can be spread among.
+        """
         if not pod.by_default:
             return pod.spread
         siblings = self.siblings(pod)
         return tuple(attrs.evolve(each, scope=siblings) for each in pod.spread) if siblings else ()
 
     def siblings(self, pod: InterPodConstraints) -> Scope | None:
-        """Return the scope of pods with the same owner, or else in all the same Services.
+        """Return a selector for the pods among which this pod is spread by default.
 
-        None if the pod has neither.
+        These are the pods of the same controller or, if it has none, the pods that all of its
+        Services select. Returns None if the pod has neither a controller nor a Service.
         """
         if pod.siblings:
             return pod.siblings

@@ -25,9 +25,10 @@ from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, Scope
 class Snapshot:
     """One scheduler's mutable view of the cluster; every method is synchronous and idempotent.
 
-    ``slots`` holds the nodes, with None where one was removed. ``order`` lists the slots by a hash
-    of the node name, so that any range of it is a fair sample of zones and node types. ``version``
-    increases with every change. ``image_holders`` counts the nodes that have each image.
+    ``slots`` is the list of nodes, with None where one was removed; a node's index in it is called
+    its slot. ``order`` lists the slots by a hash of the node name, so that any range of it is a
+    fair sample of zones and node types. ``version`` increases with every change. ``image_holders``
+    counts the nodes that have each image.
     """
 
     def __init__(self) -> None:
@@ -66,7 +67,7 @@ class Snapshot:
             self.census.forget_scopes()
 
     def means(self, scopes: Iterable[Scope], pod: InterPodConstraints) -> bool:
-        """Check whether all scopes select a pod, given the current namespace labels."""
+        """Check whether a pod matches every one of the given label and namespace selectors."""
         return all(scope.means(pod, self._namespaces) for scope in scopes)
 
     def set_budget(self, old: Budget | None, new: Budget | None) -> None:
@@ -163,13 +164,19 @@ class Snapshot:
         return self._nominated.get(uid, "")
 
     def nominated_beside(self, pod: PodInfo, node_name: str) -> Iterator[PodInfo]:
-        """Yield the other pods nominated to a node whose priority is at least that of ``pod``."""
+        """Yield the other pods that have a claim on a node's capacity ahead of ``pod``.
+
+        These are the pods nominated to the node that have at least its priority.
+        """
         for uid, other in self._nominees.get(node_name, {}).items():
             if other.priority >= pod.priority and uid != pod.uid and uid not in self._where:
                 yield other
 
     def kept_from(self, pod: PodInfo) -> set[int]:
-        """Return the slots of the nodes for which ``nominated_beside`` yields a pod."""
+        """Return the indexes of the nodes on which capacity is reserved ahead of ``pod``.
+
+        These are the nodes to which another pod of at least its priority is nominated.
+        """
         return {
             self.nodes[name].slot
             for name in self._nominees
@@ -208,9 +215,10 @@ class Snapshot:
 
     @contextmanager
     def imagine(self, node: NodeState) -> Iterator[Callable[[PodInfo, int], None]]:
-        """Simulate adding (1) or removing (-1) pods on a node until the block ends.
+        """Try out changes to a node's pods, and undo them when the ``with`` block ends.
 
-        Cached results are not invalidated: callers must rerun the filters to see the difference.
+        Yields a function that takes a pod and 1 to add it, or -1 to remove it. Cached results are
+        not invalidated: callers must rerun the filters to see the difference.
         """
         changes: list[tuple[PodInfo, int]] = []
 

@@ -37,7 +37,11 @@ class Capacity:
 
     @property
     def place(self) -> tuple[tuple[str, Texts], Texts]:
-        """The index key: (class, label keys with a single allowed value), and those values."""
+        """The two-level key under which this capacity is indexed, to find it by a node's labels.
+
+        The first level is the storage class and the label keys for which the node selector allows
+        exactly one value. The second level is those values.
+        """
         fixed = [each for each in self.nodes.demands if len(each.values) == 1]
         values = tuple(value for each in fixed for value in each.values)
         return (self.storage_class, tuple(each.key for each in fixed)), values

@@ -1,8 +1,8 @@
-"""Topology counts for affinity and spread rules: matching pods per topology domain.
+"""Counts, for affinity and spread rules, the matching pods in each topology domain.
 
-Pods of one template form a group. A ``Tally`` is built from the matching groups when a rule is
-first queried, and updated incrementally from then on. The (anti-)affinity terms of placed pods are
-tallied for as long as any pod has them.
+The counts for a rule are computed when it is first queried, and updated incrementally from then on.
+Pods of one template are matched once, as a group. For each (anti-)affinity term of a pod that is
+already on a node, the pods that have the term are counted for as long as there are any.
 """
 
 from collections import OrderedDict
@@ -23,9 +23,10 @@ T = TypeVar("T")
 
 @attrs.frozen(cache_hash=True)
 class CountQuery:
-    """Query for the number of pods per domain that match all ``scopes``.
+    """Describes which pods to count per topology domain.
 
-    ``leaving`` includes terminating pods.
+    A pod is counted if it matches every selector in ``scopes``. Terminating pods are counted only
+    if ``leaving`` is true. ``span`` defines how nodes are grouped into domains.
     """
 
     scopes: tuple[Scope, ...]
@@ -47,9 +48,10 @@ class _Group:
 
 @attrs.define(eq=False)
 class Carried:
-    """An (anti-)affinity term of placed pods; ``tally`` counts the pods that have it.
+    """An affinity or anti-affinity term that pods already on nodes have, and where those pods are.
 
-    ``required`` is "near" (affinity), "apart" (anti-affinity) or "" (preferred).
+    ``tally`` counts the pods with this term in each topology domain. ``required`` is "near" for
+    required affinity, "apart" for required anti-affinity, and "" for a preferred term.
     """
 
     term: PodTerm
@@ -59,7 +61,11 @@ class Carried:
 
 
 class TopologyCounts:
-    """Pod counts per topology domain, updated by the snapshot, whose ``namespaces`` it shares."""
+    """Keeps, for each affinity or spread rule in use, the matching pods per topology domain.
+
+    The scheduler's snapshot reports every change of a node or pod to it. ``namespaces`` is the
+    snapshot's own mapping of namespace names to labels.
+    """
 
     def __init__(self, namespaces: Namespaces) -> None:
         self._namespaces = namespaces
@@ -130,7 +136,7 @@ class TopologyCounts:
         return tally
 
     def speaking_of(self, pod: InterPodConstraints) -> Iterator[Carried]:
-        """Yield the terms of placed pods that select this pod."""
+        """Yield the (anti-)affinity terms of pods already on nodes that select this pod."""
         if self._speaking:
             for shelf in shelves_of_pod(pod):
                 for carried in self._speaking.get(shelf, ()):
@@ -138,7 +144,7 @@ class TopologyCounts:
                         yield carried
 
     def forget_scopes(self) -> None:
-        """Drop the cached tallies, because changed namespace labels affect what rules select."""
+        """Drop the cached pod counts, because changed namespace labels affect what rules select."""
         while self._tallies:
             self._forget_question(*self._tallies.popitem())
 

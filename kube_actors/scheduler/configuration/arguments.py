@@ -192,7 +192,10 @@ _READERS: Mapping[str, tuple[type[Any], Callable[[Any], Settings]]] = {
 
 
 def settings_of(given: Arguments, path: str) -> Settings:
-    """Return ``Profile`` fields for a plugin's arguments; raises Malformed below ``path``."""
+    """Convert one plugin's arguments into keyword arguments for the scheduling ``Profile``.
+
+    Raises Malformed if they are invalid. ``path`` is the entry's field path, for that error.
+    """
     if given.name not in _READERS:
         raise Malformed(f"{path}.name", f"{shown(given.name)} takes no arguments here")
     kind, settings = _READERS[given.name]

@@ -43,7 +43,10 @@ class GivenExtender:
 
 
 def extender_of(given: GivenExtender, path: str) -> Extender:
-    """Validate an entry and build its ``Extender``; raises Malformed below ``path``."""
+    """Validate an ``extenders`` entry of the configuration file and convert it to settings.
+
+    Raises Malformed if it is invalid. ``path`` is the entry's field path, for that error.
+    """
     if find_spec("httpx") is None:
         raise Malformed(path, "needs an extra: pip install 'kube-actors[extenders]'")
     if not given.url_prefix.startswith(("http://", "https://")):

@@ -53,11 +53,12 @@ class _Profile:
 
 @attrs.frozen(kw_only=True)
 class _File:
-    """Schema of the configuration file.
+    """The schema of a KubeSchedulerConfiguration file.
 
-    ``parallelism`` is an upper bound, and only one task schedules. The last three fields accept
-    both values: one is the default, the other is the actual behaviour here (no pprof endpoints, no
-    cache before leading).
+    ``parallelism`` has no effect: it is an upper bound, and only one task schedules. The last three
+    fields have no effect either, and may be true or false. One value is kube-scheduler's default,
+    and the other describes this scheduler, which has no pprof endpoints and no cache before it
+    leads.
     """
 
     api_version: Literal["kubescheduler.config.k8s.io/v1"]

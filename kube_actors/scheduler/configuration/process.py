@@ -39,9 +39,11 @@ class GivenConnection:
 
 @attrs.frozen
 class Election:
-    """Leader election settings: ``held`` enables it; ``lease`` is "" for the default Lease.
+    """The scheduler's validated leader election settings.
 
-    ``times_s`` is (lease duration, renew deadline, retry period), or None for the cluster's.
+    ``held`` is true if leader election is enabled. ``lease`` is the Lease's name, or "" for the
+    default. ``times_s`` is (lease duration, renew deadline, retry period) in seconds, or None to
+    use the cluster's settings.
     """
 
     held: bool = True

@@ -42,7 +42,11 @@ class Inventory:
             self._by_pool.setdefault(new.pool, []).append(new)
 
     def set_claim(self, key: Key, new: DeviceClaim | None) -> None:
-        """Update or remove a claim, ignoring stale versions: a write's response may come first."""
+        """Add, update or (with None) remove a ResourceClaim.
+
+        A version no newer than the cached one is ignored, because the response to the scheduler's
+        own write may arrive before earlier watch events.
+        """
         old = self.claims.get(key)
         if old is not None:
             if new is not None and new.revision <= old.revision:

@@ -14,9 +14,10 @@ DeviceId = tuple[str, str, str]
 
 @frozen(eq=False)
 class Device:
-    """A DRA device; ``place`` is the node selector term for it, empty for all nodes.
+    """A device that a ResourceSlice offers for dynamic resource allocation.
 
-    ``value`` is the input of CEL selectors; ``verdicts`` caches their results.
+    ``place`` is the node selector term for the nodes that can use it, empty for all nodes.
+    ``value`` is the device as CEL selectors see it, and ``verdicts`` caches their results.
     """
 
     id: DeviceId
@@ -33,9 +34,11 @@ class Device:
 
 @frozen(eq=False)
 class Slice:
-    """A ResourceSlice, one of ``count`` in its pool.
+    """The fields of a ResourceSlice that scheduling reads.
 
-    It is available on one ``node``, on the nodes that ``term`` selects, or on all.
+    ``count`` is the number of slices in its pool. Its devices are available on the node named in
+    ``node``, or on the nodes that the selector ``term`` matches. If neither is set, they are
+    available on all nodes.
     """
 
     name: str
@@ -65,10 +68,11 @@ def project_slice(obj: Object) -> Slice:
 
 @frozen
 class DeviceClaim:
-    """A ResourceClaim; ``asked`` is its ``spec.devices``.
+    """The fields of a ResourceClaim that scheduling reads.
 
-    ``terms`` select the nodes that can use its ``allocation``. ``consumers`` and ``owners`` are
-    uids.
+    ``asked`` is its ``spec.devices``. ``terms`` are the node selector terms for the nodes that can
+    use the allocated devices. ``consumers`` has the uids in ``status.reservedFor``, and ``owners``
+    those in ``ownerReferences``.
     """
 
     key: tuple[str, str]

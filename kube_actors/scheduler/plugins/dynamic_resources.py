@@ -42,7 +42,10 @@ def unclaimed(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
 def choose_devices(
     pod: PodInfo, snapshot: Snapshot, node: NodeState
 ) -> DeviceChoice | FilterFailure:
-    """Choose the pod's devices on one node; ``unclaimed`` must have returned None."""
+    """Choose devices on one node for the pod's ResourceClaims, or return why that fails.
+
+    The caller must have checked with ``unclaimed`` that the claims exist and are usable.
+    """
     name, labels = node.info.name, node.info.labels
     claims = [snapshot.devices.claims[pod.namespace, each] for each, _ in pod.devices]
     if not all(allows({}, claim.terms, labels, name) for claim in claims):

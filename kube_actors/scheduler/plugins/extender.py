@@ -9,11 +9,13 @@ from kube_actors.api import Object, containers_of
 
 @attrs.frozen
 class Extender:
-    """An extender's settings. Each verb is a path below ``url``; an empty one is not called.
+    """The settings of a scheduler extender, an HTTP service that takes part in scheduling.
 
-    Failures of an ``ignorable`` extender are skipped. With ``resources``, it is called only for
-    pods that request one of them; the scheduler does not check those in ``counts_alone``
-    (``ignoredByScheduler``). With ``names_only`` (``nodeCacheCapable``) it is sent only node names.
+    Each verb is a path below ``url``; an empty one is not called. If ``ignorable`` is true, its
+    failures are skipped. If ``resources`` is set, it is called only for pods that request one of
+    them. ``counts_alone`` lists the resources that the scheduler leaves to it to check
+    (``ignoredByScheduler``). If ``names_only`` is true, it is sent node names instead of Node
+    objects (``nodeCacheCapable``).
     """
 
     url: str

@@ -20,13 +20,19 @@ class Rule(Protocol):
         ...
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
-        """Return the allowed slots if known without scanning all ``nodes``, else None."""
+        """Return the indexes of the nodes that pass, if the rule can list them without a scan.
+
+        Returns None if every node has to be checked. ``nodes`` is the number of nodes.
+        """
         ...
 
 
 @attrs.frozen
 class EachNode:
-    """A rule that runs ``check`` on each node; ``nodes`` is the snapshot's list by slot."""
+    """A node filter that calls the function ``check`` for one node at a time.
+
+    ``nodes`` is the scheduler cache's list of nodes; a ``slot`` is an index into it.
+    """
 
     nodes: Sequence[NodeState | None]
     check: Callable[[NodeState], FilterFailure | None]

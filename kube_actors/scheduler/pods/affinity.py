@@ -31,9 +31,11 @@ SOFT = "preferredDuringSchedulingIgnoredDuringExecution"
 
 @attrs.frozen(cache_hash=True)
 class Scope:
-    """The pods that a rule selects: by namespace and labels, or by controller (``owner``).
+    """The set of pods that an affinity or topology spread rule refers to.
 
-    A pod's namespace must be in ``namespaces`` or match ``namespace_selector``.
+    A pod belongs to it if its labels match ``selector``, and its namespace is in ``namespaces`` or
+    matches ``namespace_selector``. If ``owner`` is set, the pod's controller must also have that
+    uid.
     """
 
     selector: LabelSelector
@@ -42,7 +44,7 @@ class Scope:
     owner: str = ""
 
     def means(self, pod: "InterPodConstraints", namespaces: Namespaces) -> bool:
-        """Check whether the scope selects a pod; ``namespaces`` maps names to labels."""
+        """Check whether a pod is in this set. ``namespaces`` has the labels of each namespace."""
         if self.owner and self.owner != pod.owner:
             return False
         if not self.selector.matches(pod.labels):
@@ -57,7 +59,11 @@ class Scope:
 
 @attrs.frozen(cache_hash=True)
 class PodTerm:
-    """A pod (anti-)affinity term; ``weight`` is 0 if required, negative for anti-affinity."""
+    """A pod affinity or anti-affinity term.
+
+    ``weight`` is 0 for a required term, positive for preferred affinity, and negative for preferred
+    anti-affinity.
+    """
 
     scope: Scope
     topology_key: str
@@ -79,12 +85,15 @@ class SpreadConstraint:
 
 @attrs.frozen
 class InterPodConstraints:
-    """A pod's identity and constraints for inter-pod plugins.
+    """What the inter-pod plugins read of a pod: its labels, affinity terms and spread constraints.
 
-    ``owner`` is the uid of its ReplicaSet, ReplicationController or StatefulSet, or "".
-    ``preferred`` holds affinity and, with negative weights, anti-affinity. ``siblings`` selects the
-    pods of its owner, None without one. With ``by_default``, ``spread`` holds the profile's default
-    constraints, whose scope is not resolved yet.
+    Attributes:
+        said: The JSON of all fields that were read, by which instances are compared.
+        owner: The uid of its ReplicaSet, ReplicationController or StatefulSet, or "".
+        preferred: The preferred affinity terms and, with negative weights, anti-affinity terms.
+        siblings: Selects the pods of the same owner; None if it has no owner.
+        by_default: True if ``spread`` holds the profile's default constraints. Which pods those
+            count is determined later.
     """
 
     said: bytes = attrs.field(repr=False)
@@ -102,8 +111,10 @@ class InterPodConstraints:
 def company_of(
     pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()
 ) -> InterPodConstraints:
-    """Return the ``InterPodConstraints`` of a core/v1 Pod; equal inputs return the same cached
-    object.
+    """Extract a Pod's labels, inter-pod affinity terms and topology spread constraints.
+
+    ``default_spread`` applies if the pod has no spread constraints. Equal inputs return the same
+    cached object.
     """
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     affinity = spec.get("affinity") or {}

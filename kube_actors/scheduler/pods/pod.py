@@ -1,6 +1,6 @@
-"""A pod in the scheduler cache: a frozen projection, never the full decoded object.
+"""The scheduler's compact, immutable record of a pod, cached in place of the full object.
 
-Pods of one template share their ``needs`` and ``company``.
+Pods of one template share the objects that hold their node requirements and inter-pod constraints.
 """
 
 import sys
@@ -19,8 +19,10 @@ TERMINAL = ("Succeeded", "Failed")
 class PodInfo:
     """The fields of a pod that scheduling reads.
 
-    ``started`` is the ``status.startTime`` string; ``preempted`` is true if a scheduler marked the
-    pod for eviction. ``devices`` are its ResourceClaims, as returned by ``device_claims_of``.
+    ``needs`` is what it requires of a node, and ``company`` has its labels and inter-pod
+    constraints. ``started`` is the ``status.startTime`` string. ``preempted`` is true if a
+    scheduler marked the pod for eviction. ``devices`` has, for each ResourceClaim, its name and
+    whether it is created for this pod.
     """
 
     name: str
@@ -74,7 +76,11 @@ def _never_resized(status: Object) -> bool:
 def project_pod(
     pod: Object, ignored: Set[str] = frozenset(), default_spread: Sequence[Mapping[str, Any]] = ()
 ) -> PodInfo:
-    """Project a core/v1 Pod for scheduling; the other arguments come from its ``Profile``."""
+    """Extract the fields that scheduling needs from a core/v1 Pod.
+
+    ``ignored`` (extended resources to leave unchecked) and ``default_spread`` (default topology
+    spread constraints) come from the pod's scheduling profile.
+    """
     metadata, spec, status = pod["metadata"], pod.get("spec") or {}, pod.get("status") or {}
     return PodInfo(
         name=sys.intern(metadata["name"]),

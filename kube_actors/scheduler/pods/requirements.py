@@ -28,11 +28,12 @@ _ASSUMED = {"cpu": "100m", "memory": "200Mi"}
 
 @attrs.frozen
 class NodeRequirements:
-    """A pod's resource requests, host ports, tolerations, node affinity and images.
+    """What a pod requires of a node: resources, host ports, tolerations, node affinity and images.
 
     ``cpu`` and ``memory`` are used for scoring and include a small default for each container
-    without requests. ``checked`` are the ``requests`` that the filter enforces. ``names`` are the
-    only nodes that the required terms allow, None if they name none.
+    without requests. ``checked`` is the part of the requests that the resource filter enforces. If
+    the required node affinity pins the pod to nodes by name, ``names`` lists them; otherwise it is
+    None.
     """
 
     asked: bytes = attrs.field(repr=False)

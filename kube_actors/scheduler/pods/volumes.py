@@ -9,9 +9,10 @@ from kube_actors.api import Object
 
 @attrs.frozen
 class Disk:
-    """An inline disk volume; pods may share it if all mount it ``read_only``.
+    """A GCE, AWS EBS, iSCSI or RBD disk that a pod's spec names directly, without a claim.
 
-    An RBD disk has one entry in ``names`` per monitor; one common name means the same disk.
+    Pods on one node may share a disk only if all mount it read-only. Two disks of one kind are the
+    same if they have an entry of ``names`` in common; an RBD disk has one entry per monitor.
     """
 
     kind: str
@@ -27,7 +28,11 @@ class Disk:
 
 @attrs.frozen
 class PodVolumes:
-    """A pod's volumes: ``claims`` by name, of which ``ephemeral`` are created for this pod."""
+    """The volumes of a pod that matter for scheduling.
+
+    ``claims`` has the names of its PersistentVolumeClaims, and ``ephemeral`` those among them that
+    are created for this pod. ``disks`` are the disks that its spec names directly.
+    """
 
     claims: tuple[str, ...] = ()
     ephemeral: frozenset[str] = frozenset()

@@ -24,7 +24,11 @@ def rules_around(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
 def scores_around(
     pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
 ) -> list[list[int]]:
-    """Return each plugin's scores for the nodes, from 0 to 100 times its weight."""
+    """Score the nodes with PodTopologySpread and InterPodAffinity.
+
+    Returns one list of scores, in the order of ``slots``, for each plugin that applies to the pod.
+    A score ranges from 0 to 100 times the plugin's weight.
+    """
     spread = pod_topology_spread.scores(pod, snapshot, slots, profile)
     affinity = inter_pod_affinity.scores(pod, snapshot, slots, profile)
     return [scores for scores in (spread, affinity) if scores is not None]

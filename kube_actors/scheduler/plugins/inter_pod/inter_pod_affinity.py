@@ -22,9 +22,10 @@ REPELLED = FilterFailure(
 
 @attrs.frozen
 class AffinityFilter:
-    """Affinity filter: the node's domain must contain a matching pod.
+    """The filter for a required affinity term: the node's domain must contain a matching pod.
 
-    The ``first`` pod of a group that matches its own terms may go to any domain.
+    ``first`` is true if no pod matches yet and the pod matches its own terms. It may then go to any
+    topology domain.
     """
 
     tally: Tally
@@ -42,12 +43,19 @@ class AffinityFilter:
         return None if self.keep([slot]) else ALONE
 
     def allowed(self, nodes: int) -> None:
-        """Return None: matching pods are rarely so many that scanning all nodes is slow."""
+        """Return None, meaning that this filter offers no shortlist of nodes to check.
+
+        Matching pods are rarely so many that scanning all nodes is slow.
+        """
 
 
 @attrs.frozen
 class AntiAffinityFilter:
-    """Anti-affinity filter: the node's domain must contain no pod that ``tally`` counts."""
+    """The filter for a required anti-affinity term: it rejects nodes near a conflicting pod.
+
+    ``tally`` counts the conflicting pods per topology domain, and ``misfit`` is the failure to
+    report.
+    """
 
     tally: Tally
     misfit: FilterFailure
@@ -62,12 +70,18 @@ class AntiAffinityFilter:
         return None if self.keep([slot]) else self.misfit
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
-        """Return the allowed nodes if each node is its own domain, else None."""
+        """Return the nodes that pass this filter, if they can be listed without a scan, else None.
+
+        They can if every node is a topology domain of its own. ``nodes`` is the number of nodes.
+        """
         return self.tally.below(0) if len(self.tally.region) == nodes else None
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Build filters for the pod's affinity and anti-affinity, then placed pods' anti-affinity."""
+    """Build the node filters for required inter-pod affinity and anti-affinity.
+
+    They cover the pod's own terms first, then the anti-affinity of the pods already on nodes.
+    """
     company, census = pod.company, snapshot.census
     found: list[Rule] = []
     if company.affinity:
@@ -89,9 +103,10 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
 def scores(
     pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
 ) -> list[int] | None:
-    """Score from 0 to 100, times the plugin's weight, by the terms of the pod and placed pods.
+    """Score the nodes by inter-pod affinity, from 0 to 100 times the plugin's weight.
 
-    Returns None if no term distinguishes the nodes.
+    Both the pod's own terms and those of the pods already on nodes count. Returns None if no term
+    distinguishes the nodes.
     """
     if not (profile.heeds_others or pod.company.preferred):
         return None

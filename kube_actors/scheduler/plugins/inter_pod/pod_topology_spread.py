@@ -25,7 +25,11 @@ UNLABELLED = FilterFailure("PodTopologySpread", (f"{_UNMATCHED} (missing require
 
 @attrs.frozen
 class Spread:
-    """Filter for a hard constraint: the node's domain may hold at most ``most`` pods so far."""
+    """The node filter for one ``DoNotSchedule`` topology spread constraint.
+
+    A node passes if the number of matching pods already in its topology domain does not exceed
+    ``most``.
+    """
 
     tally: Tally
     most: int
@@ -43,7 +47,10 @@ class Spread:
         return SKEWED if self.tally.counts[domain] > self.most else None
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
-        """Return the allowed nodes if each node is its own domain, else None."""
+        """Return the nodes that pass this filter, if they can be listed without a scan, else None.
+
+        They can if every node is a topology domain of its own. ``nodes`` is the number of nodes.
+        """
         return self.tally.below(self.most) if len(self.tally.region) == nodes else None
 
 
@@ -86,9 +93,10 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Spread]:
 def scores(
     pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
 ) -> list[int] | None:
-    """Score from 0 to 100, times the plugin's weight: fewer matching pods around are better.
+    """Score the nodes by topology spread, from 0 to 100 times the plugin's weight.
 
-    A missing label is worst. None when there is nothing to spread by.
+    The fewer matching pods a node's domain has, the higher its score. A node without the topology
+    label scores worst. Returns None if no soft constraint applies to the pod.
     """
     company = pod.company
     listed = bool(company.spread) or profile.default_spread is not None

@@ -20,9 +20,10 @@ def full_name(image: str) -> str:
 
 
 def score(needs: NodeRequirements, node: NodeState, holders: Mapping[str, int], nodes: int) -> int:
-    """Score from 0 to 100 by the bytes that need not be pulled.
+    """Score a node from 0 to 100 by the size of the pod's images that it already has.
 
-    ``holders`` says how many of all ``nodes`` have an image.
+    ``holders`` maps each image to the number of nodes that have it, and ``nodes`` is the total
+    number of nodes.
     """
     images = node.info.images
     if not images:

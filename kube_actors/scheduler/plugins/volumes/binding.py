@@ -65,7 +65,10 @@ def obstacle(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Build the VolumeBinding filter; ``obstacle`` must have returned None."""
+    """Build the filter that rejects nodes on which the pod's claims cannot get their volumes.
+
+    The caller must have checked with ``obstacle`` that the claims exist and are usable.
+    """
     if not pod.volumes.claims:
         return []
 
