@@ -57,7 +57,11 @@ class _Closing:
 
 
 class Drain:
-    """Tracks connections for graceful shutdown: ``begin`` closes idle ones, busy ones when done."""
+    """Tracks a server's open connections, so that it can shut down gracefully.
+
+    After ``begin``, idle connections are closed at once, and busy ones when their response is
+    complete.
+    """
 
     def __init__(self) -> None:
         self._begun = anyio.Event()
@@ -87,13 +91,16 @@ class Drain:
         await self._empty.wait()
 
     def enter(self, connection: Closable) -> int:
-        """Register a new connection, and return the ticket to pass to ``opened`` and ``leave``."""
+        """Register a new connection, and return the ID to pass to ``opened`` and ``leave``."""
         self._next += 1
         self.opened(self._next, connection)
         return self._next
 
     def opened(self, ticket: int, connection: Closable) -> None:
-        """Set the connection for a ticket; it is closed at once if draining has begun."""
+        """Record or replace the connection that is registered under the ID ``ticket``.
+
+        It is closed at once if the server is shutting down.
+        """
         self._open[ticket] = connection
         if self._begun.is_set():
             connection.close()

@@ -15,7 +15,10 @@ _HEAD = b"HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\n"
 
 
 class Upgrade:
-    """One upgrade request. The connection closes after it, accepted or not."""
+    """A request to upgrade to a protocol other than WebSocket, as ASGI's ``receive`` and ``send``.
+
+    The connection closes afterwards, whether or not the upgrade is accepted.
+    """
 
     def __init__(self, wire: Wire, request: Incoming) -> None:
         self._wire = wire

@@ -42,7 +42,11 @@ _NORMAL, _BROKEN, _ABNORMAL, _TOO_BIG = 1000, 1002, 1006, 1009
 
 
 class Wire(Line, Protocol):
-    """A ``Line`` with raw reads and writes for upgrades; only the application sets deadlines."""
+    """The interface that an upgraded request needs from its connection.
+
+    It adds raw reads and writes to ``Line``, the interface for plain HTTP. They have no timeout
+    unless the application sets one.
+    """
 
     async def take(self) -> bytes:
         """Read raw bytes; return b"" at end of stream."""

@@ -53,7 +53,10 @@ _READING = frozenset(("get", "list", "watch", "head"))
 
 @attrs.define(eq=False)
 class WaitTimer:
-    """A context manager that sums the seconds a request waits for webhooks, seats or its client."""
+    """A context manager that sums the time a request spends waiting rather than being processed.
+
+    That is the time for webhooks, in a flow control queue, and for the client to send its body.
+    """
 
     seconds: float = 0.0
 
@@ -101,7 +104,11 @@ class RequestCounts:
     def answered(
         self, target: Target, code: int, elapsed_s: float, waited: WaitTimer, *, dry_run: bool
     ) -> Histogram | None:
-        """Count a response; return the histogram for its size, if there is one."""
+        """Record a response's status code and latency.
+
+        Return the histogram in which the caller should record the response's size, or None if sizes
+        are not measured for this verb.
+        """
         alike = self._find(target, dry_run)
         alike.codes[code] = alike.codes.get(code, 0) + 1
         if alike.durations is not None:

@@ -158,7 +158,11 @@ def _usable(path: str, body: bytes) -> bytes:
 
 @lru_cache(maxsize=1)
 def _binary(document: bytes) -> bytes:
-    """Encode as protobuf. Concatenated messages merge, so only custom kinds are re-encoded."""
+    """Encode the OpenAPI v2 document as protobuf.
+
+    The part for built-in kinds is encoded only once. The rest is appended to it, since concatenated
+    protobuf messages merge.
+    """
     builtin, known = _builtin_binary()
     whole = orjson.loads(document)
     custom = {

@@ -35,7 +35,7 @@ def to_served(kind: Kind, storage: Kind, obj: Object) -> Object:
 
 
 def to_stored(kind: Kind, storage: Kind, obj: Object) -> Object:
-    """Convert an object of ``kind`` to its storage version."""
+    """Convert an object from the API version of ``kind`` to its storage version."""
     if kind.api_version == storage.api_version:
         return obj
     result = {**obj, "apiVersion": storage.api_version, "kind": storage.kind}

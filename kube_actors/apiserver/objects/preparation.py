@@ -45,7 +45,8 @@ def may_create_on_update(kind: Kind) -> bool:
 def check_versions(kind: Kind, new: Object, old: Object, *, patched: bool = False) -> None:
     """Raise ``StatusError`` 409 if ``new`` has a different resourceVersion or uid than ``old``.
 
-    With ``patched``, a different uid is instead a change to an immutable field, and raises 422.
+    Set ``patched`` if the new object is the result of a patch. A different uid then counts as a
+    change to an immutable field, and raises 422.
     """
     given, stored = new["metadata"], old["metadata"]
     if not patched:
@@ -59,17 +60,20 @@ def check_versions(kind: Kind, new: Object, old: Object, *, patched: bool = Fals
 
 
 def check_uid(kind: Kind, name: str, new: Object, stored: str) -> None:
-    """Raise ``StatusError`` 409 if ``new`` has a uid other than ``stored`` ("" if no object)."""
+    """Raise ``StatusError`` 409 if the object ``new`` states a uid other than the stored one.
+
+    ``stored`` is the uid of the existing object, or "" if there is none.
+    """
     if (uid := new["metadata"].get("uid")) and uid != stored:
         detail = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {stored}"
         raise errors.conflict(kind, name, detail)
 
 
 def check_version(kind: Kind, given: str | None, old: Object, *, needed: bool = True) -> None:
-    """Raise ``StatusError`` 409 if ``given`` is not the resourceVersion of ``old``.
+    """Raise ``StatusError`` 409 if a request's resourceVersion (``given``) differs from ``old``'s.
 
     A non-numeric one raises 400. "0" counts as unset, since kubeadm's manifests use it. An unset
-    one raises 422 if ``needed`` and the kind requires a resourceVersion.
+    one raises 422 if the kind requires a resourceVersion; pass ``needed=False`` to allow it anyway.
     """
     stored = old["metadata"]
     if given and not (given.isascii() and given.isdigit()):

@@ -1,4 +1,4 @@
-"""Defaults, server-set fields and validation of one object, as one step each."""
+"""Prepare an object for storage: apply defaults, set the server's fields, and validate it."""
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.defaults import apply_defaults

@@ -2,7 +2,7 @@
 
 A value is the object's JSON with ``apiVersion``, ``kind`` and ``metadata`` first. The store assigns
 the resourceVersion, which is spliced in after the first ``"metadata":{`` on reads, so all readers
-share the stored bytes. ``managedFields`` are packed.
+share the stored bytes. ``managedFields`` are stored in a shortened ("packed") form.
 """
 
 import sys
@@ -25,8 +25,9 @@ def resource_prefix(group: str, plural: str) -> bytes:
 
 
 def object_key(group: str, plural: str, namespace: str, name: str) -> bytes:
-    """Return an object's key: ``/registry/<group>/<plural>/<namespace>/<name>``, with ``core`` and
-    ``-`` for none.
+    """Return an object's store key: ``/registry/<group>/<plural>/<namespace>/<name>``.
+
+    The core group is written as ``core``, and a missing namespace as ``-``.
     """
     return f"/registry/{group or 'core'}/{plural}/{namespace or '-'}/{name}".encode()
 

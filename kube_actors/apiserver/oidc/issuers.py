@@ -31,7 +31,10 @@ class Issuer:
 
 @attrs.frozen(kw_only=True)
 class Mapping:
-    """Maps a claim to a name; a ``prefix`` avoids collisions with the cluster's own names."""
+    """Names the token claim that gives the user name or the groups.
+
+    ``prefix`` is put before its values, to avoid collisions with the cluster's own names.
+    """
 
     claim: str
     prefix: str

@@ -33,9 +33,11 @@ _META_VERSIONS = ("v1", "v1beta1")
 
 @attrs.frozen
 class Output:
-    """A negotiated format. ``style`` is object, stored, table, partial or partials (for lists).
+    """The response format that was negotiated with a client.
 
-    ``include`` is a Table's ``includeObject``, ``version`` the version of ``meta.k8s.io``.
+    ``media`` is the media type. ``style`` is "object", "table", "partial" (PartialObjectMetadata),
+    "partials" (a list of those), or "stored" (the bytes as stored, for watches). ``include`` is a
+    Table's ``includeObject``, and ``version`` the version of ``meta.k8s.io``.
     """
 
     style: str = "object"
@@ -59,11 +61,11 @@ def negotiate(
     tabular: bool = True,
     many: bool = False,
 ) -> Output:
-    """Choose the output format from an Accept header and ``includeObject``.
+    """Choose the response format from an Accept header and ``includeObject`` (``include``).
 
-    ``binary``: the kind supports protobuf. ``tabular``: it supports Tables. ``many``: the response
-    is a list. The ``stored`` style is available only to watches. Raises ``StatusError`` 406, or 400
-    for an invalid ``include``.
+    The flags say whether the kind supports protobuf (``binary``) and Tables (``tabular``), and
+    whether the response is a list (``many``). Only a watch may ask for the bytes as stored. Raises
+    ``StatusError`` 406, or 400 for an invalid ``includeObject``.
     """
     if watching and accept == messages.STORED:
         return Output("stored")
@@ -107,9 +109,10 @@ def form(
     now: Callable[[], float],
     conversion: Conversion | None = None,
 ) -> Form:
-    """Return the ``Form`` that encodes single objects of ``kind``, stored as ``storage``.
+    """Return the encoder that turns one stored object into the negotiated format.
 
-    A watch keeps its form for a long time, so Table ages are computed from ``now`` for each event.
+    ``kind`` is the requested version and ``storage`` the stored one. A watch keeps its encoder for
+    a long time, so the clock ``now`` is read for each event to compute the ages in a Table.
     """
     if conversion is not None:
         return _custom_form(output, kind, now, conversion)
@@ -127,7 +130,7 @@ def form(
 
 
 def binary_form(made: Form) -> Form:
-    """Return the protobuf variant of a ``Form``; watchers share its encoded bytes as well."""
+    """Wrap a JSON object encoder so that it produces protobuf; watchers share that output too."""
 
     def encode(value: bytes, revision: int) -> bytes:
         return protobuf.encode(orjson.loads(made.encode(value, revision)))

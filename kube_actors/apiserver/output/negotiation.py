@@ -70,5 +70,8 @@ _ANY = Clause("*/*", {})
 
 @lru_cache(maxsize=256)
 def plain_type(header: str) -> str:
-    """Return the media type for a response with one form, such as a Status; JSON by default."""
+    """Return the media type that an Accept header prefers for a Status or a similar response.
+
+    Clauses that ask for a Table or for metadata only are skipped. The default is JSON.
+    """
     return choose(header, lambda _, parameters: not parameters.keys() & {"as", "g", "v"})[0] or JSON

@@ -41,7 +41,10 @@ _OWN: dict[str, tuple[str, ...]] = {
 
 @cache
 def message_class(name: str) -> type[Message]:
-    """Return the message class for a type name in ``fields``; its fields are named f1, f2, ..."""
+    """Return the protobuf message class for a type name such as ``api/core/v1.Pod``.
+
+    Its fields are named after their numbers: f1, f2, ...
+    """
     return GetMessageClass(_pool().FindMessageTypeByName(f"{_FILE}.{_plain(name)}"))
 
 

@@ -52,7 +52,7 @@ def fields() -> dict[str, Fields]:
 
 @cache
 def type_name(api_version: str, kind: str) -> str | None:
-    """Return a kind's message name in ``fields``, or None if it has no protobuf encoding."""
+    """Return a kind's protobuf message name, such as ``api/core/v1.Pod``; None if it has none."""
     group, _, version = api_version.rpartition("/")
     package = group.split(".")[0]
     name = f"{_PACKAGES.get(package, f'api/{package}')}/{version}.{kind}"

@@ -1,8 +1,9 @@
 """pods/eviction: deletes a pod if its PodDisruptionBudget allows it.
 
-The budget protects running pods. An unready pod may go if the budget's policy is AlwaysAllow or
-enough others are healthy. Its resourceVersion is then a precondition, so that a pod that has just
-become ready is not evicted (pkg/registry/core/pod/storage/eviction.go).
+The budget protects running pods. An unready pod may be evicted if the budget's policy is
+AlwaysAllow or enough others are healthy. It is then deleted with its resourceVersion as a
+precondition, so that a pod that has just become ready is not evicted
+(pkg/registry/core/pod/storage/eviction.go).
 """
 
 from typing import Any

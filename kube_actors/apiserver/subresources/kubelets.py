@@ -43,7 +43,10 @@ def container_of(name: str, pod: Object, wanted: str) -> str:
 
 
 def refusal(kubelet: str, error: ActorError, what: str) -> errors.StatusError:
-    """Convert a kubelet or network error during the action ``what`` into a ``StatusError``."""
+    """Convert an error from a call to a kubelet into the ``StatusError`` for the client.
+
+    ``what`` describes the failed action, for the message.
+    """
     if isinstance(error, KubeletRefused):
         if error.reason == "NotFound":
             return errors.StatusError(404, "NotFound", error.text, {})

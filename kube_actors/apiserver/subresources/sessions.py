@@ -141,7 +141,7 @@ async def _talk(
 
 
 class KubeletSession:
-    """The apiserver's side of one kubelet session."""
+    """An exec, attach or port-forward session that the apiserver has open with a kubelet."""
 
     def __init__(
         self, server: Server, kubelet: str, stream: StreamReader, number: int, port: int
@@ -167,7 +167,9 @@ class KubeletSession:
 
     @property
     def result(self) -> Object:
-        """The ``Status`` of remotecommand's error channel, with the exit code as its cause."""
+        """The final ``Status`` to send on the client's error stream, with any non-zero
+        exit code.
+        """
         code, problem = self._ended.exit_code, self._ended.problem
         if problem and self._port:
             return {

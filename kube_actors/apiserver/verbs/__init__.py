@@ -1,4 +1,4 @@
-"""Handlers for the API verbs, one file each. They turn an authorized ``Call`` into a response."""
+"""Handlers for the API verbs, one file each. Each turns an authorized request into a response."""
 
 from kube_actors.apiserver.verbs.admission import changed_as_sent, connected, judged_as_sent
 from kube_actors.apiserver.verbs.components import get_component, list_components

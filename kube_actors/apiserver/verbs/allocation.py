@@ -1,8 +1,9 @@
 """Allocate Service cluster IPs and node ports within the Service's own transaction.
 
-An IPAddress object reserves an address, and a dedicated key reserves a node port. Both are guarded
-to be absent, so two masters never allocate one twice. They are released with the Service. Many
-ports are guarded by a few key ranges instead, since a transaction holds few guards.
+An IPAddress object reserves an address, and a dedicated key reserves a node port. The transaction
+requires them to be absent, so two masters never allocate one twice. They are released with the
+Service. A transaction can hold only a few conditions ("guards"), so many ports are checked as a few
+key ranges instead.
 """
 
 import ipaddress
@@ -28,7 +29,10 @@ _TRIES = 256
 
 @attrs.frozen
 class TxnAdditions:
-    """Guards and writes to add to an object's transaction; ``reads`` run if a guard fails."""
+    """Extra conditions (``guards``) and writes for the transaction that stores an object.
+
+    ``reads`` run instead of the writes if a condition fails.
+    """
 
     guards: tuple[Compare, ...] = ()
     writes: tuple[Put | DeleteRange, ...] = ()
@@ -52,12 +56,20 @@ def _ip_key(ip: str) -> bytes:
 
 
 def on_create(call: "Call", obj: Object) -> TxnAdditions:
-    """Allocate a new Service's addresses and ports, in place; raises ``StatusError`` 422."""
+    """Assign a new Service its cluster IPs and node ports, modifying ``obj``.
+
+    Return the conditions and writes that reserve them in its transaction. Raises ``StatusError``
+    422.
+    """
     return _place(call, obj, {}) if _is_service(call) else NOTHING
 
 
 def on_update(call: "Call", new: Object, old: Object) -> TxnAdditions:
-    """Allocate and release for a changed Service, in place; raises ``StatusError`` 422."""
+    """Assign an updated Service the cluster IPs and node ports that it needs, modifying ``new``.
+
+    Return the conditions and writes that reserve them and release unused ones. Raises
+    ``StatusError`` 422.
+    """
     if not _is_service(call) or call.target.subresource:
         return NOTHING
     return _place(call, new, old)
@@ -124,10 +136,11 @@ def _place(call: "Call", new: Object, old: Object) -> TxnAdditions:
 
 
 def port_guards(ports: list[int], revision: int) -> list[Compare]:
-    """Return at most ``GUARDS_MAX`` guards that check that ports are unused since ``revision``.
+    """Return txn conditions that nobody else has reserved these node ports since ``revision``.
 
-    Many ports are grouped into key ranges, split at the widest gaps. A range guard also fails if
-    another port in its range was allocated meanwhile. Pure.
+    There are at most ``GUARDS_MAX`` conditions, so many ports are grouped into key ranges, split at
+    the widest gaps. The condition on a range also fails if another port in it was allocated
+    meanwhile. Pure.
     """
     if len(ports) <= GUARDS_MAX:
         return [absent(port_key(port)) for port in ports]

@@ -1,7 +1,8 @@
 """The create verb: default, admit, validate, then write if the key is absent.
 
-The transaction also guards the namespace as admission saw it, so an object never lands in one that
-was deleted or began terminating meanwhile. In that case the request is processed again.
+The transaction also requires the namespace to be unchanged since admission saw it. So an object
+never lands in one that was deleted or began terminating meanwhile; the request is processed again
+instead.
 """
 
 from functools import partial
@@ -57,10 +58,10 @@ async def create_instead(call: Call, given: Object, *, applied: bool = False) ->
 
 
 async def create_object(call: Call, given: Object, *, applied: bool = False) -> Stored:
-    """Admit, validate and store a new object, without modifying ``given``.
+    """Admit, validate and store the new object ``given``, without modifying it.
 
-    With ``applied`` (server-side apply), ``given`` already has its defaults and ``managedFields``.
-    Raises ``StatusError``.
+    Set ``applied`` for a server-side apply, whose object already has its defaults and
+    ``managedFields``. Raises ``StatusError``.
     """
     check_namespace(call, given)
     if call.kind.custom is not None and call.kind.custom.terminating:

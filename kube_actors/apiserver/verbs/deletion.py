@@ -64,8 +64,8 @@ async def delete_object(
 ) -> tuple[Stored, bool]:
     """Delete one object; return its last state and whether it was actually removed.
 
-    ``noted`` can record the reason on the object, in the same write as the deletionTimestamp.
-    Raises ``StatusError``.
+    ``noted`` is a function that may add the reason for the deletion to the object, in the same
+    write as the deletionTimestamp. Raises ``StatusError``.
     """
     gone = marks_first = False
     call = attrs.evolve(call, dry_run=call.dry_run or options.dry_run, options=options.given)
@@ -117,7 +117,10 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
 
 
 def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
-    """Return a ``Plan`` that removes an object and its reservations; ``shown`` is its ``value``."""
+    """Return the write that removes an object from the store, and releases its IPs and ports.
+
+    ``shown`` is the encoded last state to return to the client, or b"" for the stored one.
+    """
     terms = resource_quota.on_delete(call, old)
     held = (*allocation.on_delete(call, old), *terms.writes)
     return Plan(value=shown, delete=True, also=held, guards=terms.guards)
@@ -141,7 +144,10 @@ def check_preconditions(kind: Kind, old: Object, options: DeleteOptions) -> None
 
 
 def marked(kind: Kind, old: Object, options: DeleteOptions, now_s: float) -> Object:
-    """Return a copy of ``old`` marked for deletion; ``finished`` checks if it can go now. Pure."""
+    """Return a copy of an object with the deletionTimestamp and finalizers that a delete sets.
+
+    Use ``finished`` to check whether the result can be removed at once. Pure.
+    """
     metadata = dict(old["metadata"])
     new = {**old, "metadata": metadata}
     metadata.pop("resourceVersion", None)

@@ -21,7 +21,10 @@ async def catch_up(call: Call) -> None:
 
 
 def check(call: Call, new: Object, old: Object | None = None) -> None:
-    """Raise ``StatusError`` 403 or 404 unless the caller may write ``new`` over ``old``."""
+    """Reject a write of a role, binding or trust bundle that would exceed the caller's rights.
+
+    Raises ``StatusError`` 403, or 404 for a binding to a missing role.
+    """
     if may_escalate(call.kind, call.user):
         grant = Grant(call.kind, call.namespace, call.name, new, old)
         check_grant(call.server.authorizer, call.user, grant)

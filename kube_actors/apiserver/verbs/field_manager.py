@@ -1,4 +1,7 @@
-"""Field management support: a write's field manager, and conversion to other managers' versions."""
+"""Support for ``managedFields``: who makes a write, and conversion between API versions.
+
+Conversion is needed because other field managers may have written the object at other versions.
+"""
 
 from collections.abc import Callable
 from functools import lru_cache, partial
@@ -44,10 +47,11 @@ class _Unknown(Exception):
 
 
 async def run_with_conversion(call: Call, work: Callable[[Convert], T], stored: bytes = b"") -> T:
-    """Run pure ``work`` that converts objects of the call's kind to other versions.
+    """Call the pure function ``work``, passing it a converter between the kind's API versions.
 
-    If a conversion needs a webhook, it is called and ``work`` is rerun. Exceptions of ``work``
-    propagate; a webhook failure raises ``StatusError`` 500.
+    The converter cannot wait. If it needs a conversion webhook, ``work`` is aborted, the webhook is
+    called, and ``work`` is rerun. Its exceptions propagate; a webhook failure raises
+    ``StatusError`` 500.
     """
     known: dict[bytes, Object] = {}
 

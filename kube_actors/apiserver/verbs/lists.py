@@ -62,10 +62,11 @@ def answer_list(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
 
 
 async def answer_stored(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
-    """Encode a page of stored objects like ``answer_list``, but also support protobuf.
+    """Encode a page of a list in the requested format, which may also be protobuf.
 
-    A protobuf list starts with its length, so it is encoded up front, yielding to other tasks.
-    Chunks that do not fit in the buffer are encoded again as they are sent.
+    Other formats are left to ``answer_list``. A protobuf list starts with its length, so it is
+    encoded up front, yielding to other tasks. Chunks that do not fit in the buffer are encoded
+    again as they are sent.
     """
     if call.output.media != PROTOBUF:
         return answer_list(call, page)

@@ -26,10 +26,11 @@ _OPTIONS = errors.Resource("meta.k8s.io", "", "DeleteOptions")
 
 @attrs.frozen
 class DeleteOptions:
-    """Parsed DeleteOptions. ``grace_s`` None and ``propagation`` "" select the defaults.
+    """The parsed DeleteOptions of a request.
 
-    ``cascades`` is the legacy ``orphanDependents: false``. ``given`` holds the client's options,
-    for admission.
+    If ``grace_s`` is None or ``propagation`` is "", the default applies. ``cascades`` is true for
+    the legacy ``orphanDependents: false``. ``given`` holds the options as the client sent them, for
+    admission.
     """
 
     grace_s: int | None = None

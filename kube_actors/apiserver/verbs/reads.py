@@ -96,7 +96,7 @@ def _core_event_fields(fields: FieldSelector) -> FieldSelector:
 
 
 async def list_objects(call: Call) -> AnyAnswer:
-    """Handle a list request; raises the same errors as ``listed``."""
+    """Handle a list request; raises ``StatusError`` 400, 410, 422 or 504."""
     return await answer_stored(call, await listed(call))
 
 

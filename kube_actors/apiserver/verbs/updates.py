@@ -76,9 +76,10 @@ def checked_name(call: Call, obj: Object) -> None:
 
 
 async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
-    """Return the write that updates ``old`` to ``given``, or None if nothing changes.
+    """Default, admit and validate an update; return the write to make, or None if nothing changes.
 
-    ``stored`` is the encoded ``old``. Raises ``StatusError``.
+    ``given`` is the client's object, ``old`` the current one, and ``stored`` the current one's
+    bytes. Raises ``StatusError``.
     """
     tracked = partial(_tracked, call, given, old, field_manager.writer(call))
     return await plan_change(
@@ -93,9 +94,10 @@ def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Co
 
 
 async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
-    """Return the write for ``given``, which already has its defaults and ``managedFields``.
+    """Admit and validate an update; return the write to make, or None if nothing changes.
 
-    None if nothing changes. Raises ``StatusError``.
+    ``given`` is the new object, which must already have its defaults and ``managedFields``. Raises
+    ``StatusError``.
     """
     subresource = call.target.subresource
     restrict_update(call.user, call.kind, subresource, given, old)

@@ -12,8 +12,8 @@ from kube_actors.apiserver.verbs.reads import selection
 async def watch(call: Call) -> WatchResponse:
     """Open a watch; raises ``StatusError`` 400, 422 or 504.
 
-    A revision that is too old is reported in the first event, as in kube-apiserver. Only a watch
-    with the ``stored`` output style raises the 410 instead.
+    A revision that is too old is reported in the first event, as in kube-apiserver. Only for a
+    client that asked for objects as raw stored bytes is the 410 raised instead.
     """
     query = call.request.query
     chosen = selection(call)

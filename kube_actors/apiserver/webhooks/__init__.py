@@ -1,11 +1,13 @@
 """HTTPS client for admission and conversion webhooks: posts JSON and returns the response.
 
-A hook is a URL or a Service. A Service's endpoint is chosen from the watch cache, as in
-kube-apiserver's endpoint routing, so no node carries the connection. Certificates are always
-verified, with the hook's CA bundle if it has one. Calls have a deadline and a response size limit,
-and follow redirects only within the same server. Connections are reused. ``WebhookFailed`` has
-client-go's messages, so callers only add a prefix. A Service with simulated pods is never called:
-it raises ``SimulatedBackend``, and the caller runs its ``WebhookScript``.
+A webhook has a URL or a Service. A Service's endpoint is chosen from the watch cache and dialled
+directly, as in kube-apiserver's endpoint routing. Certificates are always verified, with the
+webhook's CA bundle if it has one. Calls have a deadline and a response size limit, and follow
+redirects only within the same server. Connections are reused. ``WebhookFailed`` has client-go's
+messages, so callers only add a prefix.
+
+A Service with simulated pods is never called. The client raises ``SimulatedBackend``, and the
+caller acts out the outcome that annotations prescribe (``WebhookScript``).
 """
 
 from kube_actors.apiserver.webhooks.client import WebhookClient

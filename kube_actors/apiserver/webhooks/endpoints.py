@@ -38,7 +38,8 @@ def choose_endpoint(
 ) -> tuple[str, int]:
     """Return the address and port of one ready endpoint that is not a simulated pod.
 
-    An endpoint that refers to no pod was written by the user, whatever range its address is in.
+    An endpoint without a pod reference was written by the user, so it counts as real, whatever
+    range its address is in.
 
     Raises:
         SimulatedBackend: All ready endpoints are simulated pods.

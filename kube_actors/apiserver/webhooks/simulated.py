@@ -32,7 +32,11 @@ class SimulatedBackend(WebhookFailed):
 
 @attrs.frozen
 class WebhookScript:
-    """The scripted outcome of a call; ``remark`` reports an annotation that was ignored."""
+    """How a webhook whose pods are simulated responds, as annotations prescribe.
+
+    ``outcome`` is allow, deny or fail. ``remark`` is a note for the client about an invalid
+    annotation that was ignored.
+    """
 
     outcome: str = "allow"
     message: str = ""

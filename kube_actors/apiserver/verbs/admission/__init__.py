@@ -1,9 +1,10 @@
-"""Admission pipeline: runs plugins, policies and webhooks on a write.
+"""Runs admission on a write: built-in plugins, policies and webhooks.
 
-``changed`` is the mutating phase, before validation; ``judged`` is the validating phase, before an
-object is stored or deleted. The ``as_sent`` variants handle subresource bodies, and ``connected``
-handles CONNECT options. A denial raises the same ``StatusError`` as kube-apiserver; policy and
-webhook steps are skipped if there are none. ``plan_renewal`` is the fast path for Lease renewals.
+The function ``changed`` is the mutating phase, before validation. ``judged`` is the validating
+phase, before an object is stored or deleted. Their ``as_sent`` variants handle subresource bodies,
+and ``connected`` handles CONNECT options. A denial raises the same ``StatusError`` as
+kube-apiserver; policy and webhook steps are skipped if there are none. ``plan_renewal`` is the fast
+path for Lease renewals.
 """
 
 from kube_actors.apiserver.verbs.admission import resource_quota

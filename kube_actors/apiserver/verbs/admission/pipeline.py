@@ -61,10 +61,10 @@ def _admitted(admit: Callable[[Object], object], obj: Object) -> Object:
 async def changed_as_sent(
     call: Call, kind: Kind, body: Object, old: Object | None = None
 ) -> Object:
-    """Run mutating policies and webhooks on a subresource's body, an object of ``kind``.
+    """Run mutating policies and webhooks on a subresource's body, and return the result.
 
-    The operation is CREATE, as for an Eviction, or with ``old`` UPDATE, as for a Scale. Raises
-    ``StatusError`` on denial.
+    ``kind`` is the body's own kind. Admission sees a CREATE, as for an Eviction; if the previous
+    state ``old`` is given, it sees an UPDATE, as for a Scale. Raises ``StatusError`` on denial.
     """
     sent = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {}, **body}
     call = attrs.evolve(call, shown=_as_it_is, taken=kind)
@@ -72,9 +72,9 @@ async def changed_as_sent(
 
 
 async def connected(call: Call, kind: Kind, options: Object) -> Object:
-    """Run admission on the options of a CONNECT request, of ``kind``, and return them.
+    """Run admission on a CONNECT request (exec, attach, proxy), and return its mutated options.
 
-    Raises ``StatusError`` on denial.
+    ``kind`` is the kind of the options, such as PodExecOptions. Raises ``StatusError`` on denial.
     """
     call = attrs.evolve(call, shown=_as_it_is, taken=kind)
     sent = {"apiVersion": kind.api_version, "kind": kind.kind, **options}
@@ -153,5 +153,8 @@ async def _judged(call: Call, operation: str, obj: Object | None, old: Object | 
 
 
 async def judged_as_sent(call: Call, sent: Object) -> None:
-    """Run validating admission on the result of ``changed_as_sent``; raises ``StatusError``."""
+    """Run validating admission on a subresource's body, such as an Eviction, after its mutation.
+
+    Raises ``StatusError`` on denial.
+    """
     await judged(attrs.evolve(call, shown=_as_it_is), "CREATE", sent)

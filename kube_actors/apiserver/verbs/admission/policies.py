@@ -76,9 +76,10 @@ Invoked = set[tuple[str, str, bytes]]
 async def mutated(
     call: Call, request: AdmissionRequest, invoked: Invoked, *, again: bool = False
 ) -> AdmissionRequest:
-    """Return the request after mutating policies; the same object if nothing changed.
+    """Run the mutating admission policies; return the request, itself if nothing changed.
 
-    The first pass fills ``invoked``, and ``again`` reinvokes only those. Raises ``StatusError``.
+    The first pass adds to the set ``invoked`` the policies that ask for reinvocation. A second
+    pass, with ``again=True``, runs only those. Raises ``StatusError``.
     """
     judged_at = call.server.cache.revision
     made, refusals = await _mutation(call, request, invoked, again)
@@ -191,7 +192,10 @@ class _Seen:
 async def at_version(
     call: Call, kind: Kind, obj: Object | None, source: Kind | None = None
 ) -> Object | None:
-    """Convert an object from ``source`` (default: the call's kind) to the version of ``kind``."""
+    """Convert an object to the API version of ``kind``, for a policy or webhook that expects it.
+
+    ``source`` is the version that the object has, by default that of the request.
+    """
     source = source or call.kind
     if obj is None or kind == source or call.shown is not None:
         return obj

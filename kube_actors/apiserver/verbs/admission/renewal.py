@@ -22,9 +22,10 @@ _KEPT = ("uid", "creationTimestamp", "managedFields")
 def plan_renewal(
     call: Call, writer: Writer, given: Object, old: Object, stored: bytes
 ) -> Plan | None:
-    """Return the write for an update that only renews the Lease ``old``, otherwise None.
+    """Return the write for a Lease update that changes only ``renewTime``, skipping admission.
 
-    ``stored`` is the encoded ``old``. Raises ``StatusError`` 403 if a node renews another's Lease.
+    Return None if the update must take the full path. ``old`` is the current Lease, and ``stored``
+    its bytes. Raises ``StatusError`` 403 if a node renews another node's Lease.
     """
     if (call.kind.group, call.kind.plural) != _LEASES or not _only_renews(given, old):
         return None

@@ -1,9 +1,10 @@
 """ResourceQuota admission: usage is charged in the transaction that stores the object.
 
-Of two concurrent writers, on any masters, the second finds the quota changed and is checked again,
-so stored objects never exceed it. A key per namespace records when its quota specs last changed.
-Guarding that key is the only cost for a namespace without quotas, and stops a writer that has not
-seen a new quota. Decreases in usage are left to the quota controller.
+If two writers race, on any masters, the second finds the quota changed and is checked again, so
+stored objects never exceed it. One internal key per namespace is written whenever its quota specs
+change. Writes are conditional on that key, which stops a writer that has not seen a new quota. That
+condition is the only cost for a namespace without quotas. Decreases in usage are left to the quota
+controller.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -44,11 +45,12 @@ def terms_key(namespace: str) -> bytes:
 async def stored_within_quotas(
     call: Call, obj: Object, store: Callable[[TxnAdditions], Awaitable[TxnDone]]
 ) -> TxnDone:
-    """Create an object through ``store``, charging quotas in the same transaction.
+    """Create an object and charge its namespace's quotas in the same transaction.
 
-    Retries if a quota changed; returns on success or on any other failure. ``store`` must put the
-    results of ``TxnAdditions.reads`` at index 1 onwards of its responses. Raises ``StatusError``
-    403 if a quota is exceeded, 409 if contention uses up all retries.
+    The callback ``store`` runs that transaction, with the conditions, writes and reads that it is
+    given added. The results of those reads must start at index 1 of its responses. It is retried if
+    a quota changed; any other outcome is returned. Raises ``StatusError`` 403 if a quota is
+    exceeded, 409 if contention uses up all retries.
     """
     if not call.namespace or not is_counted(call.kind):
         return await store(NOTHING)
@@ -94,13 +96,19 @@ async def check(call: Call, obj: Object) -> None:
 
 
 async def hear_of(call: Call, revision: int) -> None:
-    """Wait for the cache to reach the revision at which a guard failed, before retrying."""
+    """Wait, with a timeout, until the cache reaches the revision at which a transaction failed.
+
+    A retry then sees the write that it conflicted with.
+    """
     with anyio.move_on_after(call.server.config.read_timeout_s):
         await call.server.cache.wait_revision(revision)
 
 
 def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
-    """Return the quota guards and writes for an update; raises ``StatusError`` 403."""
+    """Check an update against quotas; return the conditions and writes to add to its transaction.
+
+    Raises ``StatusError`` 403.
+    """
     if not call.namespace or call.shown is not None:
         return NOTHING
     if call.kind.plural == _QUOTAS and not call.kind.group and not call.target.subresource:
@@ -109,7 +117,7 @@ def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
 
 
 def on_delete(call: Call, old: Object) -> TxnAdditions:
-    """Return the quota guards and writes for deleting a ResourceQuota or a Namespace."""
+    """Return the conditions and writes to add when a ResourceQuota or a Namespace is deleted."""
     if call.kind.group or call.kind.plural not in (_QUOTAS, "namespaces"):
         return NOTHING
     if call.kind.plural == "namespaces":
@@ -124,7 +132,10 @@ def on_delete(call: Call, old: Object) -> TxnAdditions:
 
 @attrs.frozen
 class _Judged:
-    """A quota check's result: the affected ``quotas`` as read, and ``charged`` as updated."""
+    """The result of a quota check: the affected quotas before and after the new usage is added.
+
+    ``quotas`` are as read and ``charged`` as updated. ``placed`` is what to add to the transaction.
+    """
 
     placed: TxnAdditions
     quotas: tuple[Entry, ...] = ()
