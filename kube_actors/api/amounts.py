@@ -36,10 +36,11 @@ def written(given: Mapping[str, Quantity], names: Iterable[str] | None = None) -
 
 
 def pod_amounts(spec: Object, side: str) -> Amounts:
-    """Return a pod's effective ``requests`` or ``limits`` (``side``), without overhead.
+    """Return a pod's effective resource requests or limits, without overhead.
 
-    That is the sum over all containers that run together or, if greater, over one init container
-    and the sidecars before it. Pod-level resources take precedence.
+    ``side`` is "requests" or "limits". The result is the sum over all containers that run together
+    or, if greater, over one init container and the sidecars before it. Pod-level resources take
+    precedence.
     """
     sidecars: Amounts = {}
     most: Amounts = {}

@@ -66,7 +66,10 @@ ANSWERS_DELETED = {
 
 
 class Row(NamedTuple):
-    """One kind of a group version; an empty ``plural`` is the kind in lower case with an s."""
+    """One row of the table of built-in kinds: a kind's names, scope, subresources and verbs.
+
+    If ``plural`` is empty, the plural is the kind in lower case with an s appended.
+    """
 
     kind: str
     short_names: tuple[str, ...] = ()

@@ -33,7 +33,7 @@ def quote(text: str) -> str:
 
 
 def shortened(text: str, chars_max: int = 1000) -> str:
-    """Truncate a string that a client may have made huge, so that 100 errors stay small."""
+    """Truncate a client-supplied string, so that error messages that quote it stay small."""
     return text if len(text) <= chars_max else text[:chars_max] + "…"
 
 
@@ -79,8 +79,9 @@ def _plural(count: int, noun: str) -> str:
 
 @frozen
 class Cause:
-    """One field error. ``type`` is machine-readable; ``message`` does not include the field
-    path.
+    """One field error in a failed validation, Kubernetes' ``StatusCause``.
+
+    ``type`` is the machine-readable reason. ``message`` does not include the field path.
     """
 
     type: str
@@ -126,7 +127,10 @@ class Cause:
 
     @classmethod
     def not_supported(cls, path: str, value: Any, supported: Sequence[str]) -> "Cause":
-        """Make the error that lists ``supported`` in the given order (Kubernetes sorts sets)."""
+        """Make the error for a value that is not one of the supported ones.
+
+        The message lists them in the order given; Kubernetes sorts them if they come from a set.
+        """
         listed = ", ".join(quote(each) for each in supported)
         detail = f"supported values: {listed}" if listed else ""
         return cls._made(
@@ -146,7 +150,9 @@ class Cause:
 
     @classmethod
     def too_many(cls, path: str, actual: int, most: int) -> "Cause":
-        """Make the error for a list of ``actual`` items where ``most`` are allowed."""
+        """Make the error for a list with too many items; ``actual`` is its length, ``most`` the
+        limit.
+        """
         detail = f"must have at most {_plural(most, 'item')}"
         return cls._made("FieldValueTooMany", path, f"Too many: {actual}", detail)
 

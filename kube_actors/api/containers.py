@@ -13,7 +13,7 @@ HostPort = tuple[str, str, int]
 
 
 def containers_of(spec: Tree, *, ephemeral: bool = False) -> list[Tree]:
-    """Return the init containers, the regular ones and, if ``ephemeral``, the ephemeral ones."""
+    """Return a pod spec's init and regular containers, and optionally its ephemeral ones."""
     added = spec.get("ephemeralContainers") if ephemeral else None
     return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ()), *(added or ())]
 
@@ -39,7 +39,10 @@ def resources_by_name(spec: Tree) -> dict[str, Tree]:
 
 
 def with_resources(spec: Tree, resources: Mapping[str, Tree]) -> Tree:
-    """Return the spec with its resources replaced; the keys are those of ``resources_by_name``."""
+    """Return a copy of a pod spec in which the containers' resources are replaced.
+
+    ``resources`` maps container names to their new resources; the key "" sets pod-level resources.
+    """
 
     def given(each: Tree) -> Tree:
         name = each.get("name", "")

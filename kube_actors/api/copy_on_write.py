@@ -38,19 +38,24 @@ Edit = Callable[[Tree], Tree]
 
 
 def filled(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
-    """Add the fields that are unset."""
+    """Return a JSON object with the given defaults added for fields that are missing or null."""
     missing = {key: value for key, value in defaults.items() if tree.get(key) is None}
     return {**tree, **missing} if missing else tree
 
 
 def nonzero(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
-    """Default the fields that are unset or zero, which Go cannot tell apart without a pointer."""
+    """Return a JSON object with the given defaults set for fields that are missing, zero or empty.
+
+    This is for non-pointer Go fields, in which a zero value cannot be told apart from an unset one.
+    """
     missing = {key: value for key, value in defaults.items() if not tree.get(key)}
     return {**tree, **missing} if missing else tree
 
 
 def replaced(tree: Tree, key: str, value: Any) -> Tree:
-    """Set one field, unless it already holds this same object."""
+    """Return a copy of a JSON object with one field set, or the original if it holds that very
+    value.
+    """
     if key in tree and tree[key] is value:
         return tree
     return {**tree, key: value}
@@ -64,13 +69,17 @@ def dropped(tree: Tree, *keys: str) -> Tree:
 
 
 def edited(tree: Tree, key: str, edit: Edit) -> Tree:
-    """Edit a nested object if it exists."""
+    """Return a JSON object with the function ``edit`` applied to the object under
+    ``key``, if any.
+    """
     child = tree.get(key)
     return replaced(tree, key, edit(child)) if isinstance(child, dict) else tree
 
 
 def edited_each(tree: Tree, key: str, edit: Edit) -> Tree:
-    """Edit every object of a nested list if it exists."""
+    """Return a JSON object with the function ``edit`` applied to each object in the list at
+    ``key``.
+    """
     children = tree.get(key)
     if not isinstance(children, list) or not children:
         return tree
@@ -81,7 +90,10 @@ def edited_each(tree: Tree, key: str, edit: Edit) -> Tree:
 
 
 def edited_at(tree: Tree, path: Iterable[str], edit: Edit) -> Tree:
-    """Edit the object at a field path if the whole path exists."""
+    """Return a JSON object with the function ``edit`` applied to the object at a nested field path.
+
+    If the path does not exist, the original is returned.
+    """
     first, *rest = path
     if not rest:
         return edited(tree, first, edit)

@@ -7,8 +7,10 @@ DEVICE_FINALIZER = "resource.kubernetes.io/delete-protection"
 
 
 def device_claims_of(pod: Object) -> tuple[tuple[str, bool], ...]:
-    """Return each claim's name ("" until it is created) and whether it is generated for this
-    pod.
+    """Return a (name, generated) pair for each ResourceClaim that a pod uses.
+
+    A generated claim is made from a template for this pod; its name is "" until it has been
+    created.
     """
     wanted = (pod.get("spec") or {}).get("resourceClaims")
     if not wanted:

@@ -116,7 +116,7 @@ def _subresource(kind: Kind, sub: Subresource) -> Document:
 def aggregated(
     kinds: Kinds, *, core: bool, stale: Collection[tuple[str, str]] = frozenset()
 ) -> Document:
-    """Return the aggregated discovery document of ``/api`` (``core``) or of ``/apis``.
+    """Return the aggregated discovery document of ``/api`` if ``core`` is true, else of ``/apis``.
 
     ``stale`` holds the group versions of unavailable API servers, whose resources may be outdated
     or missing.

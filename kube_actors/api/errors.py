@@ -34,12 +34,12 @@ class Named(Protocol):
 
     @property
     def kind(self) -> str:
-        """The kind as objects spell it; only Invalid shows it."""
+        """The kind name, such as ``Pod``; only 422 Invalid errors use it."""
 
 
 @frozen
 class Resource:
-    """A group and resource (or kind) to name in an error when there is no ``Kind``."""
+    """Names a resource in an API error message when the caller has no full ``Kind`` object."""
 
     group: str
     plural: str
@@ -215,7 +215,8 @@ def invalid(kind: Named, name: str, causes: Sequence[Cause]) -> StatusError:
 def unprocessable(why: str) -> StatusError:
     """Make the 422 for a patch that cannot be applied to the object.
 
-    Kubernetes gives no reason; this adds it as a cause, which kubectl shows.
+    Kubernetes does not say why a patch failed. This error adds the explanation as a cause, which
+    kubectl shows.
     """
     cause = {"reason": "FieldValueInvalid", "message": why, "field": "patch"}
     return StatusError(422, "Invalid", _GENERIC[422][1], {"causes": [cause]})
@@ -264,7 +265,9 @@ def expired(message: str, token: str = "") -> StatusError:
 
 
 def too_old(requested: int, oldest: int) -> StatusError:
-    """Make the 410 for a resourceVersion that was compacted: ``oldest`` is still kept."""
+    """Make the 410 for a compacted resourceVersion; ``oldest`` is the oldest one still
+    available.
+    """
     return expired(f"too old resource version: {requested} ({oldest})")
 
 
@@ -297,7 +300,10 @@ def not_acceptable(accepted: Sequence[str]) -> StatusError:
 
 
 def method_not_allowed(kind: Named | None = None, action: str = "") -> StatusError:
-    """Make the 405 for a verb (``action``) that ``kind`` lacks; None is a non-resource path."""
+    """Make the 405 for a verb that a resource does not support.
+
+    ``action`` is the verb. ``kind`` is None if the request was for a non-resource path.
+    """
     if kind is None:
         return generic(405)
     message = f"{action} is not supported on resources of kind {quote(_resource(kind))}"

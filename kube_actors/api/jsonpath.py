@@ -61,10 +61,11 @@ class MissingElement(JsonPathError):
 
 @frozen
 class JsonPath:
-    """A parsed expression.
+    """A parsed JSONPath expression, which can be evaluated against JSON data.
 
-    ``branches`` has an entry for each step that multiplies the values: the number of members of a
-    union, 0 for a recursive descent. Callers that take untrusted expressions bound the work by it.
+    ``branches`` has an entry for each step that can multiply the number of results: the number of
+    members for a union, or 0 for a recursive descent. Callers that accept untrusted expressions use
+    it to limit the work.
     """
 
     _steps: tuple[_Step, ...]

@@ -80,7 +80,11 @@ def _definition(schema: Mapping[str, Any] | None) -> Definition | None:
 
 @attrs.frozen(kw_only=True)
 class ScalePaths:
-    """Field paths of a custom kind's scale subresource, from the root; ``selector`` may be ()."""
+    """The fields of a custom resource that its scale subresource reads and writes.
+
+    Each is a path from the object's root: to the desired replicas, the current replicas and the
+    label selector. ``selector`` is empty if the CRD defines none.
+    """
 
     spec: tuple[str, ...]
     status: tuple[str, ...]
@@ -282,9 +286,7 @@ class Kinds:
         return found
 
     def of(self, obj: Mapping[str, Any]) -> Kind:
-        """Return the kind named by the ``apiVersion`` and ``kind`` of ``obj``. Raises
-        UnknownKind.
-        """
+        """Return the kind named by an object's ``apiVersion`` and ``kind``. Raises UnknownKind."""
         api_version, kind = obj.get("apiVersion"), obj.get("kind")
         found = self._names.get((str(api_version), str(kind)))
         if found is None:
@@ -350,8 +352,9 @@ class Kinds:
         return self.with_kinds((kind,))
 
     def with_kinds(self, kinds: Iterable[Kind]) -> "Kinds":
-        """Return a registry with ``kinds`` appended, replacing existing ones as ``with_kind``
-        does.
+        """Return a new registry with the given kinds added.
+
+        Each replaces any existing kind of the same group, version and plural.
         """
         new = tuple(kinds)
         taken = {(kind.group, kind.version, kind.plural) for kind in new}

@@ -251,5 +251,8 @@ def cidr(text: str) -> list[str]:
 
 
 def masked(prefix: str) -> str:
-    """Return a generateName as it will be checked: one trailing dash is allowed."""
+    """Prepare a ``generateName`` prefix for validation as a name, by masking one trailing dash.
+
+    A name may not end in a dash, but a prefix may.
+    """
     return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix

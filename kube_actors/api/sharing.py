@@ -46,7 +46,10 @@ class _Memory(dict[Any, Any]):
 
 
 def remembered(count_max: int) -> Callable[[Callable[[K], V]], Callable[[K], V]]:
-    """Memoize a one-argument function for ``count_max`` results, or fewer if arguments are long."""
+    """Return a decorator that caches the results of a one-argument function.
+
+    The cache holds up to ``count_max`` results, or fewer if the arguments are long.
+    """
     return lambda work: _Memory(count_max, work).__getitem__
 
 
@@ -54,14 +57,17 @@ _sets = _Memory(16_384, dict)
 
 
 def shared_labels(labels: Mapping[str, Any] | None) -> dict[str, str]:
-    """Return labels equal to ``labels`` (None: no labels), the same object for equal ones."""
+    """Intern a label mapping: return one shared dictionary for all equal sets of labels.
+
+    None counts as no labels. The result must not be mutated.
+    """
     if not labels:
         return _NONE
     return _shared(labels)
 
 
 def shared_condition(condition: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a condition equal to ``condition``, the same object for equal ones."""
+    """Intern a status condition: return one shared dictionary for all equal conditions."""
     return _shared(condition)
 
 

@@ -1,7 +1,8 @@
-"""Detection of simulated pod, node and load balancer addresses; annotations for simulation.
+"""Tells simulated pod, node and load balancer addresses from real ones; simulation annotations.
 
-A made-up address exists only in API objects. The user's office, VPN or VPC may use the same number,
-so what counts is the object that an address comes from, not the range that it lies in. Pure.
+A simulated address exists only in API objects, but the user's office, VPN or VPC may use the same
+address for a real host. So an address is judged by the object that it comes from, not by its range.
+The functions are pure.
 """
 
 from collections.abc import Container, Mapping
@@ -44,7 +45,11 @@ def is_simulated_pod(address: str, node_labels: Container[str]) -> bool:
 
 
 def is_simulated_node(address: str, metadata: Mapping[str, Any]) -> bool:
-    """Return whether a node's address is made up. That of a hand-written Node is the user's."""
+    """Check whether a node's address is simulated, so that it exists only in the API.
+
+    That applies to non-local addresses of nodes run by this library's kubelet or by KWOK. The
+    address of a Node that the user created by hand counts as real.
+    """
     ours = RUNTIME_LABEL in (metadata.get("labels") or ())
     return is_remote(address) and (ours or KWOK_NODE in (metadata.get("annotations") or {}).items())
 
@@ -52,8 +57,8 @@ def is_simulated_node(address: str, metadata: Mapping[str, Any]) -> bool:
 def simulated_ingress(cluster_ip: str) -> str:
     """Return the address of the simulated load balancer in front of a cluster IP.
 
-    People pass it to curl, so it is in a block that no network uses: 240.0.0.0/4 is reserved
-    (RFC 1112), and 2001:db8::/32 is for documentation (RFC 3849).
+    Users may try to connect to it, so it is in a block that no real network uses: 240.0.0.0/4 is
+    reserved (RFC 1112), and 2001:db8::/32 is for documentation (RFC 3849).
     """
     parsed = ip_address(cluster_ip)
     return str((_INGRESS_V4 if parsed.version == 4 else _INGRESS_V6) + (int(parsed) & 0xFFFFFF))

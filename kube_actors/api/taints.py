@@ -39,7 +39,10 @@ class Taint:
 
 @frozen
 class Toleration:
-    """A pod's toleration. An empty ``key`` or ``effect`` matches any; ``for_s`` None is forever."""
+    """A pod's toleration of node taints. An empty ``key`` or ``effect`` matches any.
+
+    ``for_s`` is its ``tolerationSeconds``; None tolerates the taint forever.
+    """
 
     key: str = ""
     operator: str = "Equal"

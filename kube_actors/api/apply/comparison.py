@@ -1,7 +1,7 @@
-"""Field sets of objects, and the diff between two objects, for field ownership. Pure.
+"""Computes which fields an object sets and which differ between two objects, for field ownership.
 
-These are structured-merge-diff's ``ToFieldSet`` and ``Compare``. The kind's ``Shape`` directs the
-walk, and equal subtrees are skipped.
+These are structured-merge-diff's ``ToFieldSet`` and ``Compare``. Both are pure and follow the
+kind's merge schema (a ``Shape``); equal subtrees are skipped.
 """
 
 from typing import Any, NamedTuple
@@ -27,9 +27,11 @@ _ABSENT = _Absent()
 
 
 def fields_of(shape: Shape, value: Any, *, whole: bool = False) -> Fields:
-    """Return the fields that ``value`` specifies: atomic values, list elements, undeclared fields.
+    """Return the set of fields that a value specifies, in the ``fieldsV1`` format.
 
-    With ``whole``, every map and list is included too. Raises ``Nameless``.
+    ``shape`` is the value's merge schema. The set holds atomic values, list items and undeclared
+    fields; if ``whole`` is true, it also holds every map and list. Raises ``Nameless`` if a list
+    item has no usable key.
     """
     return _below(shape, value, whole, whole)
 
@@ -70,7 +72,10 @@ def _below_list(shape: Shape, elements: list[Any], whole: bool, member: bool) ->
 
 
 def compare(shape: Shape, old: Any, new: Any) -> Comparison:
-    """Return what changed from ``old`` to ``new``, both of one shape; raises ``Nameless``."""
+    """Return the fields that were changed and removed between two versions of an object.
+
+    ``shape`` is their merge schema. Raises ``Nameless`` if a list item has no usable key.
+    """
     found = Comparison({}, {})
     _children(shape, old, new, found)
     return found

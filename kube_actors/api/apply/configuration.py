@@ -24,7 +24,11 @@ class _Unusual(Exception):
 
 
 def plainly_stated(shape: Shape, applied: Any) -> Fields | None:
-    """Return ``fields_of`` a valid configuration, or None if the fast path cannot validate it."""
+    """Validate an apply configuration and return the fields that it sets, in one fast pass.
+
+    Returns None if the configuration is invalid or merely unusual; the caller then runs the full
+    check.
+    """
     try:
         return _map(shape, applied, member=False)
     except (_Unusual, Nameless):

@@ -1,4 +1,8 @@
-"""Path elements ("steps") that identify the items of associative lists, by key or by value."""
+"""Computes the ``fieldsV1`` path elements that identify list items for server-side apply.
+
+An item of an associative list is identified by its key fields, and an item of a set by its value.
+The code calls a path element a "step".
+"""
 
 from contextlib import suppress
 from functools import partial
@@ -15,9 +19,9 @@ class Nameless(ValueError):
 
 
 def steps(shape: Shape, elements: list[Any]) -> dict[str, list[Any]]:
-    """Group a list's items by path element; duplicates share a group.
+    """Group a list's items by the ``fieldsV1`` path element that identifies them.
 
-    Raises ``Nameless``.
+    Items with the same key share a group. Raises ``Nameless`` if an item has no usable key.
     """
     found: dict[str, list[Any]] = {}
     for index, element in enumerate(elements):
@@ -29,7 +33,11 @@ def steps(shape: Shape, elements: list[Any]) -> dict[str, list[Any]]:
 
 
 def steps_of(shape: Shape, elements: list[Any]) -> list[str]:
-    """Return the ``step_of`` each element, at a third of the cost; raises ``Nameless``."""
+    """Return the ``fieldsV1`` path element of each list item, such as ``k:{"name":"web"}``.
+
+    This costs a third of calling ``step_of`` per item. Raises ``Nameless`` if an item has no usable
+    key.
+    """
     if len(shape.keys) == 1:
         with suppress(KeyError, TypeError):
             values = map(itemgetter(shape.keys[0]), elements)
@@ -38,7 +46,11 @@ def steps_of(shape: Shape, elements: list[Any]) -> list[str]:
 
 
 def step_of(shape: Shape, element: Any) -> str:
-    """Return the path element that identifies a list item. Raises ``Nameless``."""
+    """Return the ``fieldsV1`` path element that identifies a list item, such as
+    ``k:{"name":"web"}``.
+
+    Raises ``Nameless`` if the item has no usable key or value.
+    """
     names = shape.keys
     if not names:
         return _by_value(element)

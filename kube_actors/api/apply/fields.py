@@ -26,7 +26,10 @@ class MalformedFields(ValueError):
 
 
 def node(below: Fields, *, member: bool) -> Fields:
-    """Return the subtree for a step with the children ``below``, marked if it is a ``member``."""
+    """Build one node of a ``fieldsV1`` tree from its children, given in ``below``.
+
+    If ``member`` is true, the node's own field is marked as belonging to the set too.
+    """
     if not member:
         return below
     return {SELF: LEAF, **below} if below else LEAF
@@ -61,7 +64,11 @@ def intersection(left: Fields, right: Fields) -> Fields:
 
 
 def difference(left: Fields, right: Fields) -> Fields:
-    """Return the fields only in ``left``; one stays if ``right`` has just its parent or child."""
+    """Return the fields that are in ``left`` but not in ``right``.
+
+    Only exact matches are removed: a field stays if ``right`` contains just its parent or its
+    child.
+    """
     if not right:
         return left
     made: Fields = {}
@@ -75,7 +82,7 @@ def difference(left: Fields, right: Fields) -> Fields:
 
 
 def without(left: Fields, right: Fields) -> Fields:
-    """Return ``left`` without the fields in ``right`` and without all that lies below them."""
+    """Remove the fields in ``right``, and everything nested under them, from the set ``left``."""
     if not right:
         return left
     made: Fields = {}

@@ -20,7 +20,10 @@ _ANCIENT = "ancient-changes"
 
 @readonly(kw_only=True)
 class Entry:
-    """One manager's fields. ``time`` is when it last changed something, "" if never."""
+    """One entry of ``metadata.managedFields``: a field manager and the fields that it owns.
+
+    ``time`` is when the manager last changed something, or "" if it never did.
+    """
 
     manager: str
     operation: str
@@ -36,7 +39,10 @@ class Entry:
         return (self.manager, self.operation, version, self.subresource)
 
     def holding(self, fields: Fields) -> "Entry":
-        """Return the entry with other fields: ``attrs.evolve`` costs ten times as much."""
+        """Return a copy of this entry that owns the given fields instead.
+
+        It is written out by hand because ``attrs.evolve`` costs ten times as much.
+        """
         return Entry(
             manager=self.manager,
             operation=self.operation,
@@ -93,7 +99,10 @@ def given_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
 
 
 def to_objects(entries: Iterable[Entry]) -> list[dict[str, Any]]:
-    """Return ``managedFields``: Apply entries first, then by time and name; no empty entries."""
+    """Serialize entries as a ``managedFields`` list, leaving out those that own no field.
+
+    Apply entries come first; the rest of the order is by time and manager name.
+    """
     kept = [entry for entry in entries if entry.fields]
     kept.sort(key=lambda e: (e.operation, e.time, e.manager, e.api_version, e.subresource))
     return [entry.to_object() for entry in kept]

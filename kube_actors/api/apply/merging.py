@@ -13,9 +13,10 @@ from kube_actors.api.apply.shapes import ANY, Form, Shape, turned_out
 
 
 def merge(shape: Shape | None, live: Any, applied: Any) -> Any:
-    """Merge ``applied`` into ``live``, returning ``live`` itself if nothing changes.
+    """Merge an apply configuration into a live value; return the live value if nothing changes.
 
-    ``applied`` must have passed ``mistakes``, so it has no duplicates. Raises ``Nameless``.
+    ``shape`` is their merge schema. The configuration must already be validated, so that its lists
+    have no duplicate keys. Raises ``Nameless`` if a list item has no usable key.
     """
     shape = turned_out(ANY if shape is None else shape, applied)
     if shape.form is Form.LEAF or not live:
@@ -82,8 +83,9 @@ def _elements(shape: Shape, live: list[Any], applied: list[Any]) -> list[Any]:
 
 
 def remove(shape: Shape | None, value: Any, doomed: Fields) -> Any:
-    """Return ``value`` without the fields in ``doomed``; None for an emptied or atomic
-    container.
+    """Return a copy of ``value`` without the fields in the field set ``doomed``.
+
+    Returns None for a list that becomes empty, and for an atomic map or list.
     """
     shape = turned_out(ANY if shape is None else shape, value)
     if shape.form is Form.LEAF:

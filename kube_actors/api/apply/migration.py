@@ -30,7 +30,11 @@ def _annotation(obj: Object) -> str:
 
 
 def foreign(kind: Kind, live: Object, conflicts: Sequence[Conflict]) -> list[Conflict]:
-    """Return the conflicts on fields that kubectl's last applied configuration does not cover."""
+    """Filter the conflicts of a server-side apply by kubectl down to the real ones.
+
+    A conflict is dropped if its field is in the last-applied-configuration annotation and still has
+    that value, because kubectl set it itself with a client-side apply.
+    """
     own = _still_true(kind, live)
     return [conflict for conflict in conflicts if not has(own, conflict.path)]
 
@@ -48,7 +52,11 @@ def _still_true(kind: Kind, live: Object) -> Fields:
 
 
 def kept_in_step(obj: Object, applied: Object) -> Object:
-    """Return ``obj`` with its last-applied annotation, if it has one, updated to ``applied``."""
+    """Update an object's last-applied-configuration annotation after a server-side apply.
+
+    ``applied`` is the configuration that was applied. An object without the annotation is returned
+    unchanged.
+    """
     if not _annotation(obj):
         return obj
     stated = edited(applied, "metadata", lambda meta: edited(meta, "annotations", _without))

@@ -60,14 +60,17 @@ _TEMPLATE_BYTES_MAX = 16 * 1024
 
 @readonly(kw_only=True)
 class Writer:
-    """The field manager, subresource ("" is the main resource) and time of a write."""
+    """Describes a write for ``managedFields``: which field manager makes it, where and when.
+
+    ``subresource`` is "" for a write to the main resource.
+    """
 
     manager: str
     subresource: str = ""
     time: str
 
     def entry(self, kind: Kind, operation: str, fields: Fields, time: str) -> Entry:
-        """Return this writer's entry."""
+        """Build the ``managedFields`` entry in which this write's manager owns the given fields."""
         return Entry(
             manager=self.manager or "unknown",
             operation=operation,
@@ -95,10 +98,11 @@ class Conflicts(Exception):
 
 
 def at_birth(kind: Kind, obj: Object) -> Fields:
-    """Return the fields that the creator of an object owns. Raises ``Nameless``.
+    """Return the fields that the creator of an object owns.
 
-    The result equals that of ``after_update`` against ``newborn``, at a fraction of the cost, which
-    every pod creation pays.
+    The result is the same as for an update of the kind's zero-valued object, but much cheaper,
+    which matters because every pod creation needs it. Raises ``Nameless`` if a list item has no
+    usable key.
     """
     metadata = {
         name: value for name, value in obj["metadata"].items() if name not in _SERVERS_NAMES
@@ -160,7 +164,11 @@ def _taken(entries: Entries, changes: Changes) -> tuple[list[Entry], list[tuple[
 
 
 def before_first_apply(kind: Kind, live: Object, writer: Writer, convert: Convert) -> Entries:
-    """Return the entries for an untracked object: ``before-first-apply`` owns all its fields."""
+    """Return initial ``managedFields`` entries for an object that has none when it is first
+    applied.
+
+    All its existing fields are assigned to the manager ``before-first-apply``.
+    """
     unknown = attrs.evolve(writer, manager=_BEFORE)
     return after_update(kind, newborn(kind), live, (), unknown, convert)
 
@@ -176,10 +184,11 @@ def after_apply(
     *,
     force: bool = False,
 ) -> tuple[Object, Entries]:
-    """Return ``live`` with ``applied`` merged in, and the new managed-fields entries.
+    """Perform a server-side apply; return the merged object and its new ``managedFields`` entries.
 
-    ``stated`` is the field set of ``applied``. ``live`` itself is returned if nothing changes.
-    Raises ``Conflicts`` and ``Nameless``.
+    ``applied`` is the configuration and ``stated`` the set of fields that it specifies. The live
+    object itself is returned if nothing changes. Raises ``Conflicts`` if other managers' fields
+    would change without ``force``, and ``Nameless`` if a list item has no usable key.
     """
     merged = merge(shape_of(kind), live, applied)
     stated = without(stated, reset_fields(kind, writer.subresource))
@@ -203,7 +212,7 @@ def after_apply(
 
 
 def conflict_error(conflicts: Sequence[Conflict]) -> StatusError:
-    """Return the 409 with a cause for each field."""
+    """Build the 409 error for a conflicting apply, with one cause per conflicting field."""
     causes = [
         Cause(
             "FieldManagerConflict",

@@ -1,10 +1,10 @@
-"""Compression of ``managedFields`` for storage.
+"""Compresses ("packs") an object's ``managedFields`` for storage, and expands them for serving.
 
 They are as large as a small object and are repeated in each of its revisions. Field sets resemble
 each other, so each is compressed with a preset dictionary (``fields.txt``, which must never change,
 or stored data becomes unreadable). Recent results are cached, because controllers create many
-objects from one template. A value with packed entries is still JSON and is marked by a trailing
-newline. Large sets are left uncompressed.
+objects from one template. A stored object with packed entries is still JSON and is marked by a
+trailing newline. Large field sets are left uncompressed.
 """
 
 import base64
@@ -29,9 +29,9 @@ _DIGITS = bytes.maketrans(_ALPHABET + b"!#$%&()*+-;<=>?@^_`{|}~", bytes(range(85
 
 
 def packed(managed: list[Any]) -> list[list[str]] | None:
-    """Return an object's entries in packed form, or None if one is too large to pack.
+    """Compress an object's ``managedFields`` entries for storage; None if one is too large.
 
-    Entries that are packed already stay as they are.
+    Entries that are already compressed stay as they are.
     """
     made = []
     for each in managed:
@@ -46,12 +46,12 @@ def packed(managed: list[Any]) -> list[list[str]] | None:
 
 
 def restamped(entry: Any, time: str) -> Any:
-    """Return an entry, packed or not, with its time replaced."""
+    """Return a ``managedFields`` entry, compressed or not, with its timestamp replaced."""
     return {**entry, "time": time} if type(entry) is dict else [*entry[:4], time, *entry[5:]]
 
 
 def unpacked(value: bytes) -> bytes:
-    """Return an object's stored JSON with its entries unpacked for serving."""
+    """Return an object's stored JSON with its ``managedFields`` decompressed, ready to serve."""
     if not value.endswith(b"\n"):
         return value
     start = value.index(_OPEN) + len(_OPEN) - 2

@@ -18,9 +18,11 @@ from kube_actors.api.kinds import Kind, Object
 def pruned(
     kind: Kind, merged: Object, last: Entry, entries: Sequence[Entry], convert: Convert
 ) -> Object:
-    """Return ``merged`` without the fields that ``last`` owned and none of ``entries`` owns.
+    """Remove the fields that a manager applied last time and that nobody owns any more.
 
-    The final item of ``entries`` is the applying manager's new entry.
+    ``merged`` is the object after the merge, and ``last`` is the manager's previous
+    ``managedFields`` entry. ``entries`` are the current entries of all managers, ending with this
+    manager's new one.
     """
     if not difference(last.fields, entries[-1].fields):
         return merged

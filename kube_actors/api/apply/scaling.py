@@ -25,7 +25,9 @@ REPLICAS = ("spec", "replicas")
 
 
 def of_scale(managed: Sequence[Entry], replicas: Sequence[str] = REPLICAS) -> list[Entry]:
-    """Return the entries of a workload's Scale; ``replicas`` is the field's path in the
+    """Derive the ``managedFields`` of a Scale from those of its workload.
+
+    Only managers that own the replicas field get an entry. ``replicas`` is that field's path in the
     workload.
     """
     path, held = _path(replicas), only(_path(REPLICAS))
@@ -42,7 +44,11 @@ def of_workload(
     scale: Sequence[Entry],
     replicas: Sequence[str] = REPLICAS,
 ) -> list[Entry]:
-    """Return the entries of a workload after those of its Scale became ``scale``."""
+    """Update a workload's ``managedFields`` after a write to its scale subresource.
+
+    ``managed`` holds the workload's entries and ``scale`` the Scale's new entries. Ownership of the
+    replicas field is copied from the latter.
+    """
     path, held = _path(replicas), only(_path(replicas))
     holders = {_name(entry): entry for entry in scale if has(entry["fieldsV1"], _path(REPLICAS))}
     made = []

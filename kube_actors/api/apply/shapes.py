@@ -41,12 +41,14 @@ class Form(Enum):
 
 
 class Outline(NamedTuple):
-    """Precomputed data for a map with a given tuple of field names.
+    """Cached schema lookups that speed up walking JSON maps with the same field names.
 
-    ``atoms`` is the set of its atomic fields, and ``whole`` adds the map itself. ``deeper`` has the
-    name, path element and shape of each other field, and whether it is declared. ``within`` holds
-    the atomic fields that are maps or lists, ``sorts`` the Python types allowed for each field, and
-    ``fitting`` the type tuples that have already passed ``fits``.
+    - ``atoms`` is the field set of the map's atomic fields; ``whole`` adds the map itself.
+    - ``deeper`` has, for each other field, its name, path element and merge schema, and whether
+      the schema declares it.
+    - ``within`` lists the atomic fields that are maps or lists.
+    - ``sorts`` has the Python types allowed for each field.
+    - ``fitting`` caches the combinations of types that ``fits`` has already accepted.
     """
 
     atoms: Fields
@@ -67,11 +69,11 @@ class Outline(NamedTuple):
 
 
 class Shape:
-    """The merge schema of one position in a kind.
+    """The part of a schema that tells server-side apply how to merge one value of an object.
 
     ``type`` is "map", "list", the name of a scalar type, or "" for any. ``sorts`` holds the
-    matching Python types, and is empty for any. ``keys`` identify a list item; a ``Form.LIST`` list
-    without keys is a set of scalars.
+    matching Python types, and is empty for any. ``keys`` names the fields that identify a list
+    item; a list that merges by item but has no keys is a set of scalars.
     """
 
     def __init__(self, schema: Schema, name: str = "") -> None:
@@ -90,7 +92,7 @@ class Shape:
         return made
 
     def outline(self, names: tuple[str, ...]) -> Outline:
-        """Compute the ``Outline`` of a map with these field names, and cache it in ``outlines``."""
+        """Precompute the schema lookups for a map with these field names, and cache the result."""
         found = self._outline(names)
         # Undeclared names are chosen by the client, so they may be many and long.
         if len(self.outlines) < _OUTLINES_MAX and (
@@ -160,7 +162,10 @@ class Shape:
 
     @cached_property
     def loose(self) -> bool:
-        """True if an untyped value may occur here or below, so ``1`` may change to ``true``."""
+        """Whether this value, or one nested in it, has no declared type.
+
+        Such a value can change from ``1`` to ``true``, which Python's ``==`` would not notice.
+        """
         self.__dict__["loose"] = False  # A schema may contain itself.
         below = [shape for name, shape in self.fields.items() if name != "managedFields"]
         return self.form is Form.ANY or any(each.loose for each in (*below, self.item) if each)
@@ -220,7 +225,11 @@ TEXT = Shape({"type": "string"})
 
 
 def turned_out(shape: Shape, value: Any) -> Shape:
-    """Resolve a ``Form.ANY`` shape by the value's actual type."""
+    """Return the merge schema to use for a value.
+
+    This is ``shape`` itself unless that declares no type. In that case a map is merged by field and
+    anything else is atomic.
+    """
     if shape.form is not Form.ANY:
         return shape
     return ANY_MAP if isinstance(value, dict) else ATOM
@@ -228,7 +237,7 @@ def turned_out(shape: Shape, value: Any) -> Shape:
 
 @lru_cache(maxsize=1024)
 def shape_of(kind: Kind) -> Shape:
-    """Return the shape of a kind's objects."""
+    """Return the schema that tells server-side apply how to merge objects of a kind."""
     if kind.definition is None:
         # A kind known only from discovery has no schema.
         return _named(kind.schema) if kind.schema in definitions() else ANY_MAP

@@ -1,4 +1,8 @@
-"""Diffs between two objects in the API version of each field manager. Pure."""
+"""Compares the old and new state of an object in the API version of each field manager.
+
+A manager's fields are recorded in the version that it wrote, so changes must be computed in that
+version too. The functions are pure.
+"""
 
 from collections.abc import Callable, Iterable
 
@@ -13,7 +17,7 @@ Convert = Callable[[Object, str], tuple[Kind, Object] | None]
 
 
 def unconverted(obj: Object, api_version: str) -> None:
-    """Return None: the ``Convert`` function of a kind with a single version."""
+    """Always return None; this is the version conversion for a kind that has only one version."""
 
 
 _METADATA = only(("f:metadata",))
@@ -39,7 +43,10 @@ def reset_fields(kind: Kind, subresource: str) -> Fields:
 
 
 class Changes:
-    """The diff from ``old`` to ``new``, both of ``kind``, for a write to ``subresource``."""
+    """The fields that a write changed in an object, available in any API version of its kind.
+
+    ``here`` holds the changes in the version of the write; ``at`` computes them for other versions.
+    """
 
     def __init__(
         self, kind: Kind, old: Object, new: Object, subresource: str, convert: Convert
@@ -68,9 +75,9 @@ class Changes:
 def up_to_date(
     kind: Kind, obj: Object, entries: Iterable[Entry], convert: Convert
 ) -> tuple[Entry, ...]:
-    """Adapt entries to the current schemas of their versions.
+    """Adapt an object's ``managedFields`` entries to schema changes made since they were written.
 
-    If a map or list has since become atomic, the owner of a part owns the whole.
+    If a map or list has become atomic, a manager that owned a part of it now owns all of it.
     """
     made = []
     for entry in entries:

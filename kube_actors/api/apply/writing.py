@@ -30,8 +30,10 @@ MANAGED = "managedFields"
 
 
 def created(kind: Kind, obj: Object, writer: Writer) -> Object:
-    """Return a new object in which ``writer`` owns the fields it set, beside entries it
-    supplied.
+    """Return a newly created object with its ``managedFields`` filled in.
+
+    The writing manager owns the fields that it set. Entries that the client supplied itself are
+    kept.
     """
     try:
         held = at_birth(kind, obj)
@@ -49,10 +51,11 @@ def created(kind: Kind, obj: Object, writer: Writer) -> Object:
 def updated(
     kind: Kind, old: Object, new: Object, writer: Writer, convert: Convert = unconverted
 ) -> Object:
-    """Return ``new`` with ``writer`` owning the fields that differ from the stored ``old``.
+    """Return an updated object with its ``managedFields`` brought up to date.
 
-    A client may set the entries itself through the main resource: they then replace the stored
-    ones, and an empty list ends the tracking.
+    The writing manager takes ownership of the fields in which ``new`` differs from the stored
+    ``old``. A client may set the entries itself through the main resource: they then replace the
+    stored ones, and an empty list ends the tracking.
     """
     before = old["metadata"].get(MANAGED) or []
     entries = _entries(new["metadata"].get(MANAGED), before, writer)
@@ -80,9 +83,10 @@ def _entries(given: Any, before: list[dict[str, Any]], writer: Writer) -> Entrie
 
 
 def rechecked(changed: Object, before: Object) -> tuple[Object, str]:
-    """Validate ``managedFields`` after mutating admission; return the object and an error or "".
+    """Validate an object's ``managedFields`` after mutating admission may have changed them.
 
-    Invalid entries are replaced by those of ``before``.
+    Returns the object and an error message, which is "" if they are valid. Invalid entries are
+    replaced by those of ``before``, the object before admission.
     """
     given, held = (each["metadata"].get(MANAGED) or [] for each in (changed, before))
     if given == held:
@@ -102,10 +106,13 @@ def applied(
     *,
     force: bool = False,
 ) -> Object:
-    """Return the result of ``writer`` applying ``wanted`` to ``live``, which is None on create.
+    """Perform a server-side apply and return the resulting object with its ``managedFields``.
 
-    Raises ``StatusError``: 400 if ``wanted`` has ``managedFields``, 409 for conflicts, and, as
-    upstream, 500 for a configuration that does not match the kind's schema.
+    ``wanted`` is the apply configuration. ``live`` is the stored object, or None if the apply
+    creates it.
+
+    Raises ``StatusError``: 400 if the configuration has ``managedFields``, 409 for conflicts, and,
+    as upstream, 500 for a configuration that does not match the kind's schema.
     """
     metadata = wanted.get("metadata")
     if isinstance(metadata, dict) and metadata.get(MANAGED) is not None:

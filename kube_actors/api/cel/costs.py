@@ -25,21 +25,24 @@ def _scaled(number: int, factor: float) -> int:
 
 
 class Span(NamedTuple):
-    """The range of an estimated cost or size; a ``most`` of ``MOST`` means unbounded."""
+    """The lower and upper bound of an estimated CEL cost or size.
+
+    An upper bound equal to the constant ``MOST`` means unbounded.
+    """
 
     least: int
     most: int
 
     def plus(self, other: "Span") -> "Span":
-        """Add both ends."""
+        """Return the sum of two ranges, adding the lower bounds and the upper bounds."""
         return Span(min(MOST, self.least + other.least), min(MOST, self.most + other.most))
 
     def times(self, other: "Span") -> "Span":
-        """Multiply both ends."""
+        """Return the product of two ranges, multiplying the lower bounds and the upper bounds."""
         return Span(min(MOST, self.least * other.least), min(MOST, self.most * other.most))
 
     def scaled(self, factor: float) -> "Span":
-        """Multiply, and round up."""
+        """Return the range with both bounds multiplied by ``factor`` and rounded up."""
         return Span(_scaled(self.least, factor), _scaled(self.most, factor))
 
     def joined(self, other: "Span") -> "Span":
@@ -48,7 +51,7 @@ class Span(NamedTuple):
 
 
 def exactly(number: int) -> Span:
-    """Return the span of one number."""
+    """Return a range whose lower and upper bounds are both ``number``."""
     return Span(number, number)
 
 
@@ -72,7 +75,11 @@ class Estimate(NamedTuple):
 
 @frozen
 class Cost:
-    """A function's cost: ``actual`` takes the argument values, ``estimate`` their ``Argument``s."""
+    """The cost model of one CEL function.
+
+    ``actual`` computes a call's cost from the argument values at run time. ``estimate`` computes
+    its range at compile time, from what is known about the arguments' sizes.
+    """
 
     actual: Callable[..., int]
     estimate: Callable[[Sequence[Argument]], Estimate]
@@ -86,7 +93,11 @@ UNIT = Cost(_unit, lambda _: Estimate(ONE))
 
 
 def traversal(index: int = 0, factor: float = CHARACTER, *, keeps_size: bool = False) -> Cost:
-    """Make the cost of traversing argument ``index``; ``keeps_size`` if the result is as large."""
+    """Return the cost model of a CEL function that scans one of its arguments.
+
+    ``index`` selects the argument, and ``factor`` is the cost per character or item. Set
+    ``keeps_size`` if the result is as large as that argument.
+    """
 
     def actual(*arguments: Any) -> int:
         return math.ceil(size_of(arguments[index]) * factor)
@@ -190,9 +201,10 @@ TEXT_SEARCH = Cost(ITEMS.actual, traversal().estimate)
 
 
 def new_list(factor: float, *, squared: bool = False, orders: bool = False) -> Cost:
-    """Make the cost of building a list by traversing one ``factor`` times, or all its pairs.
+    """Return the cost model of a CEL function that builds a new list from an existing one.
 
-    With ``orders``, the surcharge for strings applies to the estimate too, as upstream.
+    The cost is ``factor`` per item, or per pair of items if ``squared`` is true. Pairs of strings
+    cost extra; if ``orders`` is true, the estimate includes that surcharge too, as upstream.
     """
 
     def actual(target: Any, *_: Any) -> int:
@@ -211,7 +223,7 @@ def new_list(factor: float, *, squared: bool = False, orders: bool = False) -> C
 
 
 def pairs(factor: int) -> Cost:
-    """Make the cost of comparing every item of one list with every item of another."""
+    """Return the cost model of a CEL function that compares all items of two lists pairwise."""
 
     def estimate(arguments: Sequence[Argument]) -> Estimate:
         size = arguments[0].size.times(arguments[1].size)

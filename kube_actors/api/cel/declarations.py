@@ -60,7 +60,10 @@ def escaped(name: str) -> str | None:
 
 
 def spellings(name: str) -> tuple[str, ...]:
-    """Return all identifiers of a field: since 1.32 a reserved word needs no escaping."""
+    """Return every identifier by which a CEL expression can name a schema field.
+
+    A reserved word has two, because since Kubernetes 1.32 it may also be written unescaped.
+    """
     identifier = escaped(name)
     if identifier is None:
         return ()
@@ -69,12 +72,12 @@ def spellings(name: str) -> tuple[str, ...]:
 
 @define(eq=False)
 class Declaration:
-    """The CEL view of one schema node.
+    """Describes how CEL sees one node of an OpenAPI schema: its type, size bounds and conversion.
 
     ``size_max`` counts characters, items or entries; ``bytes_min`` is the length of the shortest
     JSON value. ``read`` converts JSON to a CEL value, and is None if no conversion is needed.
-    ``same`` means that comparing the JSON is equivalent to comparing the CEL values. ``fields``
-    maps each escaped name to the JSON name and its declaration.
+    ``same`` is true if comparing the JSON is equivalent to comparing the CEL values. ``fields``
+    maps each escaped field name to the JSON name and its declaration.
     """
 
     type: Type
@@ -213,7 +216,10 @@ def _object(schema: Schema, name: str) -> Declaration:
 
 
 def with_metadata(schema: Schema) -> Schema:
-    """Add ``apiVersion``, ``kind`` and the metadata names, which every root rule may use."""
+    """Return a resource's schema with the fields added that its root CEL rules may always use.
+
+    These are ``apiVersion``, ``kind``, ``metadata.name`` and ``metadata.generateName``.
+    """
     properties = schema.get("properties", {})
     known = properties.get("metadata", {}).get("properties", {})
     texts = (
@@ -239,9 +245,9 @@ def with_metadata(schema: Schema) -> Schema:
 
 
 def declared(schema: Schema, name: str, *, root: bool = False) -> Declaration | None:
-    """Return the declaration for ``schema``, or None if expressions cannot access such data.
+    """Derive the CEL type and size bounds of a schema; None if expressions cannot access such data.
 
-    ``name`` is the name of its type; ``root`` marks the schema of a whole resource.
+    ``name`` is the name to give the type. ``root`` is true for the schema of a whole resource.
     """
     if schema.get("x-kubernetes-int-or-string"):
         longest = schema.get("maxLength")

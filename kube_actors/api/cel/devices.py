@@ -34,7 +34,7 @@ class _Domains(dict[str, dict[str, Any]]):
 
 @lru_cache(maxsize=1024)
 def device_selector(text: str) -> Expression:
-    """Compile a selector over ``device``; on failure the result carries the error."""
+    """Compile a CEL device selector. A compilation error is stored in the result, not raised."""
     found = Expression.of(text, _ENVIRONMENT, (DYN,))
     if found.program is not None and found.program.type not in (BOOL, DYN):
         return Expression(

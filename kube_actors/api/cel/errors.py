@@ -20,7 +20,10 @@ class EvaluationError(CelError):
 
 
 class CostExceeded(CelError):
-    """Evaluation exceeded its cost limit. No operator absorbs this error."""
+    """Raised when evaluating a CEL expression exceeds its cost limit.
+
+    Unlike other evaluation errors, ``&&`` and ``||`` never suppress it.
+    """
 
     def __init__(self) -> None:
         super().__init__("operation cancelled: actual cost limit exceeded")
@@ -42,7 +45,10 @@ class Issue:
     message: str
 
     def shown(self, text: str, *, briefly: bool = False) -> str:
-        """Format as cel-go does: position, message and, unless ``briefly``, line and caret."""
+        """Format the error as cel-go does, with its position in the expression ``text``.
+
+        The source line and a caret follow, except when ``briefly`` is true.
+        """
         if self.offset < 0:
             return f"ERROR: <input>:-1:0: {self.message}"
         if not text:

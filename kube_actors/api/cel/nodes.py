@@ -15,7 +15,11 @@ from kube_actors.api.cel.types import DYN, Type
 
 @define(eq=False)
 class Node:
-    """Base class of nodes. ``depth`` bounds the recursion of everything that walks the tree."""
+    """Base class of the nodes in a CEL syntax tree.
+
+    ``depth`` is the height of the node's subtree. It is limited so that code can walk the tree
+    recursively.
+    """
 
     offset: int
     type: Type = field(default=DYN, init=False)
@@ -41,7 +45,10 @@ class Ident(Node):
 
 @define(eq=False)
 class Select(Node):
-    """``operand.name``, ``operand.?name`` (optional) and ``has(operand.name)`` (tested)."""
+    """A field access: ``operand.name``, ``operand.?name`` or ``has(operand.name)``.
+
+    ``optional`` marks the second form and ``tested`` the third.
+    """
 
     operand: Node
     name: str
@@ -74,7 +81,7 @@ class ListLiteral(Node):
 
 @define(eq=False)
 class Entry:
-    """One entry of a map or field of a message."""
+    """One key and value in a CEL map literal or object literal."""
 
     offset: int
     key: Node
@@ -91,7 +98,7 @@ class MapLiteral(Node):
 
 @define(eq=False)
 class Message(Node):
-    """``Object.spec{replicas: 3}``; keys of the entries are string literals."""
+    """An object literal such as ``Object.spec{replicas: 3}``; its keys are string literals."""
 
     name: str
     entries: list[Entry]
@@ -114,7 +121,10 @@ class Fold(Node):
 
 @define(eq=False)
 class OptionalMap(Node):
-    """``operand.optMap(x, body)``, and ``optFlatMap`` if the body is itself an optional."""
+    """The macro ``operand.optMap(x, body)``, which transforms an optional value if it is present.
+
+    ``flat`` marks ``optFlatMap``, whose body itself returns an optional.
+    """
 
     operand: Node
     name: str

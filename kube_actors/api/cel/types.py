@@ -30,10 +30,10 @@ class Parameter(Type):
 
 @frozen
 class Struct(Type):
-    """An object type with declared fields, identified by its name alone.
+    """A CEL object type with declared fields, identified by its name alone.
 
     ``keys`` maps escaped field names to JSON names where the two differ. A null field counts as
-    absent, unless ``holds_null``.
+    absent, except when ``holds_null`` is true.
     """
 
     fields: Mapping[str, Type] = field(factory=dict, eq=False, repr=False)

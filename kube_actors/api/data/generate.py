@@ -66,7 +66,10 @@ def reference(source: dict[str, Any]) -> str:
 
 
 def structure(source: dict[str, Any], *, named: bool = False) -> dict[str, Any]:
-    """Translate one published schema into ours; ``named`` says it is a definition."""
+    """Reduce a published JSON schema to the structural keywords that this library stores.
+
+    ``named`` is true for a top-level definition and false for a schema nested in one.
+    """
     if isinstance(source.get("$ref"), str):
         kept: dict[str, Any] = {"$ref": reference(source)}
         kept.update({key: source[key] for key in _KEPT if key in source})
@@ -97,7 +100,10 @@ def structure(source: dict[str, Any], *, named: bool = False) -> dict[str, Any]:
 
 
 def definition(name: str, source: dict[str, Any]) -> dict[str, Any]:
-    """Translate one named definition; those whose JSON is not their fields' are special."""
+    """Convert one published top-level schema to the form that this library stores.
+
+    Types with their own JSON encoding, such as Quantity and IntOrString, are handled specially.
+    """
     if name == _INT_OR_STRING:
         return {"x-kubernetes-int-or-string": True, "format": "int-or-string"}
     if name == _QUANTITY:
@@ -124,7 +130,7 @@ def references(schema: dict[str, Any]) -> list[str]:
 
 
 def closure(source: dict[str, Any]) -> dict[str, Any]:
-    """Keep the served kinds, their lists and all that these refer to."""
+    """Convert the schemas of the served kinds, of their lists, and of every type they refer to."""
     pending = [kind.schema for kind in BUILTIN.all() if kind.definition is None]
     pending += [name + "List" for name in pending if name + "List" in source]
     pending += _EXTRA_ROOTS
@@ -146,7 +152,7 @@ def package_path(name: str) -> pathlib.Path:
 
 
 def write(path: pathlib.Path, content: Any) -> None:
-    """Write gzipped JSON, the same bytes for the same content, and say how much it is."""
+    """Write ``content`` as reproducible gzipped JSON, and print the file's size."""
     path.write_bytes(gzip.compress(orjson.dumps(content), compresslevel=9, mtime=0))
     sys.stdout.write(f"{path.name}: {path.stat().st_size} bytes\n")
 
@@ -159,7 +165,10 @@ _VERB_NAMES = {"post": "create", "put": "update"}
 
 
 def differences(models: pathlib.Path) -> list[str]:
-    """Compare plural names, scopes and verbs of the table with the published models."""
+    """Compare the table of built-in kinds with lightkube's models; return the differences.
+
+    Plural names, scopes and verbs are compared. ``models`` is lightkube's package directory.
+    """
     found = []
     for file in sorted((models / "resources").glob("*.py")):
         for body in _RESOURCE.findall(file.read_text()):

@@ -24,16 +24,21 @@ _FIELD = re.compile(r'^\t(?:\w+ +)?(\S+) +`[^`]*json:"([^"]*)"[^`]*`', re.MULTIL
 
 
 class GoTypes:
-    """The types below a directory that holds checkouts of ``api``, ``apimachinery`` …"""
+    """Reads Kubernetes' Go struct definitions to find out how unset fields are serialized.
+
+    ``root`` is a directory with checkouts of ``api``, ``apimachinery`` and the other staging
+    repositories.
+    """
 
     def __init__(self, root: Path) -> None:
         self._root = root
         self._packages: dict[str, _Package] = {}
 
     def written(self, definition: str) -> dict[str, list[str]]:
-        """Classify a definition's fields as ``omitted``, ``always`` or ``written`` (see ``Zeros``).
+        """Group the fields of a Go struct by how they are serialized when unset.
 
-        Pointer fields are not listed.
+        ``omitted`` fields are left out, ``always`` fields are structs that are always present, and
+        ``written`` fields appear with their zero value. Pointer fields are not listed.
         """
         path, name = self._place(definition)
         found: dict[str, list[str]] = {"omitted": [], "always": [], "written": []}

@@ -119,8 +119,9 @@ def _limit(tree: Tree) -> Tree:
 
 
 def limit_range(tree: Tree) -> Tree:
-    """Default a LimitRange's container limits: ``default`` to ``max``, the request to
-    ``default``.
+    """Default the container limits of a LimitRange.
+
+    A missing ``default`` is taken from ``max``, and a missing ``defaultRequest`` from ``default``.
     """
     return edited(tree, "spec", lambda spec: edited_each(spec, "limits", _limit))
 

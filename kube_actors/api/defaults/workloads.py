@@ -205,8 +205,9 @@ def _autoscaler_spec(spec: Tree) -> Tree:
 
 
 def autoscaler(tree: Tree) -> Tree:
-    """Default a v2 HorizontalPodAutoscaler: 80% cpu, and scaling policies if it has
-    ``behavior``.
+    """Default a v2 HorizontalPodAutoscaler, which targets 80% CPU utilization if it has no metrics.
+
+    Scaling policies are filled in only if it has a ``behavior``.
     """
     return edited(tree, "spec", _autoscaler_spec)
 

@@ -36,7 +36,11 @@ _MILLI = 10**6
 
 
 def held(definition: str, tree: Tree) -> Tree:
-    """Add zero values to a ``tree`` of the given definition; return it as is if it lacks none."""
+    """Add the zero-valued fields that Go would always serialize to a JSON object.
+
+    ``definition`` is the name of the object's schema. Quantities are also rounded, and fields
+    behind disabled feature gates are dropped. The object itself is returned if nothing changes.
+    """
     hold = _struct(definition) if definition in definitions() else None
     return hold(tree) if hold else tree
 

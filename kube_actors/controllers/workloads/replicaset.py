@@ -82,7 +82,11 @@ class ReplicaSetRecord(Record):
 
 @frozen
 class ReplicaSetState:
-    """One set, the pods it owns, pods it may adopt, and its siblings' active pods per node."""
+    """The input for reconciling one ReplicaSet: the pods it owns and the orphans it may adopt.
+
+    ``related_on_node`` counts, per node, the active pods of the same Deployment's ReplicaSets. It
+    is used to choose the pods to delete.
+    """
 
     replicaset: ReplicaSetRecord
     owned: Sequence[PodRecord] = ()

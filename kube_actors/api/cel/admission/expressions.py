@@ -51,7 +51,10 @@ Variables = Mapping[str, Expression]
 def with_variables(
     environment: Environment, variables: Iterable[Mapping[str, Any]]
 ) -> tuple[Environment, Variables]:
-    """Compile a policy's variables, each of which may refer to earlier ones."""
+    """Compile an admission policy's ``variables``, each of which may refer to earlier ones.
+
+    Returns a CEL environment that declares them, and the compiled expressions by name.
+    """
     compiled: dict[str, Expression] = {}
     fields: dict[str, Type] = {}
     environment = evolve(

@@ -49,8 +49,10 @@ from kube_actors.api.cel.types import (
 
 @frozen
 class Variable:
-    """A variable's type. With a ``declaration``, its value is JSON that is converted as
-    declared.
+    """The declaration of a variable that CEL expressions may use.
+
+    If ``declaration`` is set, the variable's value is passed as plain JSON, and that schema
+    information is used to convert it to CEL values.
     """
 
     type: Type

@@ -64,7 +64,11 @@ class _Local:
 
 
 def estimate(tree: Node, root: Declaration) -> int:
-    """Return the worst-case cost of a type-checked ``tree``; ``root`` declares ``self``."""
+    """Return the worst-case cost of a type-checked CEL expression.
+
+    ``root`` describes the schema of the variable ``self``, including the maximum sizes of its
+    values.
+    """
     return _Estimator(root).cost(tree).most
 
 

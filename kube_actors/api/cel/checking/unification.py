@@ -136,7 +136,7 @@ class Substitutions:
 
 
 def renamed(types: Sequence[Type], names: dict[Type, Type]) -> tuple[Type, ...]:
-    """Replace the parameters of a signature by fresh ones."""
+    """Replace the type variables in a function signature's types, using the mapping ``names``."""
     return tuple(
         names[each]
         if isinstance(each, Parameter)

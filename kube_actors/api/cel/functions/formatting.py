@@ -73,8 +73,10 @@ def _hexadecimal(value: Any) -> str:
 
 
 class Clause(NamedTuple):
-    """A format clause such as ``%d``: the types it accepts, their description, and its
-    formatter.
+    """One kind of placeholder in a CEL format string, such as ``%d``.
+
+    ``kinds`` are the CEL types that it accepts, ``takes`` describes them for error messages, and
+    ``write`` formats a value.
     """
 
     name: str

@@ -39,7 +39,10 @@ _WORD = re.compile(r"[A-Za-z_][\w.]*")
 
 @frozen(eq=False)
 class Overload:
-    """One overload of a function. For a ``member``, ``parameters`` begin with the receiver."""
+    """One overload of a CEL function: its signature, implementation and cost.
+
+    If ``member`` is true, it is called like a method, and the first parameter is the receiver.
+    """
 
     function: str
     parameters: tuple[Type, ...]

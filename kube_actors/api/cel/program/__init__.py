@@ -1,8 +1,8 @@
-"""Compilation and evaluation of CEL expressions.
+"""Compiles CEL expressions to programs and evaluates them, raising only this package's errors.
 
-An ``Environment`` declares the available variables and functions, and compiles source strings to
-``Program``s. A program runs on plain data any number of times, within its own cost limit and the
-caller's inline budget (``in_one_piece``). Only this package's errors are raised.
+An ``Environment`` declares the available variables and functions and compiles source strings; the
+resulting ``Program`` runs on plain data any number of times, within its own cost limit and any
+total limit that the caller sets with ``in_one_piece``.
 """
 
 from kube_actors.api.cel.program.environment import (

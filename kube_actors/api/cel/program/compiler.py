@@ -42,7 +42,11 @@ from kube_actors.api.cel.values import NONE, Made, Optional, TypeValue, Uint, ke
 
 
 class Compiler:
-    """Compiles one tree. ``slots`` maps each variable to its index in the frame."""
+    """Compiles one type-checked CEL syntax tree to Python closures.
+
+    At run time the closures read variables from a list, the frame. ``slots`` maps each variable to
+    its index in that list.
+    """
 
     def __init__(self, variables: Mapping[str, Declaration | None]) -> None:
         self.slots: dict[str, int] = {}

@@ -46,9 +46,12 @@ class Program:
     _makes: bool
 
     def evaluate(self, values: Mapping[str, Any], cost_max: int = CALL_COST_MAX) -> Outcome:
-        """Evaluate with ``values`` for the variables, at a cost of at most ``cost_max``.
+        """Evaluate the expression with the given variable values, at a cost of at most
+        ``cost_max``.
 
-        Raises ``Lengthy`` if the cost exceeds the caller's inline budget (``in_one_piece``).
+        Evaluation errors are returned in the result. Raises ``Lengthy`` if the caller has limited
+        the total cost of CEL work on the event loop with ``in_one_piece``, and that limit is
+        exceeded.
         """
         piece = PIECE.get()
         if piece is None:
@@ -89,11 +92,11 @@ class Program:
 
 @frozen(eq=False)
 class Environment:
-    """The variables, functions and constructible types available to expressions.
+    """The variables, functions and constructible types available to CEL expressions.
 
-    ``root`` declares ``self``, and is used to estimate a program's ``cost_max``. ``mixed`` allows
-    literals with items of different types, which Kubernetes otherwise rejects. ``binds`` enables
-    ``cel.bind(name, value, body)``.
+    ``root`` describes the schema of the variable ``self``, and is used to estimate a program's
+    worst-case cost. ``mixed`` allows literals with items of different types, which Kubernetes
+    otherwise rejects. ``binds`` enables ``cel.bind(name, value, body)``.
     """
 
     variables: Mapping[str, Variable]

@@ -32,7 +32,11 @@ def fold(
     condition: Part | None,
     transform: Part | None,
 ) -> Part:
-    """Compile the macro ``node`` to a loop; ``slots`` are its variables' indexes in the frame."""
+    """Compile a CEL comprehension macro, such as ``all`` or ``map``, to a loop.
+
+    ``range_`` is the compiled list or map to iterate over. ``slots`` are the positions of the loop
+    variables in the list of run-time variables.
+    """
     items, slot = _items(range_, slots), slots[-1]
     turn = condition.cost if condition else 0
     chosen = truth(condition) if condition else None

@@ -1,9 +1,9 @@
-"""Inline cost budget ("piece") shared by all CEL evaluations in one unit of work.
+"""Limits how much CEL evaluation may run on the event loop without interruption.
 
 The event loop has other requests to serve, and an expression's cost is known only when it runs. So
-code on the loop sets a budget. Work that exceeds it is aborted by ``Lengthy``, which propagates
-through all callers, and is redone off the loop. The budget counts cost, not time, so a run is the
-same on any machine.
+code on the loop sets a cost budget for all the evaluations in one unit of work. Work that exceeds
+it is aborted by the exception ``Lengthy``, which propagates through all callers, and is redone off
+the loop. The budget counts cost, not time, so a run is the same on any machine.
 """
 
 from collections.abc import Callable
@@ -14,7 +14,11 @@ T = TypeVar("T")
 
 
 class Lengthy(Exception):
-    """The inline budget is exceeded. Not a ``CelError``, so that no expression can absorb it."""
+    """Raised when CEL evaluation costs too much to continue on the event loop.
+
+    The caller redoes the work off the loop. It is not a ``CelError``, so no expression can suppress
+    it.
+    """
 
 
 PIECE: ContextVar[list[int] | None] = ContextVar("piece", default=None)
@@ -22,7 +26,12 @@ PIECE: ContextVar[list[int] | None] = ContextVar("piece", default=None)
 
 
 def in_one_piece(work: Callable[[], T], cost_max: int) -> T:
-    """Run pure ``work`` with an inline budget. Raises ``Lengthy``, and whatever ``work`` raises."""
+    """Call ``work``, limiting the total cost of the CEL evaluations in it to ``cost_max``.
+
+    This keeps expensive expressions from blocking the event loop. ``work`` must have no side
+    effects, so that it can be aborted and redone elsewhere. Raises ``Lengthy`` if the limit is
+    exceeded, and whatever ``work`` raises.
+    """
     token = PIECE.set([cost_max])
     try:
         return work()

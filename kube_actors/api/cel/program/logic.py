@@ -15,7 +15,9 @@ from kube_actors.api.cel.types import BOOL
 
 
 def truth(part: Part) -> Run:
-    """Return the part's function, wrapped to fail if its value is not a bool."""
+    """Return a function that evaluates a compiled CEL subexpression and fails unless it
+    is a bool.
+    """
     run = part.run
     if part.type == BOOL:
         return run

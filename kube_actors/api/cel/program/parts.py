@@ -1,8 +1,8 @@
-"""Compiled CEL subexpressions (``Part``), with lazy conversion of JSON data.
+"""The compiled form of a CEL subexpression (``Part``), which converts JSON data only on demand.
 
-A part is a function of the frame, which holds the cost spent, the cost limit and the variables. A
-part's fixed cost is a number that its caller adds once; only data-dependent cost is counted while
-it runs.
+A subexpression compiles to a function of the "frame": a list that holds the cost spent so far, the
+cost limit and the variables' values. Its fixed cost is a number that its caller adds once; only
+data-dependent cost is counted while it runs.
 """
 
 from collections.abc import Callable
@@ -32,7 +32,7 @@ _SIMPLE = frozenset((BOOL, BYTES, DURATION, INT, STRING, TIMESTAMP, UINT))
 
 
 class Constant:
-    """The value of a constant part."""
+    """Holds the value of a CEL subexpression that is known at compile time."""
 
     def __init__(self, value: Any) -> None:
         self.value = value
@@ -40,7 +40,11 @@ class Constant:
 
 @frozen
 class Part:
-    """A compiled subexpression. With a ``declaration``, its value is still unconverted JSON."""
+    """A compiled CEL subexpression: the function that evaluates it, its fixed cost and its type.
+
+    If ``declaration`` is set, the function returns raw JSON, which has yet to be converted to a CEL
+    value according to that schema information.
+    """
 
     run: Run
     cost: int = 0
@@ -51,11 +55,15 @@ class Part:
     path: tuple[int, tuple[str, ...]] | None = field(default=None, kw_only=True)
 
     def read(self) -> "Part":
-        """Return a part that converts this one's JSON to a CEL value."""
+        """Return a version of this subexpression that yields a CEL value instead of raw JSON."""
         return self._reading(self.declaration.read if self.declaration else None)
 
     def items_read(self) -> "Part":
-        """Like ``read``, for a list or map whose items matter but whose equality rules do not."""
+        """Return a version of this list or map subexpression whose items are CEL values.
+
+        If the items need no conversion, the container stays raw JSON. It then lacks the equality
+        rules of its list type, so use this only where just the items matter.
+        """
         declaration = self.declaration
         if declaration and declaration.item and declaration.item.read is None:
             return self._reading(None)
@@ -88,12 +96,15 @@ def _comparable(type_: Type) -> bool:
 
 
 def constant(value: Any, type_: Type) -> Part:
-    """Return the part for a constant value."""
+    """Return a compiled CEL subexpression that always yields ``value``."""
     return Part(lambda _: value, 0, type_, constant=Constant(value))
 
 
 def entered(part: Part) -> Run:
-    """Return a function that charges the fixed cost of a conditional part when it runs."""
+    """Return a function that evaluates a subexpression and charges its fixed cost at that moment.
+
+    This is for subexpressions that may be skipped, such as the branches of ``?:``.
+    """
     cost, run = part.cost, part.run
     if not cost:
         return run

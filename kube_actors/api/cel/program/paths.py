@@ -1,5 +1,7 @@
-"""Compilation of CEL variable and field access. It dominates most rules, so a path is one
-closure.
+"""Compiles variable and field access in CEL expressions.
+
+Such access makes up most of a typical rule, so a whole path like ``self.spec.replicas`` becomes a
+single closure.
 """
 
 from typing import Any
@@ -14,7 +16,11 @@ from kube_actors.api.cel.values import NONE, Optional
 
 
 def path(slot: int, keys: tuple[str, ...], type_: Type, declaration: Declaration | None) -> Part:
-    """Compile access to the variable in ``slot``, followed by the declared fields ``keys``."""
+    """Compile a CEL field path such as ``self.spec.replicas`` to one closure.
+
+    ``slot`` is the variable's position in the list of run-time variables, and ``keys`` are the JSON
+    names of the fields that follow it.
+    """
     cost = 1 + len(keys)
     if not keys:
         return Part(lambda frame: frame[slot], cost, type_, declaration, path=(slot, keys))

@@ -66,7 +66,7 @@ class Scope:
 
 
 def compile_rule(rule: Rule, schema: Mapping[str, Any], environment: Environment) -> CompiledRule:
-    """Compile a rule with its message; nothing is raised."""
+    """Compile a validation rule and its ``messageExpression``; errors are stored in the result."""
     program, error = _compiled(str(rule.get("rule", "")), environment, BOOL, "")
     message: Program | None = None
     text = rule.get("messageExpression")
@@ -130,10 +130,10 @@ def faults_of_meaning(
     path: str,
     observe: ObserveCost,
 ) -> Iterator[Cause]:
-    """Report a rule's compilation errors and check its estimated cost.
+    """Yield the compilation errors of a CEL validation rule, and errors for excessive cost.
 
     ``times`` is how often the rule's schema node can occur in an object, or None if only the
-    request size bounds that.
+    request size bounds that. ``observe`` is called with each field path and its estimated cost.
     """
     if times is None:
         times = REQUEST_BYTES_MAX // (declaration.bytes_min + 1)

@@ -24,7 +24,11 @@ _SHOWN_MAX = 4
 
 @define(eq=False)
 class Part:
-    """A schema node with its own rules, and its children that contain rules."""
+    """One node in the tree of a schema's compiled CEL rules.
+
+    It holds the rules declared at that schema node, and those child nodes that contain further
+    rules.
+    """
 
     schema: Schema
     rules: list[CompiledRule]
@@ -55,7 +59,11 @@ class Builder:
     _dear: list[tuple[int, str]] = field(factory=list)
 
     def build(self, schema: Schema, path: str, *, root: bool) -> Part:
-        """Build the rule tree of a schema (a resource's if ``root``); ``path`` prefixes errors."""
+        """Compile all CEL rules of a schema into a tree, and check their total estimated cost.
+
+        ``path`` is the prefix for field paths in errors. ``root`` is true for the schema of a whole
+        resource.
+        """
         part = self._part(schema, declared(schema, "selfType", root=root), path, 1, None)
         if self._total > _TOTAL_COST_MAX:
             for _, dear in sorted(self._dear, key=lambda each: -each[0])[:_SHOWN_MAX]:
@@ -164,7 +172,10 @@ def compiled_rules(
 
 
 def overlay(other: Schema, schema: Schema, declaration: Declaration) -> Part:
-    """Build the rules that an ``allOf`` branch adds for the fields that ``schema`` declares."""
+    """Compile the CEL rules that an ``allOf`` branch adds to a schema.
+
+    ``other`` is the branch. Only its rules for fields that ``schema`` itself declares are included.
+    """
     part = Part(schema, compiled_rules(other.get(_RULES) or [], schema, declaration))
     for name, child in other.get("properties", {}).items():
         known = declaration.fields.get(escaped(name) or "")

@@ -19,7 +19,11 @@ _SPENT = "running out of cost budget, no further validation rules will be run"
 
 
 class Findings(NamedTuple):
-    """An object's rule violations. Those on unchanged values are ratcheted to ``warnings``."""
+    """The CEL rule violations found in an object.
+
+    ``causes`` reject the request. ``warnings`` are violations in values that an update did not
+    change, which validation ratcheting allows.
+    """
 
     causes: list[Cause]
     warnings: list[Cause]
@@ -50,7 +54,8 @@ class Validations:
         return self._root is not None
 
     def check(self, new: Any, old: Any = None) -> list[Cause]:
-        """Return the rule violations of ``new``, or of an update from ``old`` to it.
+        """Return the CEL rule violations of the object ``new``; for an update, ``old`` is the
+        stored one.
 
         Both must otherwise match the schema. Violations on unchanged values are not returned.
         """

@@ -36,12 +36,18 @@ def key_of(value: Any) -> Any:
 
 
 def index_key(value: Any) -> Any:
-    """Like ``key_of``, but for lookups: an invalid key is simply not found."""
+    """Return the Python dictionary key with which to look up a CEL value in a map.
+
+    A value that cannot be a map key raises no error here; the lookup just finds nothing.
+    """
     return _TRUTHS[value] if type(value) is bool else value
 
 
 def restored_key(key: Any) -> Any:
-    """Return the value that ``key_of`` was given."""
+    """Convert a Python dictionary key back to the CEL value that it stands for.
+
+    Only booleans differ: they are wrapped as keys, because Python treats True as 1.
+    """
     return key.value if type(key) is _Truth else key
 
 
@@ -97,7 +103,9 @@ def _same_lists(left: list[Any], right: list[Any], left_over: list[int]) -> bool
 
 
 def scalar_key(item: Any) -> Any:
-    """Return the identity of a set item; raise for lists and maps."""
+    """Return a hashable key that identifies an item of a set-type list; raise for lists
+    and maps.
+    """
     if isinstance(item, list | dict):
         raise EvaluationError("listSet operations are only supported on lists of scalar values")
     return (type(item) is bool, item)

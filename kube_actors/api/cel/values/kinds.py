@@ -50,8 +50,9 @@ class AssociativeList(list[Any]):
 
 
 class Made(dict[str, Any]):
-    """An object of type ``cel_type`` that an expression constructed: ``Object.spec{replicas:
-    3}``.
+    """An object that a CEL expression constructed, such as ``Object.spec{replicas: 3}``.
+
+    ``cel_type`` is the name of its type.
     """
 
     __slots__ = ("cel_type",)

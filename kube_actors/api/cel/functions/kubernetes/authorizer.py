@@ -35,7 +35,7 @@ class Decision:
 
 @frozen
 class PathCheck:
-    """An access check for a non-resource path, as the authorizer's ``account`` or the requester."""
+    """The CEL value of ``authorizer.path(...)``: a pending access check for a non-resource URL."""
 
     cel_type: ClassVar = "kubernetes.authorization.PathCheck"
     authorizer: "Authorizer"
@@ -62,9 +62,10 @@ Decide = Callable[[PathCheck | ResourceCheck, str], Decision]
 
 @frozen
 class Authorizer:
-    """The value of ``authorizer``, which calls ``decide`` with a check and its verb.
+    """The value of the CEL variable ``authorizer``, through which expressions check permissions.
 
-    ``account`` is a service account (namespace, name) to check instead of the request's user.
+    ``decide`` is the caller's function that authorizes a verb on a resource or path. ``account`` is
+    a service account (namespace, name) to check instead of the request's user.
     """
 
     cel_type: ClassVar = "kubernetes.authorization.Authorizer"

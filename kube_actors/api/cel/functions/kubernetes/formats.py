@@ -27,7 +27,10 @@ _UUID = re.compile(r"[0-9a-f]{8}-?(?:[0-9a-f]{4}-?){3}[0-9a-f]{12}", re.IGNORECA
 
 @frozen
 class NamedFormat:
-    """A format; ``pattern_chars`` is the length of a pattern that costs as much as the check."""
+    """A string format of CEL's ``format`` library, such as ``dns1123Label``, with its validator.
+
+    A validation is charged like matching a regular expression of ``pattern_chars`` characters.
+    """
 
     cel_type: ClassVar = "kubernetes.NamedFormat"
     name: str
