@@ -1,4 +1,4 @@
-"""``kube-actors chaos``: break a part of a running ``up`` on purpose, or what its API answers."""
+"""``kube-actors chaos``: inject faults into a running cluster's components or API responses."""
 
 import json
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""The default directory of ``up``'s kubeconfig, and the options that select a cluster."""
+"""The ``--kubeconfig`` and ``--context`` options, and the kubeconfig's default directory."""
 
 from functools import wraps
 from pathlib import Path
@@ -14,7 +14,10 @@ DEFAULT_DIRECTORY: Final = Path(".kube-actors")
 
 
 class Kubeconfig:
-    """The values of ``--kubeconfig`` and ``--context``, and what was last loaded from them."""
+    """The cluster that a command talks to, as chosen by ``--kubeconfig`` and ``--context``.
+
+    It also caches the configuration and credentials once they are loaded.
+    """
 
     def __init__(self, path: str | Path | None = None, context: str = "") -> None:
         self.path, self.context = path, context

@@ -19,9 +19,10 @@ NOTICE_S = 5.0
 
 
 def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: str) -> None:
-    """Run until it ends, SIGINT or SIGTERM; failures become ClickExceptions of one line.
+    """Run an async function in a new event loop until it returns or SIGINT or SIGTERM arrives.
 
-    ``hint`` is what to do about an address that cannot be used.
+    Failures become one-line ClickExceptions. ``hint`` is advice that is appended to the message of
+    an OSError, such as for an address in use.
     """
 
     async def main() -> None:
@@ -52,7 +53,10 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
 async def wait_with_notices(
     ready: Callable[[], Awaitable[None]], missing: Callable[[], str]
 ) -> None:
-    """Wait for ``ready``; if it is slow, print what is missing, and again when that changes."""
+    """Await ``ready()``, and tell the user on stderr what a slow startup is waiting for.
+
+    The text comes from ``missing()``, and is printed again only when it changes.
+    """
     async with anyio.create_task_group() as tasks:
 
         async def notice() -> None:

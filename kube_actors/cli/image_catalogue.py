@@ -28,7 +28,10 @@ _ENTRIES = StrictConverter(camel=True)
 
 
 def read_images(path: Path | None) -> dict[str, Image]:
-    """Read an image catalogue; relative ``directories`` begin at the file. Raises UsageError."""
+    """Read the ``--images`` file, which maps image names to the local programs that they run.
+
+    Relative host directories are resolved against the file's directory. Raises UsageError.
+    """
     if path is None:
         return {}
     try:

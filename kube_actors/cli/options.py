@@ -43,7 +43,10 @@ def scheduler_of(options: Mapping[str, Any]) -> SchedulerConfiguration:
 
 
 def audit_of(options: Mapping[str, Any]) -> AuditConfig | None:
-    """Begin the audit log that was asked for, None if none was. Raises click's exceptions."""
+    """Open the audit log that the ``--audit-*`` options describe, and return its configuration.
+
+    Returns None if auditing was not requested. Raises UsageError or ClickException.
+    """
     policy, log = options["audit_policy_file"], options["audit_log_path"]
     if policy is None and log is None:
         return None

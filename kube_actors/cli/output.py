@@ -1,7 +1,7 @@
-"""All output of the command line. Every line passes through ``printable`` on its way out.
+"""Prints all output of the command line, with control characters escaped.
 
-Names, messages and file contents are chosen by others. They must neither send escape sequences to
-the terminal nor forge a line, so a line break is made by the caller and never by the text.
+Names, messages and file contents are untrusted. They must neither send escape sequences to the
+terminal nor forge a line, so only the caller can start a new line, never the text itself.
 """
 
 import json
@@ -17,7 +17,10 @@ def echo(*lines: str, err: bool = False) -> None:
 
 
 def echo_report(report: object, *, err: bool = False) -> None:
-    """Print a text of several lines. Its producer must have passed each field to ``printable``."""
+    """Print a multi-line report, keeping its line breaks.
+
+    The caller must already have escaped any untrusted text in it with ``printable``.
+    """
     if text := str(report):
         echo(*text.removesuffix("\n").split("\n"), err=err)
 
@@ -28,7 +31,10 @@ def echo_json(value: Any, *, indent: int | None = 2) -> None:
 
 
 def show_progress(text: str, *, err: bool = False) -> None:
-    """Replace the current line of a terminal; an empty text erases it. Elsewhere, do nothing."""
+    """Overwrite the terminal's current line with a progress message; "" erases it.
+
+    Nothing is printed if the output is not a terminal.
+    """
     if is_terminal(err=err):
         _write(f"\r\x1b[K{_escaped(text)}", err)
 

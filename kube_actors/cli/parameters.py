@@ -23,7 +23,10 @@ class InputPath(click.Path):
 
 
 class Limit(click.FloatRange):
-    """A positive number. NaN passes every range check, and a limit of NaN is never reached."""
+    """A click parameter type for a positive number that is used as a limit.
+
+    It rejects NaN, which would pass the range check and never be reached.
+    """
 
     def __init__(self, *, zero_okay: bool = False) -> None:
         super().__init__(min=0, min_open=not zero_okay)

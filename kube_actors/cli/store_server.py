@@ -18,7 +18,7 @@ from kube_actors.serialization import make_private_directory
 
 
 def run_store_server(*, backend: str, **options: Any) -> None:
-    """Run until SIGINT or SIGTERM; every failure is one line and an exit code."""
+    """Serve the store until SIGINT or SIGTERM. A failure becomes a one-line command error."""
     load_etcd()
     begin_log(options)
     quota_bytes = quota_of(options["store_quota"])

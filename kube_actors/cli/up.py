@@ -28,7 +28,7 @@ from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timi
 
 
 def run_up(*, backend: str, **options: Any) -> None:
-    """Run until SIGINT or SIGTERM; every way out is one line and an exit code."""
+    """Run a cluster until SIGINT or SIGTERM. A failure becomes a one-line command error."""
     begin_log(options)
     try:
         with short_collections():

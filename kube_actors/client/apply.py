@@ -36,7 +36,10 @@ def objects_of(manifest: Object | Sequence[Object] | str | Path) -> list[Object]
 
 
 def read_manifest(manifest: Any) -> list[ManifestObject]:
-    """Like ``objects_of``, but keep each object's file and line. ``apply`` accepts the result."""
+    """Parse a manifest into its objects, each with the file and line that it came from.
+
+    The manifest may be objects, YAML or JSON text, or paths. The result can be passed to ``apply``.
+    """
     parts = list(_parts(manifest))
     objects = [each for part in parts for each in _read(part)]
     if not objects and any(isinstance(part, str | Path) for part in parts):

@@ -27,10 +27,10 @@ _FORMS = (
 
 @frozen
 class Condition:
-    """A parsed condition.
+    """A parsed ``kubectl wait --for`` condition: its text, and a function that evaluates it.
 
-    ``holds`` gets None when the object is not there. It raises ValueError when a JSONPath does not
-    fit the object, so that waiting longer would not help.
+    That function, ``holds``, takes the object, or None if it does not exist. It raises ValueError
+    if a JSONPath does not fit the object, so that waiting longer would not help.
     """
 
     text: str

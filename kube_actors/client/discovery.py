@@ -13,7 +13,7 @@ Get = Callable[..., Awaitable[dict[str, Any]]]
 
 
 def kinds_of(listed: dict[str, Any], known: Kinds) -> Iterator[Kind]:
-    """Read an ``APIGroupDiscoveryList``: the kinds that are not ``known``."""
+    """Yield the kinds in an ``APIGroupDiscoveryList``, skipping those already in ``known``."""
     for group in listed.get("items") or ():
         name = group["metadata"].get("name", "")
         for each in group.get("versions") or ():

@@ -45,7 +45,10 @@ class ApiResponse:
 
 @message("api.response_head")
 class ResponseHead:
-    """The first item of a stream through a proxy; the body follows as ``LogChunk``."""
+    """The status and headers of an HTTP response that the API server proxies.
+
+    It is the first message of the stream; the body follows in ``LogChunk`` messages.
+    """
 
     status: int
     headers: tuple[tuple[str, str], ...]
@@ -53,7 +56,10 @@ class ResponseHead:
 
 @message("api.watch_event")
 class WatchEvent:
-    """``type`` is ADDED, MODIFIED, DELETED, BOOKMARK or ERROR (then ``object`` is a Status)."""
+    """One event of a Kubernetes watch, with the object as JSON.
+
+    ``type`` is ADDED, MODIFIED, DELETED, BOOKMARK or ERROR. For ERROR the object is a Status.
+    """
 
     type: str
     object: Blob
@@ -62,7 +68,7 @@ class WatchEvent:
 
 @message("api.watch_batch")
 class WatchBatch:
-    """Items of a watch opened with ``actor.stream(apiserver, ApiRequest(… watch=1))``."""
+    """Several watch events that an API server sends to a client in one message."""
 
     events: tuple[WatchEvent, ...]
 
@@ -77,10 +83,11 @@ class ApiRefused(ActorError):
 
 @message("kubelet.read_log")
 class ReadLog:
-    """Opened with ``actor.stream("kubelet/<node>", …)``; yields ``LogChunk`` until the end.
+    """A request to a kubelet to stream a container's log, like ``kubectl logs``.
 
-    ``container`` "" means the only one. ``tail_lines`` and ``limit_bytes`` -1 mean no limit;
-    ``since_s`` is an age in seconds, -1 for all.
+    The replies are ``LogChunk`` messages. ``container`` may be "" if the pod has only one.
+    ``since_s`` is the maximum age in seconds. For it, ``tail_lines`` and ``limit_bytes``, -1 means
+    no limit.
     """
 
     namespace: str

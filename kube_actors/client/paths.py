@@ -4,7 +4,7 @@ from kube_actors.api import Kind
 
 
 def group_path(group: str, version: str) -> str:
-    """``/api/v1`` or ``/apis/apps/v1``."""
+    """Return the URL prefix of an API group version, such as ``/api/v1`` or ``/apis/apps/v1``."""
     return f"/apis/{group}/{version}" if group else f"/api/{version}"
 
 

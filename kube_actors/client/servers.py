@@ -39,7 +39,10 @@ class ServerSelector:
         return self.order(now_s)[0]
 
     def avoid(self, address: Address, now_s: float, doubt_s: float = 0.0) -> None:
-        """Prefer another server, and skip this one for ``doubt_s`` (0 if it did respond)."""
+        """Stop preferring an API server, and skip it entirely for ``doubt_s`` seconds.
+
+        Pass 0 for a server that did respond, so that it remains a fallback.
+        """
         if doubt_s > 0:
             self._doubt_until_s[address] = now_s + doubt_s
         if self.addresses[self._first] == address:

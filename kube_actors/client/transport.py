@@ -46,11 +46,11 @@ def status_of(response: ApiResponse) -> StatusError:
 
 
 class FailoverTransport:
-    """One actor's transport to the API servers.
+    """Sends an actor's API requests as one user, failing over between the API servers.
 
     ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``retry_s`` is
     how long to retry when no server accepts the request. Requests are counted in ``metrics``, which
-    must include ``MEANINGS``.
+    must have this module's HELP texts (``MEANINGS``).
     """
 
     hurried = OldAttribute()
@@ -91,7 +91,11 @@ class FailoverTransport:
         return self._servers.preferred(self.actor.clock.monotonic())
 
     def avoid(self, apiserver: Address, error: Exception | None = None) -> None:
-        """Prefer another server; ``error`` is how this one failed, None if it works."""
+        """Make later requests prefer a different API server.
+
+        If ``error`` shows that this one timed out or is unreachable, it is also skipped for a
+        while.
+        """
         doubt_s = 0.0
         if isinstance(error, DeadlineExceeded):
             doubt_s = SILENT_S
@@ -136,10 +140,11 @@ class FailoverTransport:
         )
 
     async def request(self, request: ApiRequest) -> ApiResponse:
-        """Send a request. A 503 or an overload 429 is returned only if no server does better.
+        """Send an API request and return the response, trying other servers if necessary.
 
-        Raises ``ActorError`` if no server is reachable within ``retry_s``, or if a write's
-        outcome is unknown.
+        A 503, or a 429 caused by overload, is retried and returned only as a last resort. Raises
+        ``ActorError`` if no server is reachable within ``retry_s``, or if a write's outcome is
+        unknown.
         """
         request = self.signed(request)
         clock = self.actor.clock

@@ -42,7 +42,10 @@ def query_of(**options: str | int | bool | None) -> Query:
 
 
 class Verbs:
-    """The API verbs for one user over one transport. Discovery extends ``kinds``."""
+    """The basic Kubernetes API client: get, list, watch, create, update, patch and delete.
+
+    ``kinds`` holds the resource types that it knows; API discovery adds custom ones on demand.
+    """
 
     door = WritableOldAttribute()
 
@@ -356,7 +359,9 @@ class Verbs:
         grace_period_s: int | None = None,
         propagation: str | None = None,
     ) -> Object:
-        """Delete all that match both selectors, in one namespace."""
+        """Delete all objects of a kind in one namespace that match the label and field
+        selectors.
+        """
         found = await self.kind(kind)
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)

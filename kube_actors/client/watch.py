@@ -19,10 +19,11 @@ INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 
 class Watch:
-    """``async with Watch(…) as events: async for event in events: …``.
+    """A Kubernetes watch on one API server.
 
-    Entry and iteration raise ``StatusError`` when the server refuses the watch or sends an ERROR
-    event, and ``ActorError`` when the server is gone.
+    Use it as ``async with Watch(…) as events: async for event in events: …``. Entry and iteration
+    raise ``StatusError`` when the server refuses the watch or sends an ERROR event, and
+    ``ActorError`` when the server is gone.
     """
 
     @accepts_old_keywords

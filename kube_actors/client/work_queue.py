@@ -81,7 +81,10 @@ class WorkQueue:
         )
 
     def tell(self, metrics: Metrics, name: str) -> None:
-        """Export the queue's metrics to ``metrics``, which must include ``MEANINGS``."""
+        """Export the queue's ``workqueue_*`` Prometheus metrics, labelled with ``name``.
+
+        The registry ``metrics`` must have this module's HELP texts (``MEANINGS``).
+        """
         labels = (("name", name),)
         metrics.gauge("workqueue_depth", len(self._queue), labels)
         now_s = self._clock.monotonic()
@@ -143,7 +146,7 @@ class WorkQueue:
         return self._failures.get(key, 0)
 
     async def get(self) -> Any:
-        """Take the next key; ``done`` must follow."""
+        """Wait for the next key and return it. Call ``done`` when it has been processed."""
         while not self._queue:
             waiter = anyio.Event()
             self._waiters.append(waiter)

@@ -87,7 +87,11 @@ def resolve(
 
 
 def content(section: Section, name: str) -> bytes:
-    """Return the field ``NAME-data`` or the file ``NAME``; else b"". Raises BadKubeconfig."""
+    """Return a certificate or key that a kubeconfig holds either inline or as a file path.
+
+    For ``name`` "client-key", that is ``client-key-data`` or the file ``client-key``. Returns b""
+    if neither is set. Raises BadKubeconfig.
+    """
     data, path = section.text(f"{name}-data"), section.path(name)
     if data and path:
         raise section.error(f"{name}-data and {name} are both specified: remove one", name)

@@ -1,4 +1,4 @@
-"""The TLS context and the request headers of a ``ClientConfig``, renewed as client-go does."""
+"""Turns a kubeconfig user into a TLS context and auth headers, renewed as client-go does."""
 
 import ssl
 import tempfile
@@ -34,7 +34,7 @@ class Credentials:
         return self._config.plugin if now_s >= self._issued.expires_s else None
 
     def accept(self, plugin: ExecPlugin, exit_code: int, output: bytes) -> None:
-        """Take the result of a plugin's run. Raises BadKubeconfig."""
+        """Adopt the token or certificate that an exec plugin printed. Raises BadKubeconfig."""
         issued = plugin.parse(exit_code, output)
         if issued.key_pair and not self._present(issued.key_pair):
             raise plugin.error(f"printed what is {_BAD_PAIR}")
@@ -61,7 +61,10 @@ class Credentials:
         return [*([("authorization", value)] if value else ()), *self._config.impersonation]
 
     def rejected(self, headers: list[tuple[str, str]]) -> None:
-        """Renew what can be renewed, unless that has happened since ``headers`` were sent."""
+        """Handle a 401: reload the client certificate, and have the exec plugin run again.
+
+        ``headers`` are those of the failed request. Nothing happens if they are already outdated.
+        """
         with suppress(BadKubeconfig):
             if headers == self.headers():
                 self._issued = ExecCredential()

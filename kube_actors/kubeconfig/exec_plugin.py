@@ -19,7 +19,10 @@ _MODES = ("Never", "IfAvailable", "Always")
 
 @frozen
 class ExecCredential:
-    """A token, a key with its certificate (PEM), or both, good until a Unix time."""
+    """The credential that an exec plugin returned, valid until the Unix time ``expires_s``.
+
+    It is a bearer token, a client key with its certificate in PEM format, or both.
+    """
 
     token: str = field(default="", repr=False)
     key_pair: bytes = field(default=b"", repr=False)
@@ -28,7 +31,10 @@ class ExecCredential:
 
 @frozen
 class ExecPlugin:
-    """Run ``argv`` with ``env`` added; standard input is the terminal's only if ``interactive``."""
+    """A kubeconfig's exec credential plugin, as a command line and extra environment variables.
+
+    It may read from the terminal only if ``interactive`` is true.
+    """
 
     argv: tuple[str, ...] = field(repr=False)
     env: Mapping[str, str] = field(repr=False)

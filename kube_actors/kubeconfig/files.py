@@ -49,7 +49,7 @@ _TYPES = {str: "a string (quote it)", bool: "true or false", list: "a list", dic
 
 
 class BadKubeconfig(ValueError):
-    """The kubeconfig leads to no cluster; the message names the file and, if known, the line."""
+    """The kubeconfig is invalid or unusable; the message names the file and, if known, the line."""
 
 
 class MissingKubeconfig(BadKubeconfig):
@@ -87,7 +87,10 @@ class Section:
 
 @define
 class Merged:
-    """The entries of several files by name; ``current`` is the file that sets current-context."""
+    """The clusters, users and contexts of several kubeconfig files, merged by name.
+
+    ``current`` is the first file that sets current-context.
+    """
 
     sources: list[str] = field(factory=list)
     current: Section | None = None

@@ -30,7 +30,7 @@ def proxy_from_environment(server: SplitResult, environ: Mapping[str, str]) -> s
 
 
 def without_password(url: str) -> str:
-    """Return a proxy's URL as it may be shown."""
+    """Return a proxy's URL without its user name and password, for use in messages."""
     parts = urlsplit(url)
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
 

@@ -21,7 +21,10 @@ FILE_VALUES_MAX = 2_000_000
 
 
 class Document:
-    """One document of a file: ``value`` is JSON data that begins at ``line`` of ``source``."""
+    """One parsed YAML or JSON document that remembers its position, for error messages.
+
+    ``value`` is its data, ``source`` the name of its file, and ``line`` its first line.
+    """
 
     def __init__(
         self, value: Any, source: str, line: int, text: str, lines_before: int = 0
@@ -40,9 +43,10 @@ class Document:
         return InputError(self.source, problem, self.line_of(*keys))
 
     def convert(self, converter: Callable[[Any], T]) -> T:
-        """Return ``converter(value)``, and give its ValueError the file and a line.
+        """Pass the document's data to ``converter`` and return the result.
 
-        The line is that of the path with which the message begins, as in ``rules[2].level: …``.
+        A ValueError is re-raised as an InputError with the file and line. The line is found from
+        the field path that starts the error's message, as in ``rules[2].level: …``.
         """
         try:
             return converter(self.value)
@@ -181,10 +185,10 @@ def parse_document(
 
 
 def read_documents(path: Path, *, allow_duplicates: bool = False) -> list[Document]:
-    """Read a file as ``parse_documents`` does. Raises InputError."""
+    """Read a YAML or JSON file and return all its non-empty documents. Raises InputError."""
     return parse_documents(read_text(path), path, allow_duplicates=allow_duplicates)
 
 
 def read_document(path: Path, *, allow_duplicates: bool = False) -> Document:
-    """Read a file as ``parse_document`` does. Raises InputError."""
+    """Read a YAML or JSON file that holds at most one document. Raises InputError."""
     return parse_document(read_text(path), path, allow_duplicates=allow_duplicates)

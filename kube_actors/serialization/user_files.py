@@ -132,10 +132,11 @@ def has_suffix(name: str | Path, suffixes: Collection[str]) -> bool:
 
 
 def list_files(path: Path, suffixes: Collection[str]) -> list[Path]:
-    """List a directory's files with one of the suffixes, sorted; return any other path alone.
+    """Return the sorted files in a directory that have one of the given suffixes.
 
-    Subdirectories and hidden files (editors' locks, macOS's ``._*``) are skipped. Raises InputError
-    for a directory that cannot be read or has no such file.
+    If ``path`` is not a directory, the result is just that path. Subdirectories and hidden files
+    (editors' locks, macOS's ``._*``) are skipped. Raises InputError for a directory that cannot be
+    read or has no such file.
     """
     if not os.path.isdir(path):
         return [path]

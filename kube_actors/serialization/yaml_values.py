@@ -45,7 +45,10 @@ class TooManyValues(InputError):
 
 
 class YamlDocument(NamedTuple):
-    """One document: its value, its first line, and the line of each repeated key by its path."""
+    """One parsed YAML document, with the number of its first line.
+
+    ``duplicates`` maps the path of each repeated key to its line.
+    """
 
     value: Any
     line: int

@@ -45,7 +45,10 @@ class Steps:
     async def step(
         self, title: str, run: Callable[[], Awaitable[str]], *, timeout_s: float = 180.0
     ) -> None:
-        """Run one step; its result is what was observed. Raises NotObserved."""
+        """Run one step of the demo, and print its title, its result and its duration.
+
+        ``run`` performs the step and returns the text to print. Raises NotObserved on a timeout.
+        """
         self.begin(title)
         began = time.perf_counter()
         observed = None

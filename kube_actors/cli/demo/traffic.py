@@ -53,7 +53,10 @@ class Tally:
 
 
 async def load(host: str, port: int, tally: Tally, *, clients: int = 4) -> None:
-    """Keep ``clients`` requests under way until cancelled."""
+    """Send HTTP requests in a loop until cancelled, and count the results in ``tally``.
+
+    ``clients`` is the number of concurrent requests.
+    """
 
     async def one() -> None:
         while True:

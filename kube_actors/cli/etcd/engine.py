@@ -15,7 +15,10 @@ _PREFIX = "etcd="
 
 
 def store_engine(options: dict[str, Any]) -> "Engine":
-    """Make the engine that ``--store`` and its companions name; raises ClickException."""
+    """Return a factory of clients for the external etcd that the ``--store*`` options describe.
+
+    Raises ClickException.
+    """
     text: str = options["store"]
     if not text.startswith(_PREFIX):
         raise click.UsageError(f"--store takes etcd=http://HOST:PORT[,…], not {text!r}")

@@ -1,4 +1,4 @@
-"""The etcd endpoints of ``up`` and ``master`` (``--etcd-listen``)."""
+"""The ``--etcd-listen`` option, with which a cluster serves its store over the etcd API."""
 
 import os
 import shlex
@@ -29,7 +29,10 @@ if TYPE_CHECKING:
 
 
 def listen_of(options: Mapping[str, Any]) -> EtcdListen | None:
-    """Read ``--etcd-listen`` and its companions. Raises ClickException."""
+    """Parse the ``--etcd-*`` options into the address at which to serve the etcd API.
+
+    Returns None if ``--etcd-listen`` is not given. Raises ClickException.
+    """
     if not options["etcd_listen"]:
         return None
     try:
@@ -72,7 +75,10 @@ async def serve_cluster(
 
 
 def usage_lines(urls: Sequence[str], certificates: Path | None) -> list[str]:
-    """Return commands that reach the endpoints, and that issue another client certificate."""
+    """Return example shell commands to show the user once the etcd endpoints are up.
+
+    One runs ``etcdctl`` against them. With TLS, another issues a further client certificate.
+    """
     words = ["etcdctl", f"--endpoints={','.join(urls)}"]
     if certificates is None:
         return [shlex.join([*words, "endpoint", "status"])]
@@ -87,7 +93,10 @@ def usage_lines(urls: Sequence[str], certificates: Path | None) -> list[str]:
 
 
 async def serve_master(tasks: TaskGroup, master: "MasterProcess", listen: EtcdListen) -> None:
-    """Serve a master's member as an etcd; raises ClickException when that cannot be."""
+    """Start serving the etcd API for this master's store member, in the task group ``tasks``.
+
+    Raises ClickException if the address or the certificates cannot be used.
+    """
     pki, name = master.options.pki, master.options.name
     tls = None
     if listen.secure:

@@ -1,4 +1,4 @@
-"""``kube-actors trace``: show the HTTP requests to a running ``up``, and their responses."""
+"""``kube-actors trace``: show the API requests that a running cluster gets, and its responses."""
 
 import json
 from fnmatch import fnmatchcase

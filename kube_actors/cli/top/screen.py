@@ -50,7 +50,7 @@ class Top(App[None]):
         self._head, self._details = Static(markup=False), Static(markup=False)
 
     def compose(self) -> ComposeResult:
-        """Lay it out from top to bottom."""
+        """Yield the widgets from top to bottom: headline, table, details and key bindings."""
         yield from (self._head, self._table, VerticalScroll(self._details), Footer())
 
     def on_mount(self) -> None:
@@ -63,7 +63,7 @@ class Top(App[None]):
         self._asked.set()
 
     async def action_chaos(self, verb: str) -> None:
-        """Break the chosen master or node, or heal all."""
+        """Kill or partition the selected master or node, or heal all faults."""
         target = self._chosen.replace("/registry/core/nodes/-", "node")
         try:
             await self._ask("chaos", verb=verb, targets=[] if verb == "heal" else [target])
@@ -71,7 +71,10 @@ class Top(App[None]):
             self.notify(printable(error.message), severity="error", markup=False)
 
     def action_travel(self, revisions: int) -> None:
-        """Show objects as they were; 0 returns to the present."""
+        """Move the view through the store's history by a number of revisions.
+
+        A negative number goes back in time, and 0 returns to the present.
+        """
         self._past = revisions and max((self._past or self._revision) + revisions, 1)
 
     @property

@@ -78,7 +78,7 @@ class LeaderElector:
 
     @property
     def leading(self) -> bool:
-        """True while ``lead`` is running; it turns False before the Lease is released."""
+        """True while this candidate is the leader; it turns False before the Lease is released."""
         return self._leading
 
     @property

@@ -150,7 +150,10 @@ class Informer(Generic[T]):
         return self._view.get((namespace, name))
 
     def stored(self, namespace: str, name: str) -> Object | None:
-        """Decode and return a cached object, or None. Requires ``keep_stored``."""
+        """Return a whole object, decoded from its cached JSON, or None if it is not cached.
+
+        The informer must have been created with ``keep_stored=True``.
+        """
         assert self._keep_stored
         record = self._stored.get((namespace, name))
         return None if record is None else record.object()
@@ -164,7 +167,7 @@ class Informer(Generic[T]):
         return self._view.indexed(index, value)
 
     def count(self, index: str, value: str) -> int:
-        """Return the length of ``indexed(index, value)`` in constant time."""
+        """Return how many cached objects have ``value`` in the named index, in constant time."""
         return self._view.count(index, value)
 
     def __len__(self) -> int:

@@ -30,7 +30,10 @@ class Record:
 
 
 def record_of(obj: dict[str, Any], blob: Blob) -> Record:
-    """Build a ``Record``; names and labels are interned within the process."""
+    """Build an informer's cache entry from a decoded object and its raw JSON, ``blob``.
+
+    Names and labels are interned, so that caches in one process share them.
+    """
     meta = obj["metadata"]
     return Record(
         sys.intern(meta.get("namespace", "")),

@@ -1,4 +1,7 @@
-"""A kubeconfig's credentials for an async client: all requests share one run of a plugin."""
+"""Supplies a kubeconfig's credentials to the async HTTP client.
+
+If they come from an exec plugin, concurrent requests share one run of it.
+"""
 
 import os
 import subprocess
@@ -11,7 +14,10 @@ from kube_actors.kubeconfig import ClientConfig, Credentials, load_config
 
 
 class Access:
-    """The server of one context, and its user's credentials. Raises BadKubeconfig."""
+    """The API server URL and user credentials of one kubeconfig context.
+
+    The constructor raises BadKubeconfig if the credentials cannot be loaded.
+    """
 
     def __init__(self, config: ClientConfig) -> None:
         self.config, self.server = config, config.server
@@ -40,5 +46,5 @@ class Access:
 
 
 def find_access(path: str | Path | None = None, context: str = "") -> Access:
-    """Load a kubeconfig as ``load_config`` does, and its credentials. Raises BadKubeconfig."""
+    """Load a kubeconfig and return a context's server and credentials. Raises BadKubeconfig."""
     return Access(load_config(path, context))

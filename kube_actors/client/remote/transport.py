@@ -40,7 +40,10 @@ def refusal(error: StatusError) -> ApiRefused:
 
 
 class Transport:
-    """A pool of connections to one server; close ``http`` when done. Raises BadKubeconfig."""
+    """Sends API requests to one remote API server over a pool of HTTP connections.
+
+    Close its httpx client, ``http``, when done. The constructor raises BadKubeconfig.
+    """
 
     def __init__(self, access: Access) -> None:
         self._access = access
@@ -182,7 +185,7 @@ async def _close(response: httpx.Response) -> None:
 
 @asynccontextmanager
 async def closing(pieces: AsyncIterator[bytes]) -> AsyncIterator[AsyncIterator[bytes]]:
-    """End one of httpx's body iterators when the block is left."""
+    """Yield an httpx response body iterator, and close it fully when the block is left."""
     try:
         yield pieces
     finally:

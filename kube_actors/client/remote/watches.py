@@ -23,7 +23,10 @@ _BATCH_EVENTS = 100
 
 
 async def relay_watch(transport: Transport, delivery: Delivery) -> None:
-    """Pass a watch's events to the caller until it ends. Raises as ``Transport.open``."""
+    """Run a watch on the remote API server, and stream its events to the requesting actor.
+
+    ``delivery`` is that actor's request. Raises the same errors as ``Transport.open``.
+    """
     request: ApiRequest = delivery.message
     wants_objects = request.accept in (STORED, "application/json")
     if wants_objects and ("sendInitialEvents", "true") in request.query:

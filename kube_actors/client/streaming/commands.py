@@ -35,7 +35,10 @@ async def run_to_completion(
 
 
 async def copy_in(begin: Begin, source: Path, target: str) -> None:
-    """See ``PodStreaming.copy_to``."""
+    """Copy a local file or directory into a container through ``tar``, like ``kubectl cp``.
+
+    ``begin`` is a function that starts a command in the container. See ``PodStreaming.copy_to``.
+    """
     directory, name = _split(target + source.name if target.endswith("/") else target)
     with closing(packed(source, name)) as pieces:
         first = await run_shielded(lambda: run_sync(next, pieces, b""))
@@ -50,7 +53,10 @@ async def copy_in(begin: Begin, source: Path, target: str) -> None:
 
 
 async def copy_out(begin: Begin, source: str, target: Path) -> None:
-    """See ``PodStreaming.copy_from``."""
+    """Copy a file or directory out of a container through ``tar``, like ``kubectl cp``.
+
+    ``begin`` is a function that starts a command in the container. See ``PodStreaming.copy_from``.
+    """
     directory, name = _split(source)
     beside = target if await anyio.Path(target).is_dir() else target.parent
     gathered = bytearray()

@@ -48,7 +48,11 @@ class ProxyResponse:
 async def proxied(
     transport: FailoverTransport, request: ApiRequest
 ) -> AsyncIterator[ProxyResponse]:
-    """Send the request once. Raises like ``opened``, and a 503 if the body is truncated."""
+    """Send an HTTP request through the API server's proxy, without retries; yield the response.
+
+    Raises StatusError if the request is rejected or, with code 503, if the body is truncated.
+    Raises ActorError if no API server responds.
+    """
     async with open_api_stream(transport, request) as items:
         head = await anext(items)
         async with aclosing(bytes(each.data) async for each in items) as pieces:

@@ -15,13 +15,13 @@ from kube_actors.client.messages import ApiRefused, KubeletRefused
 
 @message("kubelet.open_session")
 class OpenSession:
-    """Open an exec, attach or port-forward session with ``actor.stream("kubelet/<node>", …)``.
+    """A request to a kubelet to open an exec, attach or port-forward session, as a stream.
 
-    The stream yields ``SessionOpened``, any number of ``SessionOutput``, then ``SessionEnded``.
-    With ``command`` it is an exec, which is ended when the stream is closed; without, an attach.
-    With ``only_look`` nothing starts, and the stream ends once the container is known to be
-    running. Without ``container`` it is a TCP connection to the pod's ``port``. ``uid``, if given,
-    distinguishes the pod from others of the same name.
+    The stream yields ``SessionOpened``, any number of ``SessionOutput``, then ``SessionEnded``. If
+    ``command`` is given it is an exec, which ends when the stream is closed; otherwise an attach.
+    If ``container`` is empty it is a TCP connection to the pod's ``port``. If ``only_look`` is
+    true, the kubelet only checks that the container is running. ``uid``, if given, distinguishes
+    the pod from others of the same name.
     """
 
     namespace: str
@@ -54,7 +54,10 @@ class SessionOutput:
 
 @message("kubelet.session_ended")
 class SessionEnded:
-    """The command's exit code; ``problem`` explains why it did not start or its output was lost."""
+    """The last message of an exec or attach session, with the command's exit code.
+
+    ``problem`` is set if the command did not start or its output was lost, and says why.
+    """
 
     exit_code: int
     problem: str = ""
@@ -62,7 +65,7 @@ class SessionEnded:
 
 @message("kubelet.session_input")
 class SessionInput:
-    """A chunk of input, sent with ``send_to_session``; ``last`` closes the input after ``data``."""
+    """A chunk of stdin or socket data for a session in a pod; ``last`` signals end of input."""
 
     session: int
     data: Blob
@@ -71,7 +74,7 @@ class SessionInput:
 
 @message("kubelet.session_size")
 class SessionSize:
-    """A terminal resize, sent with ``send_to_session``."""
+    """A message that resizes the terminal of an exec or attach session."""
 
     session: int
     columns: int
@@ -83,10 +86,10 @@ async def send_to_session(
     said: SessionInput | SessionSize,
     output: StreamReader,
 ) -> bool:
-    """Send input or a resize and wait until it is consumed; return False if the session is over.
+    """Send input or a terminal resize to a session in a pod, and wait until it is consumed.
 
-    If delivery is uncertain, ``output`` is broken off, so that no program continues after lost
-    input.
+    Returns False if the session is over. If delivery is uncertain, the session's ``output`` stream
+    is aborted, so that no program continues after lost input.
     """
     try:
         async with open_stream(said) as items:

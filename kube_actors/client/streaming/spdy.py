@@ -63,7 +63,10 @@ class Accepted:
 
 @frozen
 class Data:
-    """The part of a data frame that has arrived; ``last`` closes the peer's side."""
+    """Payload received on a SPDY stream, which may be only part of a data frame.
+
+    ``last`` is True if the peer has closed its side of the stream.
+    """
 
     stream: int
     data: bytes = field(repr=False)

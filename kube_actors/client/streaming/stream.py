@@ -78,7 +78,7 @@ class PodStream(ByteStream):
         await self._say(SessionSize(self._number, columns, rows))
 
     async def aclose(self) -> None:
-        """End the input; all else ends with the block that opened it."""
+        """Close only the input. The session ends with the ``async with`` block that opened it."""
         await self.send_eof()
 
     async def _say(self, said: SessionInput | SessionSize) -> bool:
