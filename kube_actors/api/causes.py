@@ -150,9 +150,7 @@ class Cause:
 
     @classmethod
     def too_many(cls, path: str, actual: int, most: int) -> "Cause":
-        """Make the error for a list with too many items; ``actual`` is its length, ``most`` the
-        limit.
-        """
+        """Make the error for a list whose length, ``actual``, exceeds the limit ``most``."""
         detail = f"must have at most {_plural(most, 'item')}"
         return cls._made("FieldValueTooMany", path, f"Too many: {actual}", detail)
 

@@ -53,8 +53,9 @@ def nonzero(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
 
 
 def replaced(tree: Tree, key: str, value: Any) -> Tree:
-    """Return a copy of a JSON object with one field set, or the original if it holds that very
-    value.
+    """Return a copy of a JSON object with one field set.
+
+    The original is returned if the field already holds that same Python object.
     """
     if key in tree and tree[key] is value:
         return tree
@@ -69,17 +70,13 @@ def dropped(tree: Tree, *keys: str) -> Tree:
 
 
 def edited(tree: Tree, key: str, edit: Edit) -> Tree:
-    """Return a JSON object with the function ``edit`` applied to the object under
-    ``key``, if any.
-    """
+    """Apply the function ``edit`` to the object under ``key``, if any; return the new tree."""
     child = tree.get(key)
     return replaced(tree, key, edit(child)) if isinstance(child, dict) else tree
 
 
 def edited_each(tree: Tree, key: str, edit: Edit) -> Tree:
-    """Return a JSON object with the function ``edit`` applied to each object in the list at
-    ``key``.
-    """
+    """Apply the function ``edit`` to each object in the list at ``key``; return the new tree."""
     children = tree.get(key)
     if not isinstance(children, list) or not children:
         return tree

@@ -265,9 +265,7 @@ def expired(message: str, token: str = "") -> StatusError:
 
 
 def too_old(requested: int, oldest: int) -> StatusError:
-    """Make the 410 for a compacted resourceVersion; ``oldest`` is the oldest one still
-    available.
-    """
+    """Make the 410 for a compacted resourceVersion; ``oldest`` is the oldest one still kept."""
     return expired(f"too old resource version: {requested} ({oldest})")
 
 

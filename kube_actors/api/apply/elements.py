@@ -46,8 +46,7 @@ def steps_of(shape: Shape, elements: list[Any]) -> list[str]:
 
 
 def step_of(shape: Shape, element: Any) -> str:
-    """Return the ``fieldsV1`` path element that identifies a list item, such as
-    ``k:{"name":"web"}``.
+    """Return the ``fieldsV1`` path element of a list item, such as ``k:{"name":"web"}``.
 
     Raises ``Nameless`` if the item has no usable key or value.
     """

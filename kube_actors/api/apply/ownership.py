@@ -164,8 +164,7 @@ def _taken(entries: Entries, changes: Changes) -> tuple[list[Entry], list[tuple[
 
 
 def before_first_apply(kind: Kind, live: Object, writer: Writer, convert: Convert) -> Entries:
-    """Return initial ``managedFields`` entries for an object that has none when it is first
-    applied.
+    """Return initial ``managedFields`` entries for the first apply to an object that has none.
 
     All its existing fields are assigned to the manager ``before-first-apply``.
     """

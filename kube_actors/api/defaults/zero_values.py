@@ -71,8 +71,9 @@ def _struct(name: str) -> _Hold | None:
 
 
 def _zero(schema: Tree) -> Any:
-    """Return a field's zero: ``dict`` for a struct, None where Go writes null (list, bytes,
-    time).
+    """Return a field's Go zero value, or the type ``dict`` for a struct.
+
+    The result is None where Go writes null: for lists, bytes and times.
     """
     schema = definitions().get(schema.get("$ref", ""), schema)
     if "properties" in schema:

@@ -117,8 +117,9 @@ class Shown(Protocol):
         """Check whether patches of a kind are sent as updates."""
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Return the full cached object, or None. Only for kinds whose patches are sent
-        as updates.
+        """Return the full cached object, or None if it is not cached.
+
+        This works only for kinds whose patches are sent as updates.
         """
 
 

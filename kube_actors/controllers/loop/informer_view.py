@@ -99,8 +99,9 @@ class InformerView:
         return bool(self._updated) and BUILTIN.find(kind).group_resource in self._updated
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
-        """Return the full cached object, or None. Only for kinds whose patches are sent
-        as updates.
+        """Return the full cached object, or None if it is not cached.
+
+        This works only for kinds whose patches are sent as updates.
         """
         return self._by_resource[BUILTIN.find(kind).group_resource].stored(namespace, name)
 

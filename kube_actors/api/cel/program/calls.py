@@ -40,9 +40,7 @@ _KINDS = {
 
 
 def call(node: Call, parts: Sequence[Part]) -> Part:
-    """Compile a CEL function or operator call to a closure; ``parts`` are its compiled
-    arguments.
-    """
+    """Compile a CEL function or operator call; ``parts`` are its compiled arguments."""
     if node.function == "_[_]" and parts[0].type.name != "optional_type":
         return _item(node, parts)
     if node.function in ("_==_", "_!=_"):

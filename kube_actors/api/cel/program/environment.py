@@ -46,8 +46,7 @@ class Program:
     _makes: bool
 
     def evaluate(self, values: Mapping[str, Any], cost_max: int = CALL_COST_MAX) -> Outcome:
-        """Evaluate the expression with the given variable values, at a cost of at most
-        ``cost_max``.
+        """Evaluate the expression with the given variable values; ``cost_max`` limits its cost.
 
         Evaluation errors are returned in the result. Raises ``Lengthy`` if the caller has limited
         the total cost of CEL work on the event loop with ``in_one_piece``, and that limit is

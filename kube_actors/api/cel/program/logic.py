@@ -15,9 +15,7 @@ from kube_actors.api.cel.types import BOOL
 
 
 def truth(part: Part) -> Run:
-    """Return a function that evaluates a compiled CEL subexpression and fails unless it
-    is a bool.
-    """
+    """Return a function that evaluates a CEL subexpression and requires a bool result."""
     run = part.run
     if part.type == BOOL:
         return run

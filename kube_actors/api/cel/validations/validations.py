@@ -54,10 +54,10 @@ class Validations:
         return self._root is not None
 
     def check(self, new: Any, old: Any = None) -> list[Cause]:
-        """Return the CEL rule violations of the object ``new``; for an update, ``old`` is the
-        stored one.
+        """Return the CEL rule violations of the object ``new``.
 
-        Both must otherwise match the schema. Violations on unchanged values are not returned.
+        For an update, ``old`` is the stored object, and violations on unchanged values are not
+        returned. Both objects must otherwise match the schema.
         """
         return self.find(new, old).causes
 

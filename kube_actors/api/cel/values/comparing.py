@@ -103,9 +103,7 @@ def _same_lists(left: list[Any], right: list[Any], left_over: list[int]) -> bool
 
 
 def scalar_key(item: Any) -> Any:
-    """Return a hashable key that identifies an item of a set-type list; raise for lists
-    and maps.
-    """
+    """Return a hashable key for an item of a set-type list; raise if it is a list or map."""
     if isinstance(item, list | dict):
         raise EvaluationError("listSet operations are only supported on lists of scalar values")
     return (type(item) is bool, item)
