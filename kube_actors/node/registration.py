@@ -73,7 +73,10 @@ def new_node(config: KubeletConfig, now: float) -> Object:
 
 
 def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
-    """Return an existing Node with this kubelet's labels and pod CIDR, or None if it has them."""
+    """Return a copy of an existing Node, with this kubelet's labels and pod CIDR added.
+
+    Returns None if the Node already has the labels and a pod CIDR, and so needs no update.
+    """
     meta, spec = node["metadata"], node.get("spec") or {}
     labels = {**(meta.get("labels") or {}), **node_labels(config)}
     if labels == meta.get("labels") and spec.get("podCIDR"):

@@ -21,9 +21,11 @@ _PERCENT = re.compile(r"(100|[0-9]{1,2}(\.[0-9]+)?)%")
 
 @frozen
 class Threshold:
-    """An eviction threshold: the minimum free ``amount``, or ``share`` of capacity, of a resource.
+    """An eviction threshold: how much of a resource must stay free on the node.
 
-    After ``after_s`` below it, a pod is evicted with a grace period of at most ``pod_grace_s``.
+    The minimum is either absolute (``amount``) or a fraction of the capacity (``share``). Once less
+    has been free for ``after_s`` seconds, a pod is evicted, with a grace period of at most
+    ``pod_grace_s``.
     """
 
     resource: str

@@ -19,7 +19,9 @@ class Timers:
         return self._heap[0][0] if self._heap else float("inf")
 
     def at(self, when: float, happen: Callable[[], None]) -> None:
-        """Call ``happen`` once ``when`` is reached; inf is never. There is no way to cancel it."""
+        """Schedule a callback for the Unix time ``when``; inf means never. It cannot be
+        cancelled.
+        """
         if when != float("inf"):
             self._sequence += 1
             heapq.heappush(self._heap, (when, self._sequence, happen))

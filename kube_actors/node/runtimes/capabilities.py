@@ -17,7 +17,10 @@ class Limiting(Protocol):
 
 @runtime_checkable
 class ExternalRuntime(Protocol):
-    """An external runtime; ``outage`` is the reason it is unavailable, or ""."""
+    """A container runtime that depends on a separate daemon, such as containerd, which may be down.
+
+    ``outage`` says why it is unavailable, and is "" while it works.
+    """
 
     outage: str
 

@@ -34,7 +34,10 @@ class SandboxState(StrEnum):
 
 
 class ContainerState(StrEnum):
-    """A container's state; CREATED has no process yet, and EXITED is final (a restart is new)."""
+    """A container's state, as in CRI.
+
+    A CREATED container has no process yet. EXITED is final: a restart creates a new container.
+    """
 
     CREATED = "created"
     RUNNING = "running"
@@ -161,10 +164,11 @@ class Mount:
 
 @frozen
 class Origin:
-    """The spec that a container was started from, stored with it to survive kubelet restarts.
+    """Records which version of the pod a container was started for, to tell if it must be replaced.
 
-    ``definition`` encodes the values whose change requires a restart ("" if unknown). ``round``
-    counts the restarts of all the pod's containers (``RestartAllContainers``).
+    The runtime stores it with the container, so it survives kubelet restarts. ``definition``
+    encodes the spec values whose change requires a restart ("" if unknown). ``round`` counts how
+    often a ``RestartAllContainers`` rule had restarted the pod by then.
     """
 
     definition: str = ""
@@ -300,15 +304,16 @@ class ContainerRuntime(Protocol):
         """The node's private directory; None for a simulated runtime."""
 
     def attach(self, listener: Listener, now: Callable[[], float]) -> None:
-        """Call ``listener`` with a pod's uid after each change; ``now`` gives unix seconds.
+        """Register the kubelet's callback, which is called with a pod's UID after each change.
 
-        The newest listener replaces any before it.
+        It replaces any earlier one. ``now`` is the clock for the runtime to use, in unix seconds.
         """
 
     async def run(self) -> None:
-        """Drive the runtime until cancelled; return at once if it only needs ``advance``.
+        """Do the runtime's background work until cancelled.
 
-        Containers keep running while this is not active; only their state updates are delayed.
+        A runtime that is driven only by calls to ``advance`` returns at once. Containers keep
+        running while this is not active; only their state updates are delayed.
         """
 
     async def aclose(self) -> None:
@@ -324,7 +329,10 @@ class ContainerRuntime(Protocol):
         """Check whether the runtime supports this RuntimeClass handler."""
 
     def next_due(self) -> float:
-        """Return when ``advance`` must be called next (unix seconds, inf if it drives itself)."""
+        """Return the Unix time of the next simulated state change, at which to call ``advance``.
+
+        Returns inf if there is none, as is always so for a runtime with real containers.
+        """
 
     def advance(self, now: float) -> None:
         """Apply all state changes that are due at ``now``, and notify the listener."""

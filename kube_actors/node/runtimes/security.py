@@ -62,7 +62,10 @@ class Security:
 
     @property
     def capabilities(self) -> tuple[str, ...]:
-        """The container's capabilities as root; ALL is applied before individual names."""
+        """The Linux capabilities that the container has if it runs as root.
+
+        ``ALL`` in the add or drop list is applied first, then the individual names.
+        """
         first = () if "ALL" in self.drop else CAPABILITIES if "ALL" in self.add else _USUAL
         held = {*first, *self.add}.difference(self.drop)
         return tuple(name for name in CAPABILITIES if self.privileged or name in held)

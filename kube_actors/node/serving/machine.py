@@ -31,7 +31,11 @@ def left_of(resource: str, directory: Path) -> tuple[int, int]:
 
 
 def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> DiskUsage:
-    """Return a pod's disk usage: its directory plus the engine's usage in ``elsewhere``."""
+    """Measure a pod's disk usage by walking its directory.
+
+    ``elsewhere`` has each container's statistics by name. What a CRI engine stores for it outside
+    that directory is added from there.
+    """
     volumes = Counter[str]()
     containers = Counter({name: each.written_bytes for name, each in elsewhere.items()})
     inodes, linked = sum(each.written_inodes for each in elsewhere.values()), set[int]()

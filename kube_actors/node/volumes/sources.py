@@ -53,7 +53,10 @@ def has_files(volume: dict[str, Any]) -> bool:
 
 
 def is_supported(volume: dict[str, Any]) -> bool:
-    """Return whether this node can make the volume at all (no claims, no CSI, no other drivers)."""
+    """Check whether a volume is an emptyDir, a hostPath, or one whose files come from the API.
+
+    The result is False for PersistentVolumeClaims, CSI volumes and other drivers.
+    """
     return has_files(volume) or "emptyDir" in volume or "hostPath" in volume
 
 

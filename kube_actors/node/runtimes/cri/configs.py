@@ -101,10 +101,12 @@ def container_config(
 
 
 def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
-    """Raise OSError for a mount that is unsafe to pass to the engine.
+    """Raise OSError if a container's mounts include a subPath or image volume that is unsafe.
 
-    The engine would follow a subPath that another container replaces with a symbolic link. An older
-    engine would ignore an image volume's image and mount a host path instead.
+    A subPath is unsafe if it lies below a writable mount in ``others``, the mounts of running
+    containers: one of them could replace it with a symbolic link, which the CRI engine would
+    follow. Image volumes are always rejected, because an older engine would ignore the image and
+    mount a host path instead.
     """
     for each in mounts:
         if each.image:

@@ -19,7 +19,11 @@ _LOOK_S = 0.1
 
 @define
 class CriContainer:
-    """A CRI container: its engine ``id``, and its log's ``path`` and rotation ``generation``."""
+    """The kubelet's record of one container in a CRI engine such as containerd.
+
+    ``id`` is the engine's ID for it. ``path`` is its log file, and ``generation`` counts how often
+    that was rotated.
+    """
 
     id: str
     config: ContainerConfig

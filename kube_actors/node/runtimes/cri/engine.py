@@ -86,7 +86,11 @@ class Engine:
     async def call(
         self, method: str, asked: Any, answer: Any = pb.Word, timeout_s: float = CALL_S
     ) -> Any:
-        """Make a unary CRI call; ``asked`` is a request message or an ID. Raises EngineError."""
+        """Make a unary CRI call and return the decoded response. Raises EngineError.
+
+        ``asked`` is the request message, or a string for a request that consists of just an ID.
+        ``answer`` is the message class of the response.
+        """
         data = (pb.Word(text=asked) if isinstance(asked, str) else asked).SerializeToString()
 
         async def ask(channel: Channel, path: str) -> Any:

@@ -1,7 +1,8 @@
 """The subset of CRI v1 protobuf messages used here, with field numbers from api.proto.
 
-Names are not on the wire, so ``Word`` stands for any message whose only relevant field is a first
-string, ``Number`` for a first integer, and repeated ``Pair`` for a map.
+Protobuf does not transmit names, so one definition can serve for several CRI messages. ``Word``
+serves for any message of which only a string in field 1 matters, ``Number`` likewise for an
+integer, and a repeated ``Pair`` for a map.
 """
 
 from kube_actors.grpc import messages_of

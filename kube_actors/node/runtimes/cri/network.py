@@ -13,9 +13,10 @@ logger = logging.getLogger(__name__)
 
 
 async def lead_to_services(config: SandboxConfig, about: Any) -> None:
-    """Route the sandbox to the /16 loopback block of ``config.ip``; log a warning on failure.
+    """Give a CRI pod a route to the cluster's Services and DNS on the host's loopback addresses.
 
-    ``about`` is the sandbox's verbose status, in which containerd and CRI-O report its PID.
+    The route covers the /16 block that contains ``config.ip``. ``about`` is the sandbox's verbose
+    status, in which containerd and CRI-O report its PID. A failure is logged as a warning.
     """
     if "net" in config.of_node or not ip_address(config.ip).is_loopback:
         return

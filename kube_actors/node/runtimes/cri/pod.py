@@ -7,7 +7,10 @@ from kube_actors.node.runtimes.protocol import ImageStatus, SandboxConfig, Sandb
 
 @define
 class CriPod:
-    """A CRI sandbox: its engine ``id``, and the known status of the pod's ``images``."""
+    """The kubelet's record of one pod sandbox in a CRI engine such as containerd.
+
+    ``id`` is the engine's ID for it, and ``images`` caches the pull status of the pod's images.
+    """
 
     id: str
     config: SandboxConfig

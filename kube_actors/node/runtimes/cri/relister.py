@@ -32,10 +32,11 @@ _STOPPED = 2
 
 
 class Relister:
-    """Polls the engine and records exits in ``pods`` and ``containers``.
+    """Polls the CRI engine to detect exited containers and dead sandboxes, like the kubelet's PLEG.
 
-    ``ours`` is the label filter for this node; ``stop`` stops a sandbox by ID. ``stats`` is keyed
-    by the engine's container IDs.
+    It updates the records in ``pods`` and ``containers``. ``ours`` is the label filter that selects
+    this node's objects in the engine, and ``stop`` is a function that stops a sandbox by ID.
+    ``stats`` holds the latest resource usage by the engine's container ID.
     """
 
     def __init__(

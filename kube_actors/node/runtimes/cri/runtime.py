@@ -162,7 +162,9 @@ class CriRuntime:
         return read_log(self._containers[container_id], query)
 
     def image(self, pod_uid: str, image: protocol.ImageSpec) -> ImageStatus:
-        """Return an image's cached status; it is PULLING during the first lookup in the engine."""
+        """Return an image's cached status; it is PULLING while the engine is first asked
+        about it.
+        """
         pod = self._pods.get(pod_uid)
         if pod is not None and image.image not in pod.images:
             self._find_image(pod, image.image, ())

@@ -93,7 +93,10 @@ class Cgroup:
         self.limits = limits
 
     def seen(self, limits: Limits) -> list[Mount]:
-        """Return the read-only mounts that show this cgroup to a container with these limits."""
+        """Return the read-only mounts that let a container see its own cgroup in /sys/fs/cgroup.
+
+        The result is empty if ``limits`` sets nothing, since the container then gets no cgroup.
+        """
         names = _NEEDED if self._places[1:] else ("",)
         found = zip(names, self._places, strict=False) if limits != Limits() else ()
         return [Mount(f"{_TOP}/{name}", place, True) for name, place in found]

@@ -1,4 +1,4 @@
-"""One container run as a process group: what it is started with and how it ended."""
+"""A container that runs as a group of host processes: its command, environment and exit status."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -81,7 +81,11 @@ class ProcessContainer:
         return words if isinstance(self.place, BundlePlace) else expand_all(words, self.env)
 
     def spawn(self) -> ProcessGroup:
-        """Spawn the container's process group, paused until released, and write its PID file."""
+        """Spawn the container's process group and write its PID file.
+
+        The process waits, and executes the container's command only once ``open_gate`` is called on
+        the returned group.
+        """
         stdin = Stdin.PIPE if self.config.stdin else Stdin.NOTHING
         stdin = Stdin.TERMINAL if self.config.tty else stdin
         self.cgroup.limit(self.config.limits)
@@ -93,10 +97,11 @@ class ProcessContainer:
         return group
 
     def spawn_beside(self, argv: Sequence[str], stdin: Stdin = Stdin.NOTHING) -> ProcessGroup:
-        """Spawn an exec process in the container, paused until released.
+        """Spawn an additional process in the running container, as for ``kubectl exec``.
 
-        It shares the container's files, environment and working directory. Raises RuntimeRefused if
-        the program is missing or the container is not running, and OSError.
+        It shares the container's files, environment and working directory. It executes its command
+        only once ``open_gate`` is called on the returned group. Raises RuntimeRefused if the
+        program is missing or the container is not running, and OSError.
         """
         if self.group is None:
             raise RuntimeRefused("ExecError", "container is not running")
@@ -134,9 +139,10 @@ class ProcessContainer:
             session.hear(stream, data)
 
     async def begin(self, now: float, tell: Callable[[], None]) -> None:
-        """Wait for the program to start, mark it as running since ``now``, and call ``tell``.
+        """Wait until the container's program has started, and mark the container as running.
 
-        Raises RuntimeRefused if an OCI runtime could not start it.
+        ``now`` is recorded as the start time, and the callback ``tell`` announces the change.
+        Raises RuntimeRefused if an OCI runtime could not start the program.
         """
         try:
             await self._wait_made(_MAKING_S_MAX)

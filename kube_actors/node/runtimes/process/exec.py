@@ -1,4 +1,4 @@
-"""A command run beside a container's program: probes and hooks of kind ``exec``."""
+"""Runs the command of an ``exec`` probe or lifecycle hook in a container, collecting its output."""
 
 from collections.abc import Sequence
 
@@ -21,7 +21,9 @@ class ProcessExec:
         self._code = -1
 
     def spawn(self, argv: Sequence[str]) -> ProcessGroup:
-        """Spawn the command inside the container, paused until released."""
+        """Spawn the command inside the container; it runs once the group's ``open_gate``
+        is called.
+        """
         return self._container.spawn_beside(argv)
 
     def write(self, stream: str, data: bytes) -> None:

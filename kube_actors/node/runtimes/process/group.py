@@ -1,9 +1,10 @@
-"""Process groups: each program runs in its own session and group, so it can be killed as a whole.
+"""Runs each program in its own session and process group, so that it can be killed as a whole.
 
 A program is spawned paused: a wrapper, such as a shell, waits for a byte on a pipe (the "gate")
-before it execs the program. The gate opens only after the group is registered with the ``Reaper``.
-If our process dies before that, the wrapper reads EOF and exits, so no program can be orphaned.
-Everything here is synchronous, so cancellation cannot interrupt these steps.
+before it execs the program. The byte is sent only after the group is registered with the reaper, a
+helper process that kills all groups when our process dies. If our process dies before that, the
+wrapper reads EOF and exits, so no program can be orphaned. Everything here is synchronous, so
+cancellation cannot interrupt these steps.
 """
 
 import contextlib
@@ -80,7 +81,10 @@ Spawn = Callable[[Streams], Child]
 
 
 def behind_shell(argv: Sequence[str], directory: Path, env: Mapping[str, str]) -> Spawn:
-    """Return a ``Spawn`` that runs a host program through a shell wrapper, without isolation."""
+    """Return a function that spawns a host program, without isolation, behind a waiting shell.
+
+    The shell executes the program only after it has read a line from a pipe.
+    """
     return partial(_open_shell, argv, directory, env)
 
 
@@ -101,12 +105,16 @@ def _open_shell(
 class ProcessGroup:
     """A spawned process group, with its pipes and its leader's pidfd.
 
-    ``outputs`` maps the pipes' read ends to "stdout" or "stderr"; terminal output counts as stdout.
-    ``input`` is the write end of stdin, or -1.
-
-    ``stands_in``: the leader is a proxy such as runc, whose children have their own groups.
-    ``kills_when_asked``: the leader kills its children on ``stop_signal``, even while starting
-    them. Such a leader dies of SIGUSR1 if it cannot start them, which sets ``failed_to_start``.
+    Attributes:
+        outputs: Maps the read ends of the pipes to "stdout" or "stderr". Terminal output counts as
+            stdout.
+        input: The write end of stdin, or -1.
+        stands_in: True if the leader is a wrapper such as runc, whose children have their own
+            groups.
+        kills_when_asked: True if the leader kills its children when it gets ``stop_signal``, even
+            while it is starting them.
+        failed_to_start: True if such a leader could not start its children, which it reports by
+            dying of SIGUSR1.
     """
 
     stands_in = kills_when_asked = failed_to_start = False

@@ -60,7 +60,10 @@ class ProcessPod:
         return dict(self.images).get(name)
 
     def hold(self, name: str, image: StoredImage) -> None:
-        """Resolve ``name`` to this image from now on, and keep the image open."""
+        """Record which stored image the pod uses for an image name from now on.
+
+        The image stays open, which protects it from garbage collection.
+        """
         if (known := self.stored(name)) and known.id == image.id:
             image.close()
         else:

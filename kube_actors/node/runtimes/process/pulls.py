@@ -18,11 +18,11 @@ _NO_IMAGES = (
 
 
 class Pulls:
-    """Serial image puller of one runtime. Catalogue images are present on every node.
+    """Pulls OCI images for one node, one at a time, and reports their status.
 
-    For a pod with OCI images, a catalogue entry is used only if no stored image has the name and no
-    command is given; it runs on the host's programs and libraries. ``by_default`` means that pods
-    without a RuntimeClass use OCI images.
+    The catalogue maps image names to host programs, which need no pull. A pod that runs OCI images
+    falls back to such a program only if the store has no image of that name and the container gives
+    no command. ``by_default`` is true if pods without a RuntimeClass run OCI images.
     """
 
     def __init__(self, catalogue: Catalogue, *, by_default: bool) -> None:
@@ -38,7 +38,11 @@ class Pulls:
         return await anyio.to_thread.run_sync(self._store.held, abandon_on_cancel=True)
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
-        """Return an image's status; without OCI images, it is PRESENT if a command is given."""
+        """Return whether an image is present, absent, being pulled or has failed, for this pod.
+
+        If the pod runs host programs instead of OCI images, the image counts as present when it is
+        in the catalogue or the container gives a command.
+        """
         name = spec.image
         may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
         if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):

@@ -27,7 +27,10 @@ for pid in $groups; do kill -s KILL -- "-$pid"; done
 
 
 class Reaper:
-    """The reaper process: started with the first group, and restarted if killed."""
+    """Controls a helper shell that kills the registered process groups when our process dies.
+
+    The shell is started when the first group is added, and restarted if it is killed.
+    """
 
     def __init__(self) -> None:
         self._popen: subprocess.Popen[bytes] | None = None

@@ -267,7 +267,9 @@ class ProcessRuntime:
         return container.status.id
 
     async def start_container(self, container_id: str, now: float) -> None:
-        """Spawn the container's process group, register it with the reaper, then let it run."""
+        """Start the container's process, first making sure that it is killed if our
+        process dies.
+        """
         container = self._containers[container_id]
         # Shielded: the next kubelet would never start a container that is left as created.
         with anyio.CancelScope(shield=True):

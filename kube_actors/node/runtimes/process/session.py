@@ -98,7 +98,10 @@ class ProcessInput:
 
 
 class CommandSession(ProcessInput):
-    """An exec session; it takes over the group's outputs, so create it before the command runs."""
+    """The input, output and exit code of a ``kubectl exec`` command in a container.
+
+    It takes over the process group's output pipes, so it must be created before the command runs.
+    """
 
     def __init__(self, group: ProcessGroup) -> None:
         super().__init__(group)
@@ -158,7 +161,10 @@ class CommandSession(ProcessInput):
 
 
 class AttachedSession(ProcessInput):
-    """A session attached to a container's main process; ``once`` is its ``stdinOnce``."""
+    """A ``kubectl attach`` connection to a container's main process.
+
+    ``once`` is the container's ``stdinOnce`` setting.
+    """
 
     exit_code = 0
 

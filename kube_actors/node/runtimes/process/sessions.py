@@ -11,14 +11,20 @@ from kube_actors.node.runtimes.session import SessionConfig
 
 
 def beside(container: ProcessContainer, config: SessionConfig) -> ProcessGroup:
-    """Spawn an exec session's command, paused until released. Raises RuntimeRefused, OSError."""
+    """Spawn the command of a ``kubectl exec`` in a running container.
+
+    The process waits until ``talk`` lets it run. Raises RuntimeRefused, OSError.
+    """
     stdin = Stdin.PIPE if config.stdin else Stdin.NOTHING
     return container.spawn_beside(config.command, Stdin.TERMINAL if config.tty else stdin)
 
 
 @contextmanager
 def talk(group: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
-    """Release a paused command and yield its session; kill it on exit if it is still running."""
+    """Let a spawned ``kubectl exec`` command run, and yield the session for its input and output.
+
+    The command is killed if it is still running when the ``with`` block ends.
+    """
     session = CommandSession(group)
     watch.admit(group, ended=session.ended)
     try:

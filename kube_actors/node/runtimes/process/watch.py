@@ -1,8 +1,8 @@
 """Watches any number of process groups through one epoll descriptor and in one task.
 
-It copies their output, records their exits, and kills those that exceed their grace period. Each
-group is registered with the ``Reaper`` from before it runs until it is reaped. ``close`` is
-synchronous, so cancellation cannot leave a process behind.
+It copies their output, records their exits, and kills those that exceed their grace period. From
+before a group runs until it is reaped, it is registered with a helper process that kills it if our
+process dies. ``close`` is synchronous, so cancellation cannot leave a process behind.
 """
 
 import os
@@ -45,7 +45,11 @@ class GroupWatch:
         write: Callable[[str, bytes], None] = lambda stream, data: None,
         ended: Callable[[int], None] = lambda code: None,
     ) -> None:
-        """Register a paused group and let it run; ``ended`` is called after its last ``write``."""
+        """Start watching a newly spawned process group, and let it execute its program.
+
+        The callback ``write`` gets each piece of output with its stream's name. After the last
+        piece, the callback ``ended`` gets the exit code.
+        """
         self._keeper.add(group.pid)
         watched = _Watched(group, write, ended)
         for end in (group.pidfd, *group.outputs):

@@ -68,9 +68,11 @@ class _Pod:
 
 
 class SimulatedRuntime:
-    """A simulated ``ContainerRuntime``; ``by_image`` maps image names (tag optional) to scripts.
+    """A container runtime that only pretends to run containers, with scripted timing and failures.
 
-    ``rng`` may be a function that returns the generator, since most scripts need no randomness.
+    ``script`` describes how containers behave by default, and ``by_image`` overrides it by image
+    name, with or without a tag. ``rng`` is the random generator, or a function that returns it on
+    demand, since most scripts need no randomness.
     """
 
     name = "simulated"

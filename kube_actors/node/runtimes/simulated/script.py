@@ -1,10 +1,11 @@
-"""How a simulated container behaves: stages with a delay, some jitter and a chance to fail.
+"""Scripts that say how a simulated container behaves: the delay and failure rate of each stage.
 
-A script comes from the runtime's default, from the image's name, or from the pod's annotations
-``simulate.kube-actors.dev/<field>`` (``run-s: "5"``, ``exit-code: "1"``, ``ready-s: "2"``,
-``start-s``, ``pull-s``, ``stop-s``, ``sandbox-s``, ``pull-failure: "true"``,
-``unhealthy-after-s``, ``exec-output: "text"``, ``exec-exit-code``; for init containers
-``init-run-s`` and ``init-exit-code``), which win. Pure but for the randomness it is given.
+A script is the runtime's default or the one for the image's name. Pod annotations of the form
+``simulate.kube-actors.dev/<field>`` override it. The fields are ``run-s: "5"``, ``exit-code: "1"``,
+``ready-s: "2"``, ``start-s``, ``pull-s``, ``stop-s``, ``sandbox-s``, ``pull-failure: "true"``,
+``unhealthy-after-s``, ``exec-output: "text"`` and ``exec-exit-code``, and for init containers
+``init-run-s`` and ``init-exit-code``. The module is pure, apart from the random generator that
+callers pass in.
 """
 
 import math
@@ -123,6 +124,10 @@ def runs_to_completion(pod: dict[str, Any]) -> bool:
 
 
 def of_init_container(annotations: Iterable[tuple[str, str]]) -> Iterable[tuple[str, str]]:
-    """Return an init container's annotations: ``init-*`` replace ``run-s`` and ``exit-code``."""
+    """Return a pod's simulation annotations as they apply to its init containers.
+
+    ``run-s`` and ``exit-code`` are dropped, and ``init-run-s`` and ``init-exit-code`` take their
+    names.
+    """
     ends = (f"{ANNOTATION_PREFIX}run-s", f"{ANNOTATION_PREFIX}exit-code")
     return ((key.replace("/init-", "/"), text) for key, text in annotations if key not in ends)

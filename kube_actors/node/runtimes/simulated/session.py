@@ -6,7 +6,10 @@ import anyio
 
 
 class SimulatedSession:
-    """A session that outputs the data from ``said``, then exits with ``exit_code``."""
+    """An exec or attach session of a simulated container, which ignores its input.
+
+    It outputs the chunks that the generator ``said`` yields, then exits with ``exit_code``.
+    """
 
     def __init__(self, said: AsyncGenerator[bytes, None], exit_code: int) -> None:
         self._said = said

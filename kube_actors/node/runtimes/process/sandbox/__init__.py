@@ -1,9 +1,9 @@
-"""Container sandboxes of the process runtime, in three implementations.
+"""The isolation and file system of a container in the process runtime, in three variants.
 
-``MountedPlace`` uses Linux namespaces and mounts volumes at their real paths. ``LinkedPlace``, the
-fallback if the kernel denies namespaces, is a directory with symbolic links to the volumes. Both
-run host programs and need neither root nor images; ``Isolation`` detects which to use.
-``BundlePlace`` runs an OCI image with runc or crun.
+``MountedPlace`` runs host programs in Linux namespaces with volumes at their real paths, and
+``LinkedPlace``, the fallback if the kernel denies namespaces, runs them in a directory with
+symbolic links to the volumes. Those two need neither root nor images, while ``BundlePlace`` runs an
+OCI image with runc or crun.
 """
 
 from kube_actors.node.runtimes.process.sandbox.bundle import BundlePlace, oci_program, oci_version

@@ -93,7 +93,10 @@ class BundlePlace:
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
     ) -> ProcessGroup:
-        """Write the bundle and spawn the OCI runtime, paused until released."""
+        """Write the OCI bundle's config.json and spawn runc or crun to run the container.
+
+        The process waits until ``open_gate`` is called on the returned group.
+        """
         spec = self._spec() | {"process": self._process(argv, env, stdin)}
         (self._directory / "config.json").write_bytes(orjson.dumps(spec))
         order = self._order(*_RUN, "--pid-file", "pid", "container")
@@ -135,7 +138,10 @@ class BundlePlace:
         return (self._directory / "pid").exists()
 
     def has_ended(self, runtime: ProcessGroup) -> bool:
-        """Check in the OCI runtime's ``/proc`` whether the program has started and exited."""
+        """Check whether the container's program has started and exited, even if runc still runs.
+
+        ``runtime`` is the runc or crun process, in whose ``/proc`` the program is looked up.
+        """
         with suppress(OSError, ValueError):
             pid = int((self._directory / "pid").read_text())
             processes = Path(f"/proc/{runtime.pid}/root/proc")

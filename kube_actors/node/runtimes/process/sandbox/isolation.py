@@ -22,9 +22,11 @@ _WITH_USERS = (
 
 
 class Isolation:
-    """A runtime's isolation mode: ``auto`` uses namespaces if the kernel allows, ``none`` never.
+    """Decides whether a node's containers run in Linux namespaces.
 
-    ``launcher`` is None without namespaces. Raises ValueError for any other mode.
+    With the mode ``auto`` they do if the kernel allows it, and with ``none`` they never do. Any
+    other mode raises ValueError. ``launcher`` controls the helper process that creates the
+    namespaces, and is None if they are not used.
     """
 
     def __init__(self, wanted: str, inside: Sequence[str] = ()) -> None:

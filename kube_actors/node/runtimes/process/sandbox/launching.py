@@ -1,7 +1,7 @@
-"""Launcher client: requests new processes and waits until they are ready to exec.
+"""Client of the launcher, the helper process that starts containers in new Linux namespaces.
 
-As in ``group``, starting is synchronous (it runs in threads), so cancellation cannot leave a
-process spawned but unrecorded.
+It requests new processes and waits until they are ready to exec. Starting is synchronous and runs
+in threads, so cancellation cannot leave a process spawned but unrecorded.
 """
 
 import marshal
@@ -39,10 +39,11 @@ _ANSWER_S_MAX = 30.0
 
 
 class Launcher:
-    """Client of a runtime's launcher process, which exits whenever our process does.
+    """Starts and talks to the helper process that forks containers into new Linux namespaces.
 
-    ``inside`` is a command prefix to run it with. ``can`` contains ``users`` if it can switch
-    users, and ``pid`` if it can create PID namespaces.
+    The helper exits whenever our process does. ``inside`` is a command prefix to run it with.
+    ``can`` lists its abilities: ``users`` if it can switch users, and ``pid`` if it can create PID
+    namespaces.
     """
 
     def __init__(self, inside: Sequence[str] = ()) -> None:
@@ -98,9 +99,11 @@ class Launcher:
         joined: Joined = (),
         holder: "LaunchedProcess | None" = None,
     ) -> ProcessGroup:
-        """Spawn a paused program; wait until it and its pause process ``holder`` are ready.
+        """Have the launcher fork the process that ``order`` describes, and wait until it is set up.
 
-        Raises RuntimeRefused, OSError.
+        The process then waits for ``open_gate`` on the returned group before it execs its program.
+        ``joined`` lists existing namespaces for it to enter. ``holder`` is the container's new
+        pause process, if any, whose setup is awaited too. Raises RuntimeRefused, OSError.
         """
         group, process = self.begin(order, stdin, joined)
         if refusal := (holder and holder.refusal()) or process.refusal():

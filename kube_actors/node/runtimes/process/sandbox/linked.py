@@ -21,7 +21,10 @@ from kube_actors.serialization import remove_tree
 
 
 class LinkedPlace:
-    """A container sandbox made of symbolic links. Raises RuntimeRefused, OSError."""
+    """A container's file system without namespaces: a directory with symbolic links to its volumes.
+
+    Creating one raises RuntimeRefused or OSError if it cannot be set up.
+    """
 
     def __init__(
         self, root: Path, config: ContainerConfig, working_dir: str, namespace: str

@@ -34,10 +34,11 @@ _OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 
 
 class MountedPlace:
-    """A namespaced container sandbox in ``directory``; the host path ``hidden`` is masked.
+    """Runs a host program as a container in Linux namespaces, with its files in ``directory``.
 
-    In a pod with OCI images it is ``bare``: it sees only the host's programs and libraries, and the
-    files that its catalogue image names. Raises RuntimeRefused, OSError.
+    The container sees the host's directories read-only, except the path ``hidden``. If ``bare`` is
+    true, as in a pod that otherwise runs OCI images, it sees only the host's programs and libraries
+    and the files named in the image's command. Raises RuntimeRefused, OSError.
     """
 
     env: Mapping[str, str] = {"HOME": "/", "TMPDIR": "/tmp", "KUBE_ACTORS_ROOT": "/"}
@@ -84,7 +85,10 @@ class MountedPlace:
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
     ) -> ProcessGroup:
-        """Spawn the container's process and build its root; it is paused until released."""
+        """Spawn the container's process and build its root file system.
+
+        The process executes its command only once ``open_gate`` is called on the returned group.
+        """
         order = {**self._root, **self._program, "argv": list(argv), "env": dict(env)}
         return self._pod.start(self._config, order, stdin)
 

@@ -10,9 +10,11 @@ MESSAGE_BYTES_MAX = 4096
 
 
 class Volumes:
-    """A container's ``mounts`` by path, parents first; the pod's own override ``defaults``.
+    """Collects all mounts of a container, including its termination log.
 
-    Creates the file ``message`` as the termination log. Raises RuntimeRefused, OSError.
+    ``mounts`` maps container paths to mounts, with parent directories first. The container's own
+    mounts override those in ``defaults``. ``message`` is the host file that is created as the
+    termination log. Raises RuntimeRefused, OSError.
     """
 
     def __init__(
@@ -32,7 +34,9 @@ class Volumes:
 
     @property
     def order(self) -> list[tuple[str, str, str, bool, str]]:
-        """The mounts in the format of a launcher request."""
+        """The mounts as plain tuples, to be sent to the helper process that starts the
+        container.
+        """
         return [
             (path, str(each.host_path), str(each.volume or ""), each.read_only, each.propagation)
             for path, each in self.mounts.items()

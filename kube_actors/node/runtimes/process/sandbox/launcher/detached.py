@@ -14,9 +14,11 @@ _PR_SET_CHILD_SUBREAPER = 36
 
 
 def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn:
-    """Run the command detached and exit with its status; ``argv`` ends with the container's name.
+    """Run a ``runc exec`` or ``crun exec`` with ``--detach``, and exit with its command's status.
 
-    SIGTERM kills the command's process group as soon as it exists, which only this process knows.
+    ``argv`` is the OCI runtime's command line, which ends with the container's name. On SIGTERM
+    this process kills the command's process group, waiting if necessary until that exists. No other
+    process knows the group's ID.
     """
     call_itself("exec")
     check(libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))

@@ -37,7 +37,10 @@ def _flags(names: Iterable[str]) -> int:
 
 
 def fork_sibling(*new: str) -> int:
-    """Fork a child of our own parent, in these new namespaces."""
+    """Fork a process that becomes a child of this process's parent (``CLONE_PARENT``).
+
+    The arguments name the types of namespace to create for it, such as "pid".
+    """
     return check(
         libc.syscall(SYS_CLONE[os.uname().machine], _CLONE_PARENT | _flags(new), 0, 0, 0, 0)
     )
@@ -85,7 +88,11 @@ def clone_tree(path: str, read_only: bool = False, propagation: str = "HostToCon
 
 
 def bind_tree(path: str, place: str, read_only: bool, propagation: str) -> int:
-    """Bind-mount a tree at ``place`` until it is moved: a detached tree gets no propagation."""
+    """Bind-mount ``path`` at the temporary location ``place``, and return the mount's descriptor.
+
+    The caller later moves it to its destination. It is attached meanwhile because mount events do
+    not propagate to a detached mount.
+    """
     mount(path, place, "", MS_REC | MS_BIND)
     return _adjusted(os.open(place, os.O_PATH), path, read_only, propagation)
 

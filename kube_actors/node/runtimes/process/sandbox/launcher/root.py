@@ -29,7 +29,8 @@ _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 def furnish(order: dict[str, Any]) -> None:
     """Build the container's root from host directories and its own mounts, and chroot into it.
 
-    Pod-supplied mount targets and links are followed only after the chroot, so they cannot escape.
+    ``order`` is the node's request that describes the container. Mount targets and links that come
+    from the pod are followed only after the chroot, so they cannot lead out of it.
     """
     root: str = order["root"]
     private: tuple[str, ...] = order["private"]
