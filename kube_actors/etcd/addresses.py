@@ -79,7 +79,10 @@ def client_tls(
 
 
 class ReloadingDial:
-    """A ``Dial`` that reads the PEM files again when they change, so that they can be rotated."""
+    """Opens connections to etcd, reloading the TLS certificate files whenever they have changed.
+
+    This lets certificates be rotated without a restart.
+    """
 
     def __init__(
         self, authority: str | Path | None, certificate: str | Path | None, key: str | Path | None

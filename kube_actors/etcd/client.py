@@ -44,7 +44,11 @@ class Credentials:
         self.metadata: Headers | None = [] if user is None else None
 
     async def refresh(self, subchannel: Subchannel, stale: Headers | None) -> Headers:
-        """Return token metadata that replaces ``stale``. Raises GrpcError (``received`` False)."""
+        """Return the gRPC metadata that carries an auth token, logging in again if necessary.
+
+        ``stale`` is metadata that must not be reused, or None. Raises GrpcError, marked to show
+        that the caller's own request was never sent.
+        """
         if self._user is None:
             return []
         async with self._lock:
@@ -108,7 +112,10 @@ class Session:
     async def send(
         self, method: str, request: Any, response: Any, timeout_s: float = 0, *, leader: bool = True
     ) -> Any:
-        """Call a method without translating revisions; retry once if the token is rejected."""
+        """Call an etcd method with the request as it is; retry once if the auth token is rejected.
+
+        Unlike ``call``, this does not adjust revisions for an etcd that was restored from a backup.
+        """
         token = self.credentials.metadata
         if token is None:
             token = await self.credentials.refresh(self.subchannel, None)
@@ -129,9 +136,10 @@ class Session:
         return parse(response, await unary([*token, *required]))
 
     async def call(self, method: str, request: Any, response: Any, timeout_s: float = 0) -> Any:
-        """Call a method, translating revisions by the offset (see ``history``).
+        """Call an etcd method, adjusting revisions so that they keep growing after an etcd restore.
 
-        Also raises Compacted, for a revision from before a restore.
+        After a restore, the caller's revisions are etcd's plus an offset (see ``history.py``).
+        Raises GrpcError, and Compacted for a revision from before a restore.
         """
         if isinstance(request, pb.RangeRequest) and request.serializable:
             return await self._read_serializable(request)
@@ -158,7 +166,10 @@ class Session:
         return await self.call("KV/Range", request, pb.RangeResponse, timeout_s)
 
     async def verify(self, *, again: bool = False) -> int:
-        """Check the member against the known revision history, and return the revision offset."""
+        """Check whether etcd was restored, and return the offset to add to its revisions.
+
+        The result is cached for this connection. ``again`` forces a new check.
+        """
         history = self.history
         if history is None:
             return 0
@@ -222,7 +233,12 @@ class EtcdClient:
         return len(self.voters) or self.endpoints
 
     async def read(self, method: str, request: Any, response: Any, *, revision: int = 0) -> Any:
-        """Make a call that is safe to retry. Raises store errors, which may cite ``revision``."""
+        """Call an etcd method that is safe to retry, failing over between members.
+
+        Failures are raised as the store's errors, such as NoQuorum. ``revision`` is the revision or
+        lease ID that the request names. It is used only to fill in such an error, because etcd's
+        errors lack it.
+        """
         return await self.run(
             lambda session: session.call(method, request, response),
             repeatable=True,
@@ -230,7 +246,11 @@ class EtcdClient:
         )
 
     async def write(self, method: str, request: Any, response: Any, *, revision: int = 0) -> Any:
-        """Make a call that is applied at most once; raises the store's errors."""
+        """Call an etcd method that must be applied at most once.
+
+        It is retried only if it certainly was not applied. Failures are raised as the store's
+        errors, such as OutcomeUnknown.
+        """
         rejected = False
 
         async def attempt(session: Session) -> Any:
@@ -249,10 +269,11 @@ class EtcdClient:
     async def run(
         self, attempt: Callable[[Session], Awaitable[T]], *, repeatable: bool, revision: int = 0
     ) -> T:
-        """Run ``attempt`` with failover: on each endpoint, repeatedly while an election lasts.
+        """Call the function ``attempt`` with a connection to etcd, failing over between endpoints.
 
-        The current endpoint is tried twice per pass. Unless ``repeatable``, an attempt is retried
-        only if it certainly was not applied.
+        Each pass tries every endpoint, and the current one twice. Passes are repeated while an
+        election lasts. If ``repeatable`` is false, an attempt is retried only if it certainly was
+        not applied.
         """
         translate = client_errors.read_failure if repeatable else client_errors.write_failure
         while True:
@@ -279,7 +300,10 @@ class EtcdClient:
             await anyio.sleep(_ELECTION_POLL_S)
 
     async def once(self, attempt: Callable[[Session], Awaitable[T]]) -> T:
-        """Make one attempt at the member in use; raises AttemptFailed."""
+        """Call the function ``attempt`` once, with a connection to the etcd member in use.
+
+        Raises AttemptFailed.
+        """
         session, endpoint = None, self._channel.endpoint
         try:
             session = self._session_of(await self._channel.connect())

@@ -1,4 +1,7 @@
-"""Translation of etcd's error responses to the store's errors; the inverse of ``failures``."""
+"""Translates an external etcd's gRPC errors to the store's exceptions.
+
+``failures.py`` translates in the opposite direction.
+"""
 
 import re
 from collections.abc import Callable
@@ -74,7 +77,7 @@ def from_cancel_reason(reason: str) -> GrpcError:
 
 
 def read_failure(error: GrpcError, *, server: str, revision: int, members: int) -> ActorError:
-    """Translate the failure of a read."""
+    """Translate the gRPC error of a read from etcd into the matching store exception."""
     if error.text.startswith(_LEADERLESS):
         return NoQuorum(1, members)
     if error.code is Code.DEADLINE_EXCEEDED:
@@ -85,7 +88,10 @@ def read_failure(error: GrpcError, *, server: str, revision: int, members: int) 
 
 
 def write_failure(error: GrpcError, *, server: str, revision: int, members: int) -> ActorError:
-    """Translate the failure of a write: ``OutcomeUnknown`` unless it surely was not applied."""
+    """Translate the gRPC error of a write to etcd into the matching store exception.
+
+    The result is ``OutcomeUnknown`` if the write may have been applied.
+    """
     if not is_about_server(error) and _RESPONSE_TOO_LARGE not in error.text:
         return refusal(error, server=server, revision=revision)
     if not was_not_applied(error):
@@ -98,8 +104,8 @@ def write_failure(error: GrpcError, *, server: str, revision: int, members: int)
 def refusal(error: GrpcError, *, server: str, revision: int = 0) -> ActorError:
     """Translate an error that etcd itself returned into the store's error.
 
-    etcd does not report the compaction revision, so ``Compacted`` gets its lower bound,
-    ``revision`` + 1.
+    ``revision`` is the revision that was requested. etcd does not report the compaction revision,
+    so ``Compacted`` gets its lower bound: the requested revision plus 1.
     """
     found = _REFUSALS.get(error.text)
     if found is not None:

@@ -54,7 +54,10 @@ class _Seen:
 
 
 class History:
-    """The etcd history observed so far, shared by all stores of an engine. Uses no task or lock."""
+    """Remembers what an external etcd has returned, to detect that it was restored or replaced.
+
+    All clients made by one ``engine()`` factory share one instance. It uses no task or lock.
+    """
 
     def __init__(self) -> None:
         self._seen: _Seen | None = None
@@ -63,18 +66,22 @@ class History:
 
     @property
     def offset(self) -> int | None:
-        """The current offset; None before the first ``verify``."""
+        """The number added to etcd's revisions so that they keep growing across restores.
+
+        It is None before the first ``verify``.
+        """
         return self._seen.offset if self._seen is not None else None
 
     @property
     def revision(self) -> int:
-        """The newest of etcd's revisions that was seen at the current offset."""
+        """The newest revision seen from etcd since its last restore, in etcd's own numbering."""
         return self._seen.revision if self._seen is not None else 0
 
     def record(self, offset: int, request: Any, response: Any, floor: int = 0) -> bool:
-        """Record an untranslated response; return False if it contradicts the known history.
+        """Remember a response from etcd; return False if it suggests that etcd was restored.
 
-        ``floor`` is the lowest revision that the response may have.
+        The response must still have etcd's own revisions. ``offset`` is the revision offset that
+        the request was sent with, and ``floor`` is the lowest revision that the response may have.
         """
         seen, header = self._seen, response.header
         if seen is None or seen.offset != offset:
@@ -97,9 +104,11 @@ class History:
         return True
 
     async def verify(self, call: Unary, endpoint: str, endpoints: int) -> int:
-        """Check a member against the known history, store a new offset if needed, and return it.
+        """Check that an etcd member still has the history seen so far; return the revision offset.
 
-        Raises GrpcError, also if the member belongs to another cluster that has not replaced ours.
+        The offset is added to etcd's revisions so that they keep growing. If the history was lost,
+        a larger one is first stored in etcd. Raises GrpcError, also if the member belongs to
+        another cluster that has not replaced ours.
         """
         while True:
             current = self._seen
@@ -149,7 +158,11 @@ class History:
 
 
 def stored_offset(found: Any) -> int:
-    """Return the offset in a response to a read of ``OFFSET_KEY``; raises GrpcError."""
+    """Parse the revision offset from etcd's response to a read of the key that stores it.
+
+    The offset is added to etcd's revisions after a restore. It is 0 if the key is missing. Raises
+    GrpcError if the value is not a number.
+    """
     value = found.kvs[0].value if found.kvs else b"0"
     if not value.isdigit() or len(value) > 18:
         text = f"{OFFSET_KEY.decode()} holds {value[:40]!r}, which is not a number: delete the key"

@@ -1,7 +1,8 @@
-"""The health of an etcd cluster, as the ``MemberStatus`` of the best member that responds.
+"""Reports the health of an external etcd cluster as the status of one of its members.
 
-etcd 3.6 allows ``Status`` and ``MemberList`` only to users with enough permissions, and a learner
-serves neither ``MemberList`` nor linearizable reads. Neither must make a working etcd look down.
+A voter that has a leader is preferred. etcd 3.6 allows ``Status`` and ``MemberList`` only to users
+with enough permissions, and a learner serves neither ``MemberList`` nor linearizable reads. A
+working etcd must not look down for either reason.
 """
 
 from functools import partial

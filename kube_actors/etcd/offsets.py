@@ -17,7 +17,11 @@ _LOST = {_GREATER: 0, _LESS: 1}
 
 
 def to_etcd(request: Any, offset: int) -> Any:
-    """Convert a request to etcd's revisions. Raises Compacted for a read from before a restore."""
+    """Return a request with its revisions converted to etcd's own, by subtracting the offset.
+
+    The offset keeps the cluster's revisions growing after etcd was restored. Raises Compacted for a
+    read from before a restore.
+    """
     if not offset:
         return request
     copy = type(request)()
@@ -27,7 +31,10 @@ def to_etcd(request: Any, offset: int) -> Any:
 
 
 def from_etcd(response: Any, offset: int) -> None:
-    """Convert a response from etcd's revisions to the cluster's, in place."""
+    """Add the offset to every revision in a response from etcd, in place.
+
+    The offset keeps the cluster's revisions growing after etcd was restored.
+    """
     if not offset:
         return
     for field, value in response.ListFields():

@@ -1,4 +1,4 @@
-"""The store as an etcd server on a listener."""
+"""Serves the built-in store over etcd's v3 API, so that etcd clients can connect to it."""
 
 import os
 import ssl

@@ -23,10 +23,10 @@ class Carrier(Protocol):
 
     @property
     def link(self) -> Link:
-        """Return the HTTP/2 connection without IO."""
+        """The state machine of the HTTP/2 connection, which does no I/O itself."""
 
     def flush(self) -> None:
-        """Schedule writing the link's pending output."""
+        """Schedule writing the connection's pending output."""
 
     def forget(self, call: "Call") -> None:
         """Remove a finished call from the connection."""
@@ -75,7 +75,11 @@ class Call:
     # -- called by the connection
 
     def arrived(self, data: bytes, weight: int) -> None:
-        """Process received DATA bytes. Raises GrpcError for invalid message framing."""
+        """Process the payload of a received HTTP/2 DATA frame.
+
+        ``weight`` is how many bytes of the flow-control window the frame used. Raises GrpcError for
+        invalid message framing.
+        """
         self.received_bytes += len(data)
         for message in self._reader.feed(data):
             self._inbox.append(message)
@@ -145,7 +149,10 @@ class Call:
         self._connection.flush()
 
     async def send(self, *pieces: bytes) -> None:
-        """Queue a message once the backlog allows it. Raises GrpcError if the call ended."""
+        """Queue a message, first waiting if too much earlier data is still unsent.
+
+        Raises GrpcError if the call has ended.
+        """
         link = self._connection.link
         while link.waiting(self.stream) > BACKLOG_BYTES and not self._gone:
             await self._changed.wait()

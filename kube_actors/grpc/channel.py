@@ -93,10 +93,11 @@ class Subchannel:
         *,
         extend: bool = False,
     ) -> bytes:
-        """Call and return the response; raises GrpcError, DEADLINE_EXCEEDED after ``timeout_s``.
+        """Make a unary call on this connection and return the serialized response.
 
-        With ``extend`` the timeout starts again as long as bytes of the response keep arriving,
-        and the server is given no deadline.
+        Raises GrpcError, with DEADLINE_EXCEEDED after ``timeout_s``. If ``extend`` is true, the
+        timeout starts again as long as bytes of the response keep arriving, and the server is given
+        no deadline.
         """
         call: Call | None = None
         messages: list[bytes] = []
@@ -121,7 +122,10 @@ class Subchannel:
         return messages[0]
 
     async def begin(self, path: str, timeout_s: float | None, metadata: Headers | None) -> Call:
-        """Start a call, which the caller must cancel; raises GrpcError with ``received`` False."""
+        """Start a call on this connection. The caller must cancel it when done.
+
+        Raises GrpcError, marked to show that the server did not receive the request.
+        """
         await self.connection.wait_for_room()
         headers = [
             (b":method", b"POST"),
@@ -173,8 +177,9 @@ class Channel:
         return self._endpoints[self._preferred]
 
     def move_on(self, failed: str) -> None:
-        """Switch to the next endpoint for new calls, if ``failed`` is still the current one.
+        """Switch to the next endpoint for new calls, after an endpoint has failed.
 
+        ``failed`` is that endpoint's URL. Nothing happens if the channel has already switched.
         Calls in progress stay on their connection.
         """
         if str(self.endpoint) != failed:
@@ -185,7 +190,7 @@ class Channel:
             connection.retire()
 
     def leave(self, failed: Subchannel) -> None:
-        """Like ``move_on``, but do nothing if another connection has replaced ``failed``."""
+        """Switch to the next endpoint if the connection that failed is still the one in use."""
         if failed.connection is self._connection:
             self.move_on(str(failed.endpoint))
 
@@ -216,7 +221,10 @@ class Channel:
             call.cancel()
 
     async def connect(self) -> Subchannel:
-        """Return a connection with a free stream; raises GrpcError with ``received`` False."""
+        """Return a connection with room for another call, dialling if necessary.
+
+        Raises GrpcError, marked to show that no request was sent, if every endpoint is unreachable.
+        """
         while True:
             connection = self._connection
             if connection is None or not connection.usable:

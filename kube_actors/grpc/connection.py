@@ -39,9 +39,10 @@ _RESET_CODES = {
 
 
 class Connection:
-    """Runs a ``Link`` over a byte stream.
+    """One gRPC connection: it drives HTTP/2 over a byte stream and routes frames to their calls.
 
-    On a server, ``begun`` is called when a request starts and ``ended`` when it is complete.
+    On a server, the callback ``begun`` is called when a request starts, and ``ended`` when the
+    client has finished sending it.
     """
 
     def __init__(
@@ -92,7 +93,10 @@ class Connection:
         return not (self.closed or self.leaving)
 
     def call(self, headers: list[tuple[bytes, bytes]]) -> Call:
-        """Begin a call; raises GrpcError with ``received`` False."""
+        """Start a call with these request headers.
+
+        Raises GrpcError, marked to show that the server did not receive the request.
+        """
         if not self.usable:
             raise GrpcError(Code.UNAVAILABLE, self.fault or "closing", received=False)
         try:

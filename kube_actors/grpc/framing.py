@@ -11,7 +11,10 @@ _TIMEOUT_DIGITS_MAX = 8
 
 
 def framed(message: bytes, *, more: int = 0) -> bytes:
-    """Add the length prefix to an uncompressed message, of which ``more`` bytes follow later."""
+    """Add gRPC's length prefix to an uncompressed message.
+
+    If only the start of the message is given, ``more`` is the number of bytes that are sent later.
+    """
     return _PREFIX.pack(0, len(message) + more) + message
 
 

@@ -58,7 +58,11 @@ class HeadersReceived:
 
 @frozen
 class Arrived:
-    """Event: data arrived. It uses ``weight`` bytes of the windows until ``Link.consumed``."""
+    """Event: data arrived on a stream.
+
+    ``weight`` is how many bytes of the flow-control windows it occupies, until ``Link.consumed``
+    releases them.
+    """
 
     stream: int
     data: bytes
@@ -210,7 +214,10 @@ class Link:
             self._h2.encoder.header_table_size = _TABLE_BYTES
 
     def consumed(self, stream: int, weight: int) -> None:
-        """Reopen the receive windows by ``weight`` consumed bytes; ignore a closed stream."""
+        """Give back flow-control window to the peer after received data was read.
+
+        ``weight`` is the number of bytes. A closed stream is ignored.
+        """
         if weight:
             try:
                 self._h2.acknowledge_received_data(weight, stream)
@@ -256,7 +263,7 @@ class Link:
         self._pump()
 
     def trailers(self, stream: int, headers: Headers) -> None:
-        """End a stream with trailers, behind the data that waits."""
+        """End a stream with trailers, which are sent after any data that is still queued."""
         box = self._outboxes.get(stream)
         if box is None:
             self.headers(stream, headers, end=True)
@@ -279,7 +286,7 @@ class Link:
             self.reset(stream, ErrorCodes.NO_ERROR)
 
     def ping(self) -> None:
-        """Send a PING, which the peer's ``PingAcknowledged`` answers (RFC 9113, 6.7)."""
+        """Send an HTTP/2 PING (RFC 9113, 6.7). The reply becomes a ``PingAcknowledged`` event."""
         try:
             self._h2.ping(b"alive??\0")
         except H2Error:
@@ -294,7 +301,7 @@ class Link:
             return
 
     def waiting(self, stream: int) -> int:
-        """Return how many bytes wait for the peer's window."""
+        """Return how many bytes of a stream are queued because of flow control."""
         box = self._outboxes.get(stream)
         return box.waiting if box is not None else 0
 

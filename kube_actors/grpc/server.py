@@ -30,10 +30,13 @@ _log = logging.getLogger(__name__)
 
 
 class Parsed(Protocol):
-    """A response message: anything with protobuf's ``SerializeToString``."""
+    """A response message in object form, as a handler returns it, before it is serialized.
+
+    Any object with protobuf's ``SerializeToString`` method qualifies.
+    """
 
     def SerializeToString(self) -> bytes:  # noqa: N802
-        """Return its bytes."""
+        """Serialize the message to bytes."""
 
 
 class Parser(Protocol):
@@ -72,7 +75,10 @@ Certificate = Mapping[str, Any]
 
 
 def common_name(certificate: Certificate, whose: str = "subject") -> str:
-    """Return the last common name of a certificate's subject, or of its ``issuer``."""
+    """Return the common name (CN) of a certificate's subject; the last one if there are several.
+
+    With ``whose="issuer"``, return the issuer's instead.
+    """
     parts = [part for parts in certificate.get(whose, ()) for part in parts]
     return next((value for name, value in reversed(parts) if name == "commonName"), "")
 
@@ -276,7 +282,11 @@ class GrpcServer:
     async def invoke(
         self, headers: Headers, handle: Callable[[], Awaitable[None]], *, lasting: bool
     ) -> GrpcError | None:
-        """Run ``handle`` under the guard and the deadline of ``headers``; return its failure."""
+        """Run a call's handler, and return the gRPC error that it ended with, or None on success.
+
+        The server's interceptor (its guard) and any ``grpc-timeout`` in the headers are applied.
+        ``lasting`` is True for a streaming call.
+        """
         timeout_s: float | None = None
         try:
             for name, value in headers:

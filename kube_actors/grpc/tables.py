@@ -99,8 +99,9 @@ class _Messages:
 
 
 def messages_of(table: str) -> Any:
-    """Build a table's message classes, and return an object that has them as attributes.
+    """Build protobuf message classes from a text table in the format that this module defines.
 
-    They use a private descriptor pool, so they cannot collide with another library's.
+    Returns an object that has the classes as attributes. They use a private descriptor pool, so
+    they cannot collide with another library's.
     """
     return _Messages(_build(table))

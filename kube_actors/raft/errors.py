@@ -81,7 +81,10 @@ class BadChunk(RaftError, ValueError):
 
 
 class SessionUnknown(RaftError, LookupError):
-    """The session does not exist (any more); an earlier attempt may or may not have applied."""
+    """A client's session (used to deduplicate its requests) does not exist, or no longer exists.
+
+    An earlier attempt of the request may or may not have been applied.
+    """
 
     def __init__(self, session: int) -> None:
         super().__init__(f"session {session} is not known: open a new one")

@@ -1,8 +1,8 @@
-"""Building each ``Ready`` and processing its acknowledgement (``advance``).
+"""Hands Raft's output to the caller as ``Ready`` batches, and processes their acknowledgement.
 
-Every Ready with something to write or apply is tracked until it is acknowledged, in order. Only the
-acknowledgement advances what counts as durable: the leader's own copy, a candidate's vote for
-itself, and what may be applied.
+Every Ready with something to write or apply is tracked until it is acknowledged (``Raft.advance``),
+in order. Only the acknowledgement advances what counts as durable: the leader's own copy, a
+candidate's vote for itself, and what may be applied.
 """
 
 from collections.abc import Sequence

@@ -19,13 +19,16 @@ from kube_actors.raft.config import RaftConfig, ReadOnly
 
 @define
 class Lease:
-    """Lease state of one member, both as a leader and as a voter.
+    """One member's state for lease-based reads, both as a leader and as a voter.
 
-    ``sent``: (round, tick) of the heartbeat rounds that are recent enough to count. ``held``: for
-    each member, the tick at which the newest round it acknowledged was sent. ``broken``: no lease
-    for the rest of this term. ``promise_tick``: when this voter last heard from a leader. It
-    survives term changes, and a restart renews it, because the member may have promised just
-    before.
+    Attributes:
+        promise_tick: When this voter last heard from a leader, and so promised not to vote for
+            another. It survives term changes. A restart renews it, because the member may have
+            promised just before.
+        sent: The number and the sending tick of each heartbeat round that is recent enough to
+            count.
+        held: For each member, the sending tick of the newest round that it acknowledged.
+        broken: True if the leader has given up its lease for the rest of this term.
     """
 
     promise_tick: int
@@ -59,7 +62,10 @@ class Lease:
         return [member for member, sent in self.held.items() if tick - sent <= ticks]
 
     def promises(self, tick: int, config: RaftConfig) -> bool:
-        """Check whether this member's promise to a leader still forbids it to vote or campaign."""
+        """Check whether this member must still refrain from voting and campaigning.
+
+        With lease reads, it must do so for one election timeout after it last heard from a leader.
+        """
         return (
             config.read_only is ReadOnly.LEASE and tick - self.promise_tick < config.election_ticks
         )

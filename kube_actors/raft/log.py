@@ -70,7 +70,10 @@ class Write:
 
 
 class MemoryLog:
-    """In-memory log: a list of the entries after ``offset``, with entry i at i - offset - 1."""
+    """The Raft log in memory: a list of the entries since the last compaction.
+
+    ``offset`` is the index of the last compacted entry, so entry i is at position i - offset - 1.
+    """
 
     __slots__ = (
         "applied",
@@ -111,7 +114,7 @@ class MemoryLog:
 
     @property
     def last_term(self) -> int:
-        """The term of the last entry; ``offset_term`` if there is none."""
+        """The term of the last entry; of the last compacted one if the log is empty."""
         return self.entries[-1].term if self.entries else self.offset_term
 
     def term(self, index: int) -> int:
@@ -138,9 +141,10 @@ class MemoryLog:
         return last_term > mine or (last_term == mine and last_index >= self.last_index)
 
     def last_agreeing(self, index: int, term: int) -> tuple[int, int]:
-        """Find the last entry at or before ``index`` whose term is not above ``term``.
+        """Find the last entry at which this log may still match another, after a rejected append.
 
-        Returns (index, term), with term 0 if that entry is no longer or not yet here.
+        That is the last entry at or before ``index`` whose term is at most ``term``. Returns its
+        index and term. The term is 0 if the entry is compacted or beyond the end of the log.
         """
         if index > self.last_index:
             return index, 0
@@ -181,7 +185,10 @@ class MemoryLog:
             write.last_index = min(write.last_index, last_index)
 
     def new_entries(self, entries: Sequence[Entry]) -> Sequence[Entry]:
-        """Drop the leading entries that are already here; the rest conflict or extend."""
+        """Return the given entries without the leading ones that this log already has.
+
+        The remaining entries either extend the log or conflict with it.
+        """
         if entries[0].index > self.last_index:
             return entries
         for position, entry in enumerate(entries):
@@ -201,9 +208,10 @@ class MemoryLog:
             write.last_index = 0
 
     def compact(self, snapshot: Snapshot, keep_entries: int) -> bool:
-        """Store a newer snapshot and discard the entries it covers, except ``keep_entries``.
+        """Store a newer snapshot and discard the entries that it covers.
 
-        Returns False if the log has a newer snapshot. Raises LogUnavailable above ``applied``.
+        The last ``keep_entries`` of those entries are kept. Returns False if the log has a newer
+        snapshot. Raises LogUnavailable if the snapshot's index has not been applied yet.
         """
         index = snapshot.metadata.index
         if index < self.snapshot.metadata.index:
@@ -219,7 +227,7 @@ class MemoryLog:
         return True
 
     def take_unwritten(self) -> Sequence[Entry]:
-        """Return the entries that the caller must write next, and advance ``written``."""
+        """Return the entries to write to disk next, and mark them as handed to the caller."""
         if self.written == self.last_index:
             return ()
         entries = self.entries[self.written - self.offset :]
@@ -238,7 +246,7 @@ class MemoryLog:
         return found, size
 
     def acknowledge(self, write: Write) -> None:
-        """Advance ``persisted`` and ``applied`` after a write has been acknowledged."""
+        """Advance the persisted and applied indexes after the caller has completed a disk write."""
         if write.last_index > self.persisted:
             self.persisted = write.last_index
         if write.applied > self.applied:
@@ -248,7 +256,10 @@ class MemoryLog:
 def bounded(
     entries: Sequence[Entry], start: int, end: int, bytes_max: int
 ) -> tuple[tuple[Entry, ...], int]:
-    """Return a non-empty prefix of ``entries[start:end]`` up to ``bytes_max``, and its size."""
+    """Return as many entries of ``entries[start:end]`` as fit in a size limit, and their size.
+
+    The first entry is always included, even if it exceeds ``bytes_max``.
+    """
     if end - start == 1:
         entry = entries[start]
         return (entry,), len(entry.data) + ENTRY_OVERHEAD_BYTES

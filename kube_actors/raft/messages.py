@@ -206,7 +206,11 @@ class InstallSnapshot:
 @with_fast_init
 @frozen
 class ReadIndex:
-    """A follower asks the leader for a read index; ``incarnation`` identifies stale replies."""
+    """A follower asks the leader for the index to apply before it serves linearizable reads.
+
+    ``contexts`` identifies the reads. ``incarnation`` is a random ID that changes when the follower
+    restarts, so that replies to earlier requests can be dropped.
+    """
 
     source: int
     target: int

@@ -10,7 +10,7 @@ from enum import Enum
 
 
 class ProgressState(Enum):
-    """Replication state of one follower; see the module docstring."""
+    """How the leader replicates to one follower: by probing, by pipelining, or with a snapshot."""
 
     PROBE = "probe"
     REPLICATE = "replicate"

@@ -16,7 +16,7 @@ NO_LIMIT: Final = (1 << 63) - 1
 
 
 class HasMatch(Protocol):
-    """A member's progress as a quorum needs it: the last index that it has stored durably."""
+    """Any record of a member's match index, the last log index that it has stored durably."""
 
     match_index: int
 
@@ -35,7 +35,11 @@ def _in_order(members: Iterable[int]) -> tuple[int, ...]:
 
 @frozen
 class Quorum:
-    """A majority or joint quorum of sorted voter IDs; only a joint one has ``outgoing`` voters."""
+    """The voters of which a majority is needed to win an election or commit an entry.
+
+    In joint consensus, a majority of the old voters (``outgoing``) is needed as well. IDs are
+    sorted.
+    """
 
     voters: tuple[int, ...] = field(converter=_in_order)
     outgoing: tuple[int, ...] = field(default=(), converter=_in_order)
@@ -47,7 +51,7 @@ class Quorum:
 
     @classmethod
     def of(cls, config: ConfigState) -> "Quorum":
-        """Build the quorum of a configuration: joint if it has outgoing voters; no learners."""
+        """Build a configuration's quorum from its old and new voters. Learners do not count."""
         return cls(config.voters, config.voters_outgoing)
 
     def committed_index(self, progress: Mapping[int, HasMatch]) -> int:

@@ -408,7 +408,7 @@ class Raft:
 
     @property
     def log(self) -> MemoryLog:
-        """The log, which callers must not modify; see ``LogStorage``."""
+        """The Raft log, for reading only. ``LogStorage`` lists what callers may use."""
         return self._state.log
 
     @property
@@ -426,7 +426,7 @@ class Raft:
 
     @property
     def has_quorum(self) -> bool:
-        """True if the recently active voters (``answering``) form a quorum."""
+        """True if the voters heard from within the last election timeout form a quorum."""
         return self._state.quorum.is_met(self._state.answering())
 
     def match_index(self, member: int) -> Index:

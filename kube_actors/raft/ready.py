@@ -51,7 +51,9 @@ class ReadState:
 @with_fast_init
 @frozen
 class Ready:
-    """One batch of work for the caller, who owns the lists in it.
+    """One batch of Raft's output: what the caller must write to disk, send and apply.
+
+    The caller owns the lists in it.
 
     Attributes:
         number: Sequence number of this Ready.

@@ -29,11 +29,11 @@ def _number(_: object, attribute: object, value: int) -> None:
 
 @frozen
 class ClientRequest:
-    """A client's proposal: session ID, sequence number and command.
+    """A client's command, with the session ID and sequence number used to deduplicate it.
 
-    ``answered_below`` acknowledges all lower sequence numbers: their cached replies are dropped,
-    and they are never applied again. Raises ValueError if a number does not fit in 64 unsigned
-    bits.
+    With ``answered_below`` the client confirms that it has the replies for all lower sequence
+    numbers. Those cached replies are dropped, and the requests are never applied again. Raises
+    ValueError if a number does not fit in 64 unsigned bits.
     """
 
     session: int = field(validator=_number)
@@ -65,9 +65,10 @@ class _Session:
 
 
 class Sessions:
-    """The sessions of a group's clients, as of one log index.
+    """The table of client sessions, which caches replies so that a retry is not applied again.
 
-    ``sessions_max`` and ``replies_max`` (per session) must be the same at all members.
+    It is part of the replicated state machine. So its limits, ``sessions_max`` and ``replies_max``
+    (per session), must be the same at all members.
     """
 
     __slots__ = ("_replies_max", "_sessions", "_sessions_max")

@@ -21,7 +21,10 @@ NEVER: Final = -(1 << 63)
 
 @define
 class ReadRequest:
-    """Reads waiting for a heartbeat round; ``source`` is 0 for local reads."""
+    """Linearizable reads from one member that wait for the leader to confirm its leadership.
+
+    ``source`` is that member's ID, or 0 for the leader's own reads.
+    """
 
     source: int
     incarnation: int
@@ -40,7 +43,11 @@ class ReadRound:
 
 @define
 class Reads:
-    """Pending reads: ``waiting`` for the leader's next round, or ``to_forward`` to the leader."""
+    """The linearizable reads that are pending at one member.
+
+    On the leader, ``waiting`` holds those that need a new heartbeat round and ``rounds`` those
+    whose round is under way. On a follower, ``to_forward`` holds those to send to the leader.
+    """
 
     round: int = 0
     waiting: list[ReadRequest] = Factory(list)

@@ -22,9 +22,10 @@ _NOT_ALLOWED = b"Method Not Allowed\n"
 
 
 class Gateway:
-    """ASGI application that serves ``server``'s methods as JSON, and the probes of ``member``.
+    """The ASGI application for etcd's HTTP endpoints: the JSON gateway and the health probes.
 
-    ``secure`` is True if the connections use TLS.
+    JSON requests run the gRPC methods of ``server``. The probes report on the store member at the
+    address ``member``. ``secure`` is True if the connections use TLS.
     """
 
     def __init__(self, server: GrpcServer, actor: Actor, member: Address, *, secure: bool) -> None:

@@ -1,4 +1,7 @@
-"""One gateway request over ASGI: an HTTP exchange, or a WebSocket with a message per document."""
+"""The two transports of etcd's JSON gateway, over ASGI: plain HTTP and WebSocket.
+
+A WebSocket carries one JSON document per message.
+"""
 
 from collections.abc import Awaitable, Callable
 from http.cookies import CookieError, SimpleCookie
@@ -20,7 +23,10 @@ class Disconnected(Exception):
 
 
 class HttpTransport:
-    """Gateway transport over HTTP; a streamed response is chunked, with one line per message."""
+    """Reads one HTTP request to the JSON gateway and writes its response.
+
+    A streamed response is chunked, with one line per message.
+    """
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:
         self._scope = scope
@@ -37,7 +43,7 @@ class HttpTransport:
         ]
 
     async def accept(self) -> None:
-        """Complete the handshake, if there is one."""
+        """Do nothing: unlike a WebSocket, a plain HTTP request has no handshake to complete."""
 
     async def read(self) -> tuple[bytes, bool]:
         """Return the next part of the body and whether more follows. Raises Disconnected.
@@ -75,10 +81,17 @@ class HttpTransport:
 
 
 class WebSocketTransport(HttpTransport):
-    """Requests and responses are text messages, as in etcd's WebSocket proxy."""
+    """Carries a call to the JSON gateway over a WebSocket.
+
+    Requests and responses are text messages, as in etcd's WebSocket proxy.
+    """
 
     def metadata(self) -> Headers:
-        """Add the token of the subprotocols ``Bearer, TOKEN`` or of the cookie ``token``."""
+        """Return the call's gRPC metadata, including any auth token from the WebSocket handshake.
+
+        The token is taken from the cookie ``token``, or else from the subprotocols ``Bearer,
+        TOKEN``.
+        """
         offered = self._scope["subprotocols"]
         token = offered[1] if len(offered) == 2 and offered[0] == "Bearer" else ""
         try:
@@ -106,7 +119,10 @@ class WebSocketTransport(HttpTransport):
     async def respond(
         self, status: int, body: bytes, content_type: bytes = JSON, allow: bytes = b""
     ) -> None:
-        """Send the one response and close; before ``accept``, deny the handshake with it."""
+        """Send a single response and close the WebSocket.
+
+        If the WebSocket has not been accepted yet, reject its handshake with this HTTP response.
+        """
         if self.streaming:
             await self.write(body)
             await self.finish()

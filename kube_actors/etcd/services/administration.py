@@ -12,7 +12,10 @@ TIMEOUT_S = 10.0
 
 
 class Administration:
-    """Sends administrative requests to the store client's first ("home") member, or to others."""
+    """Sends membership and maintenance requests from the etcd API to the store's members.
+
+    The "home" member is the one that this etcd endpoint represents: the first in the client's list.
+    """
 
     def __init__(self, actor: Actor, store: StoreClient, *, timeout_s: float = TIMEOUT_S) -> None:
         self._actor = actor
@@ -21,7 +24,7 @@ class Administration:
         self._timeout_s = timeout_s
 
     async def home(self, request: Any) -> Any:
-        """Send a request to the home member only, without failover."""
+        """Send a request to the member that this etcd endpoint represents, without failover."""
         return await self._actor.call(self._home, request, timeout_s=self._timeout_s)
 
     async def group(self, request: Any) -> Any:
@@ -35,5 +38,5 @@ class Administration:
         return await self._actor.call(last, request, timeout_s=self._timeout_s)
 
     def snapshot(self) -> AbstractAsyncContextManager[AsyncIterator[Any]]:
-        """Stream the home member's snapshot."""
+        """Stream a snapshot from the member that this etcd endpoint represents."""
         return self._actor.stream(self._home, GetSnapshot())

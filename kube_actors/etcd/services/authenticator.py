@@ -22,7 +22,11 @@ class Authenticator:
         self._store = store
 
     async def ask(self, peer: Peer, request: Any) -> Any:
-        """Run ``request`` as ``peer``'s user, wrapped in ``OnBehalf``. Also raises store errors."""
+        """Send a request to the store with the permissions of the gRPC caller; return the response.
+
+        The caller is identified by the auth token in its headers, or else by its client
+        certificate. Raises AccessRefused if permission is denied, and the store's other errors.
+        """
         headers = dict(peer.headers)
         token = next((headers[name] for name in _TOKENS if name in headers), b"")
         certified = "" if _GATEWAY in headers else peer.certified

@@ -31,7 +31,7 @@ _ID_MAX = (1 << 63) - 1
 
 
 class ClusterService:
-    """MemberList, MemberAdd, MemberRemove, MemberUpdate and MemberPromote."""
+    """Implements etcd's Cluster service, which lists and changes the group's members."""
 
     def __init__(
         self, administration: Administration, visitors: Authenticator, origin: Origin

@@ -65,7 +65,7 @@ _TRANSIENT = (*_ELECTING, ActorCrashed, Compacted, DeadlineExceeded, Unreachable
 
 
 class ConcurrencyService:
-    """Lock and Unlock; Campaign, Proclaim, Leader, Observe and Resign."""
+    """Implements etcd's Lock and Election services, for distributed locks and leader election."""
 
     def __init__(self, store: StoreClient, visitors: Authenticator, origin: Origin) -> None:
         self._store = store

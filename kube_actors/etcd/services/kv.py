@@ -29,7 +29,7 @@ from kube_actors.store.messages import (
 
 
 class KvService:
-    """Range, Put, DeleteRange, Txn and Compact."""
+    """Implements etcd's KV service: Range, Put, DeleteRange, Txn and Compact."""
 
     def __init__(self, visitors: Authenticator, origin: Origin) -> None:
         self._visitors = visitors

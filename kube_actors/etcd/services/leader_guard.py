@@ -30,7 +30,11 @@ class LeaderGuard:
     async def run(
         self, headers: Headers, handler: Callable[[], Awaitable[None]], *, lasting: bool
     ) -> None:
-        """Run a handler; raises GrpcError "no leader"."""
+        """Run a call's handler, enforcing etcd's require-leader option if the headers set it.
+
+        Raises GrpcError "no leader" if the member has no leader. ``lasting`` is True for a
+        streaming call, which also fails if the leader is lost later.
+        """
         if WANTED not in headers:
             await handler()
             return

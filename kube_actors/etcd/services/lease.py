@@ -23,7 +23,7 @@ TTL_S_MAX = 9_000_000_000
 
 
 class LeaseService:
-    """LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive and LeaseLeases."""
+    """Implements etcd's Lease service, which grants, revokes, renews, inspects and lists leases."""
 
     def __init__(self, visitors: Authenticator, origin: Origin) -> None:
         self._visitors = visitors

@@ -37,7 +37,11 @@ _NUMBERS = {kind: number for number, kind in _KINDS.items()}
 
 
 class MaintenanceService:
-    """Alarm, Status, Defragment, Hash, HashKV, Snapshot, MoveLeader; Downgrade is refused."""
+    """Implements etcd's Maintenance service for one member.
+
+    It serves Alarm, Status, Defragment, Hash, HashKV, Snapshot and MoveLeader, and refuses
+    Downgrade.
+    """
 
     def __init__(
         self, administration: Administration, visitors: Authenticator, origin: Origin

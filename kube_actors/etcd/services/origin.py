@@ -13,10 +13,11 @@ FRESH_S = 0.5
 
 
 class Origin:
-    """Fills response headers from the member's status, which it caches briefly.
+    """Fills in the header of etcd responses: cluster ID, member ID, revision and Raft term.
 
-    The cluster ID includes the group's ID, so a group restored from a snapshot has a different
-    cluster ID than the original, even if it is configured identically.
+    It takes them from the member's status, which it caches briefly. The cluster ID includes the
+    group's ID, so a group restored from a snapshot has a different cluster ID than the original,
+    even if it is configured identically.
     """
 
     def __init__(self, store: StoreClient, clock: Clock, cluster_id: int = CLUSTER_ID) -> None:
@@ -56,6 +57,6 @@ class Origin:
 
     @property
     def known(self) -> MemberStatus:
-        """The cached status; ``status`` must have been awaited before."""
+        """The member's status as last fetched. ``status()`` must have been awaited before."""
         assert self._status is not None
         return self._status

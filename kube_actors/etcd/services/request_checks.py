@@ -35,7 +35,10 @@ def check_delete(request: Any) -> None:
 
 
 def check_txn(request: Any, operations_max: int = TXN_OPERATIONS_MAX) -> None:
-    """Validate a TxnRequest; nested ones get what remains of ``operations_max``."""
+    """Validate a TxnRequest and its operations as etcd does. Raises GrpcError.
+
+    ``operations_max`` limits the number of operations. Nested transactions get what remains of it.
+    """
     largest = max(len(request.compare), len(request.success), len(request.failure))
     if largest > operations_max:
         raise _refusal("etcdserver: too many operations in txn request")

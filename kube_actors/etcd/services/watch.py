@@ -149,7 +149,7 @@ class WatchService:
 
 
 class Joining:
-    """Joins fragments into one response, for watches that did not ask for fragmentation.
+    """Joins the fragments of a watch response, for watches that did not ask for fragmentation.
 
     Concatenated protobuf messages parse as one message with all their repeated fields, so the event
     loop never has to build a large message in one step.

@@ -14,7 +14,10 @@ from kube_actors.raft.state import RaftState
 
 
 def note_leaving(state: RaftState, before: frozenset[int]) -> None:
-    """Mark as departing the members of ``before`` that the newest configuration removed."""
+    """Remember the members that a new configuration removed, so that the leader informs them.
+
+    ``before`` holds the members of the previous configuration.
+    """
     for member in state.members():
         state.departing.pop(member, None)
     for member in before - set(state.members()) - {state.id}:
@@ -22,7 +25,11 @@ def note_leaving(state: RaftState, before: frozenset[int]) -> None:
 
 
 def note_stranger(state: RaftState, message: Message) -> None:
-    """Mark a non-member that requests votes as departing, if the configuration is committed."""
+    """Remember a non-member that requests votes, so that the leader tells it of its removal.
+
+    Does nothing while the newest configuration is uncommitted, or while this member ignores
+    candidates because it has recently heard from a leader.
+    """
     if not isinstance(message, Vote | PreVote) or message.source in state.members():
         return
     if state.configs[-1][0] > state.log.committed or hears_a_leader(state):

@@ -236,7 +236,7 @@ def config_as_of(state: RaftState, index: int) -> ConfigState:
 
 
 def forget_configs(state: RaftState, index: int) -> None:
-    """Drop configurations that a snapshot at ``index`` replaces."""
+    """Drop the past membership configurations that a snapshot at ``index`` has made unnecessary."""
     configs = state.configs
     while len(configs) > 1 and configs[1][0] <= index:
         configs.pop(0)

@@ -47,7 +47,11 @@ def on_read_index_reply(state: RaftState, message: ReadIndexReply) -> None:
 
 
 def flush_reads(state: RaftState) -> None:
-    """Forward queued reads to the leader; on the leader, serve them by lease or start a round."""
+    """Move the queued linearizable reads on to their next stage.
+
+    A follower forwards them to the leader. A leader answers them at once if its lease is valid, and
+    otherwise starts a round of heartbeats to confirm that it still leads.
+    """
     reads = state.reads
     if reads.to_forward and state.leader:
         contexts = tuple(reads.to_forward)
@@ -91,7 +95,10 @@ def begin_round(state: RaftState) -> None:
 
 
 def answered_round(state: RaftState, member: int, number: int) -> None:
-    """Count ``member``'s heartbeat reply toward round ``number`` and all earlier rounds."""
+    """Count a member's heartbeat reply toward the quorum that pending reads wait for.
+
+    ``number`` is the heartbeat round that it answers. The reply also counts for earlier rounds.
+    """
     rounds = state.reads.rounds
     if not rounds:
         return

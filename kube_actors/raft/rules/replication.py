@@ -50,7 +50,7 @@ def tick_leader(state: RaftState) -> None:
 
 
 def broadcast_heartbeat(state: RaftState) -> None:
-    """Send a heartbeat of the newest read round to every other member."""
+    """Send a heartbeat to every other member, with the newest ReadIndex round number."""
     state.heartbeat_elapsed = 0
     me, term, committed, number = state.id, state.term, state.log.committed, state.reads.round
     lazy = not state.config.broadcast_commits
@@ -220,7 +220,10 @@ def on_heartbeat_reply(state: RaftState, message: HeartbeatReply) -> None:
 
 
 def hand_over(state: RaftState) -> None:
-    """Send TimeoutNow to the transferee if its log has caught up (thesis 3.10)."""
+    """Send TimeoutNow to the target of a leadership transfer if its log has caught up.
+
+    See thesis 3.10.
+    """
     progress = state.progress.get(state.transferee)
     if progress is not None and progress.match_index == state.log.last_index:
         state.messages.append(TimeoutNow(state.id, state.transferee, state.term))

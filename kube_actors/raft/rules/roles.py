@@ -73,7 +73,10 @@ def become_leader(state: RaftState) -> None:
 
 
 def add_progress(state: RaftState) -> None:
-    """Rebuild the leader's progress table for the current and the departing members."""
+    """Update which members the leader tracks replication progress for.
+
+    These are the current members, and removed ones that have yet to learn of their removal.
+    """
     config = state.config
     who = state.config_state
     before = state.progress

@@ -54,10 +54,11 @@ class SnapshotChunk:
 
 @frozen
 class SnapshotChunkReply:
-    """Chunk acknowledgement: all bytes before ``offset`` arrived; ``window_bytes`` may follow.
+    """A follower's acknowledgement of a snapshot chunk.
 
-    ``attempt`` echoes the chunk's; ``term`` is the newest that the receiver knows. ``offset``
-    equals the total size only once the checksum has been verified.
+    All bytes before ``offset`` have arrived, and there is room for ``window_bytes`` more. The
+    offset equals the total size only once the checksum has been verified. ``attempt`` echoes the
+    chunk's; ``term`` is the newest that the receiver knows.
     """
 
     source: int
@@ -85,7 +86,10 @@ class SnapshotSource(Protocol):
 
 
 class SnapshotBlocks:
-    """An in-memory ``SnapshotSource`` that reads from blocks without concatenating them all."""
+    """A snapshot to send, held in memory as blocks of bytes. It implements ``SnapshotSource``.
+
+    Reading does not concatenate all the blocks.
+    """
 
     __slots__ = ("_blocks", "_ends", "checksum", "total_bytes")
 

@@ -66,7 +66,10 @@ class SnapshotReceiving:
 
     @property
     def is_complete(self) -> bool:
-        """True if all bytes have been received, verified and taken, but not installed yet."""
+        """True if a snapshot is ready for ``install``.
+
+        All its bytes have then been received, verified, and collected by the caller with ``take``.
+        """
         transfer = self._transfer
         return (
             transfer is not None

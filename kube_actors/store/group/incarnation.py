@@ -166,9 +166,7 @@ class Incarnation:
             self._keeper.keep(self._identity)
 
     def let_in(self) -> None:
-        """Record durably that the group has accepted this disk, so the member may take part in
-        Raft.
-        """
+        """Record durably that the group has accepted this disk, so the member may join Raft."""
         self._identity = attrs.evolve(self._identity, begun=True)
         self._keeper.keep(self._identity)
 

@@ -51,9 +51,7 @@ class Outlet(Protocol):
 
 
 class Writer:
-    """Writes Raft's output (``Ready`` batches) to disk, then sends the messages that
-    depend on it.
-    """
+    """Writes Raft's output (``Ready`` batches) to disk, then sends the messages that need it."""
 
     def __init__(
         self,
@@ -94,9 +92,7 @@ class Writer:
 
     @property
     def is_free(self) -> bool:
-        """True if the next entry may be proposed: the disk is idle and no batching delay is
-        running.
-        """
+        """True if an entry may be proposed: the disk is idle and no batching delay is running."""
         return not (self._gathering or self.busy)
 
     def held_up(self, ticks: int) -> bool:

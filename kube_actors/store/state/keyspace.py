@@ -235,9 +235,7 @@ class Keyspace:
 
     @property
     def untrimmed(self) -> int:
-        """The number of revisions up to and including the compact revision with memory left to
-        free.
-        """
+        """The number of revisions up to the compact revision that have memory left to free."""
         if self._clean_at == self.compact_revision:
             return 0
         older = max(0, min(self.compact_revision, self.revision + 1) - self._changes.first)

@@ -90,9 +90,7 @@ class Roster:
 
     @property
     def identity(self) -> int:
-        """The ID that tells this group from restored copies, or -1 until this member has learned
-        it.
-        """
+        """The ID that distinguishes this group from restored copies; -1 while not yet known."""
         return self.group if self.config.voters else -1
 
     @property
