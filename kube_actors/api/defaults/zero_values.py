@@ -36,7 +36,11 @@ _MILLI = 10**6
 
 
 def held(definition: str, tree: Tree) -> Tree:
-    """Add zero values to a ``tree`` of the given definition; return it as is if it lacks none."""
+    """Add the zero-valued fields that Go would always serialize to a JSON object.
+
+    ``definition`` is the name of the object's schema. Quantities are also rounded, and fields
+    behind disabled feature gates are dropped. The object itself is returned if nothing changes.
+    """
     hold = _struct(definition) if definition in definitions() else None
     return hold(tree) if hold else tree
 
@@ -67,8 +71,9 @@ def _struct(name: str) -> _Hold | None:
 
 
 def _zero(schema: Tree) -> Any:
-    """Return a field's zero: ``dict`` for a struct, None where Go writes null (list, bytes,
-    time).
+    """Return a field's Go zero value, or the type ``dict`` for a struct.
+
+    The result is None where Go writes null: for lists, bytes and times.
     """
     schema = definitions().get(schema.get("$ref", ""), schema)
     if "properties" in schema:

@@ -39,7 +39,10 @@ class PodQueue:
         self.paused = False
 
     def open(self, step: Step) -> None:
-        """Sync every pod with ``step`` now, and again whenever it is enqueued."""
+        """Start the queue: sync every pod now, and again whenever it is enqueued.
+
+        ``step`` is the function that syncs one pod.
+        """
         self._step = step
         self.look_at_all()
 
@@ -73,7 +76,7 @@ class PodQueue:
             self.at(when, partial(self._look_again, entry.uid, when))
 
     def at(self, when: float, happen: Callable[[], None]) -> None:
-        """Call ``happen`` at ``when`` (unix seconds); the callback must not block."""
+        """Schedule a callback for the Unix time ``when``; the callback must not block."""
         self._timers.at(when, happen)
         self.nudge()
 

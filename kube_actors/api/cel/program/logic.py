@@ -15,7 +15,7 @@ from kube_actors.api.cel.types import BOOL
 
 
 def truth(part: Part) -> Run:
-    """Return the part's function, wrapped to fail if its value is not a bool."""
+    """Return a function that evaluates a CEL subexpression and requires a bool result."""
     run = part.run
     if part.type == BOOL:
         return run
