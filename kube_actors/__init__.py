@@ -4,7 +4,7 @@
 consensus algorithm (usable alone), ``api`` the API types and validation, ``store`` the key-value
 store, and ``client`` the API client. ``apiserver``, ``controllers``, ``scheduler``, ``node`` and
 ``proxy`` are the Kubernetes components. ``etcd`` serves the store over etcd's protocol.
-``simulation`` searches for seeds that violate an invariant, ``trials`` tests operators under
+``simulation`` searches for seeds that violate an invariant, ``operators`` tests operators under
 faults, and ``testing`` offers both to pytest. ``cli`` is the command line.
 """
 
@@ -34,8 +34,6 @@ __all__ = [
     "Timings",
     "run",
 ]
-
-_compat_finder.install()
 
 _compat_finder.install()
 

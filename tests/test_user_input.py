@@ -27,7 +27,7 @@ from tests.test_structure import ROOT, module_name
 
 # The packages that are handed paths by users. The others read only what they wrote themselves.
 NEAR_USERS = re.compile(
-    r"kube_actors\.(cli|client|kubeconfig|testing|trials|simulation|kwok|scheduler|apiserver"
+    r"kube_actors\.(cli|client|kubeconfig|testing|operators|simulation|kwok|scheduler|apiserver"
     r"|api\.manifest)\b"
 )
 NOT_USERS_TEXT = {
@@ -36,9 +36,9 @@ NOT_USERS_TEXT = {
     "cli.store": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
     "simulation.report.html": "package data",
-    "trials.operators.command": "/proc",
-    "trials.operators.program": "Python source, which declares its own encoding",
-    "trials.report": "package data",
+    "operators.runners.command": "/proc",
+    "operators.runners.program": "Python source, which declares its own encoding",
+    "operators.report": "package data",
 }
 UNITS = {"s": 1, "": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 

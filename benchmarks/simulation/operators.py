@@ -12,8 +12,8 @@ import anyio
 from benchmarks.harness.memory import MB, held_bytes
 from benchmarks.harness.report import Row, median, publish
 from kube_actors import Cluster
+from kube_actors.operators import Program, Trial, search
 from kube_actors.testing import BlockingCluster
-from kube_actors.trials import Program, Trial, search
 
 FOLDER = Path(__file__).parents[2] / "examples" / "operators"
 

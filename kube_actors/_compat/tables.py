@@ -208,6 +208,8 @@ MODULES: Final = {
     "kube_actors.testing.crashing_door": "kube_actors.testing.crashing_transport",
     "kube_actors.testing.trying": "kube_actors.testing.operator_search",
     "kube_actors.testing.witness": "kube_actors.testing.recorder",
+    "kube_actors.trials": "kube_actors.operators",
+    "kube_actors.operators.operators": "kube_actors.operators.runners",
     "kube_actors.simulation.cluster.faults.chaos": (
         "kube_actors.simulation.cluster.faults.injection"
     ),

@@ -74,7 +74,7 @@ def chaos_run(**options: Any) -> None:
 
 
 def _plan(options: dict[str, Any]) -> "Plan":
-    from kube_actors import soak, trials
+    from kube_actors import operators, soak
     from kube_actors.client import read_manifest
 
     if options["probe"] and not options["real_time"]:
@@ -83,8 +83,8 @@ def _plan(options: dict[str, Any]) -> "Plan":
         raise ValueError("--fault selects generated faults and cannot be used with --schedule")
     return soak.Plan(
         read_manifest(options["filename"]),
-        always=trials.read_checks(options["always"]),
-        expect=trials.read_checks(options["expect"]),
+        always=operators.read_checks(options["always"]),
+        expect=operators.read_checks(options["expect"]),
         schedule=soak.read_faults(options["schedule"]) if options["schedule"] else None,
         faults=options["fault"],
         probes=[soak.Probe.parse(each) for each in options["probe"]],

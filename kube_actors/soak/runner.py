@@ -25,9 +25,9 @@ from kube_actors.faults import (
 )
 from kube_actors.invariants import Violation
 from kube_actors.network import connect_tcp
+from kube_actors.operators import Check, check_failure
 from kube_actors.simulation import minimize, run
 from kube_actors.soak.workloads import pod_selectors, replicas
-from kube_actors.trials import Check, check_failure
 
 _PERIOD_S: Final = 1.0
 _REQUEST_S: Final = 2.0

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.trials import (
+from kube_actors.operators import (
     BadTrial,
     Command,
     OperatorBroken,

@@ -11,7 +11,7 @@ import anyio
 import orjson
 from attrs import evolve
 
-from kube_actors import trials
+from kube_actors import operators
 from kube_actors.actor import MalformedMessage
 from kube_actors.actor.messaging import Envelope, decode
 from kube_actors.api import BUILTIN, Object
@@ -31,9 +31,9 @@ class OperatorRecorder:
     ``recording``.
     """
 
-    def __init__(self, seed: int, operators: Collection[str]) -> None:
-        self.record, self.recording = trials.Record(seed), Recording("world", seed)
-        self._operators = operators
+    def __init__(self, seed: int, addresses: Collection[str]) -> None:
+        self.record, self.recording = operators.Record(seed), Recording("world", seed)
+        self._operators = addresses
         self._asked: dict[int, Traced] = {}
         self._newest: dict[tuple[str, ...], int] = {}
 
@@ -42,8 +42,8 @@ class OperatorRecorder:
         world.network.listeners.append(self._hear)
         world.history.listeners.append(self._changed)
 
-    def _note(self, what: Traced | trials.Change) -> None:
-        self.record.moments.append(trials.Moment(anyio.current_time(), 0, what))
+    def _note(self, what: Traced | operators.Change) -> None:
+        self.record.moments.append(operators.Moment(anyio.current_time(), 0, what))
 
     def _hear(self, envelope: Envelope) -> None:
         message = None
@@ -83,11 +83,11 @@ class OperatorRecorder:
 
     def _changed(self, change: Change) -> None:
         parts = split_key(change.key.encode())
-        if parts is None or parts[1] in trials.NOISE:
+        if parts is None or parts[1] in operators.NOISE:
             return
         self._newest[parts] = change.revision
         before, after = (_presentable(each) for each in (change.before, change.object))
-        self._note(trials.Change(change.revision, trials.Key(*parts), before, after))
+        self._note(operators.Change(change.revision, operators.Key(*parts), before, after))
 
     def report(
         self, faultless: "OperatorRecorder", oracle: str, text: str, again: str, folder: Path
@@ -102,11 +102,12 @@ class OperatorRecorder:
         record.breaches = {oracle: text}
         for window in self.recording.windows:
             said = f"{window.verb} {', '.join(window.lanes)} at {window.begin_s:.3f} s"
-            record.moments.append(trials.Moment(window.begin_s, 0, trials.Remark("fault", said)))
+            remark = operators.Remark("fault", said)
+            record.moments.append(operators.Moment(window.begin_s, 0, remark))
         record.moments.sort(key=lambda moment: moment.at_s)
-        found = [trials.Finding(oracle, (), record, again=again)]
-        verdict = trials.Verdict(faultless.record, trials.Mask(), found, runs=1, broken=1)
-        trials.write_report(verdict, folder, title := f"seed {record.seed}")
+        found = [operators.Finding(oracle, (), record, again=again)]
+        verdict = operators.Verdict(faultless.record, operators.Mask(), found, runs=1, broken=1)
+        operators.write_report(verdict, folder, title := f"seed {record.seed}")
         page = html.render(self.recording, title=title, command=again)
         (folder / "finding-1.html").write_text(page, encoding="utf-8")
 
@@ -116,4 +117,4 @@ def _presentable(obj: Object | None) -> Object | None:
         return None
     left_out = ("managedFields", "resourceVersion")
     obj = {**obj, "metadata": {k: v for k, v in obj["metadata"].items() if k not in left_out}}
-    return trials.veiled(obj) if obj["kind"] == "Secret" else obj
+    return operators.veiled(obj) if obj["kind"] == "Secret" else obj

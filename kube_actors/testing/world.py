@@ -13,13 +13,13 @@ from typing import Any
 from attrs import astuple, evolve, field, frozen
 
 from kube_actors.client import Client
+from kube_actors.operators import BadTrial, Program, Verdict
 from kube_actors.simulation import FaultSchedule, Run, Shrunk, shrink_schedule
 from kube_actors.simulation.cluster import INVARIANTS, Change, ClusterSimulation, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
 from kube_actors.testing.operator_search import OperatorSearch
 from kube_actors.testing.recorder import OperatorRecorder
-from kube_actors.trials import BadTrial, Program, Verdict
 
 Operator = Callable[[Client], Awaitable[None]]
 """Runs until it is cancelled, as a controller does; an API error ends it and it starts again."""
@@ -107,7 +107,7 @@ class World:
         Args:
             operator: A Python file or an async function.
             env: Environment variables for the operator.
-            **options: Arguments of ``trials.Trial`` and ``trials.search``.
+            **options: Arguments of ``operators.Trial`` and ``operators.search``.
 
         Returns:
             The verdict, if nothing was found.

@@ -11,7 +11,7 @@ from kube_actors.cli.output import echo, echo_report, show_progress
 from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
-    from kube_actors.trials import Verdict
+    from kube_actors.operators import Verdict
 
 _PATH = click.Path(exists=True, path_type=Path)
 _INPUT = InputPath(dir_okay=True)
@@ -103,11 +103,11 @@ def test(operator: str | None, python: Path | None, listing: bool, **said: Any) 
             [sys.executable, *sys.orig_argv[1:]],
             os.environ | {"PYTHONHASHSEED": "0"},
         )
-    from kube_actors import trials
+    from kube_actors import operators
 
     if listing:
-        faults = (f"fault  {name:<17} {text} …" for name, text in trials.MISHAPS.items())
-        oracles = (f"oracle {name:<17} {text}" for name, text in trials.ORACLES.items())
+        faults = (f"fault  {name:<17} {text} …" for name, text in operators.MISHAPS.items())
+        oracles = (f"oracle {name:<17} {text}" for name, text in operators.ORACLES.items())
         echo(*faults, *oracles)
         return
     pace, report, shown = said.pop("pace"), said.pop("report"), _Progress()
@@ -119,9 +119,9 @@ def test(operator: str | None, python: Path | None, listing: bool, **said: Any) 
     try:
         if report:
             report.mkdir(parents=True, exist_ok=True)
-        who = trials.Program(python) if python else trials.Command(operator or "", pace=pace)
-        trial = trials.Trial(who, **{k: v for k, v in said.items() if v not in (None, ())})
-        shown.verdict = trials.search(trial, progress=shown.hear, **search)
+        who = operators.Program(python) if python else operators.Command(operator or "", pace=pace)
+        trial = operators.Trial(who, **{k: v for k, v in said.items() if v not in (None, ())})
+        shown.verdict = operators.search(trial, progress=shown.hear, **search)
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     finally:
@@ -129,9 +129,8 @@ def test(operator: str | None, python: Path | None, listing: bool, **said: Any) 
         if shown.verdict:
             echo_report(shown.verdict)
             if report:
-                echo(
-                    f"report: {trials.write_report(shown.verdict, report, str(python or operator))}"
-                )
+                page = operators.write_report(shown.verdict, report, str(python or operator))
+                echo(f"report: {page}")
     sys.exit(bool(shown.verdict.findings))
 
 

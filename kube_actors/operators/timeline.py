@@ -1,8 +1,8 @@
 """A run as the simulator's pages and Perfetto draw one: lanes, messages, faults. Pure."""
 
 from kube_actors.debug import Traced
+from kube_actors.operators.record import Change, Record
 from kube_actors.simulation import Recording
-from kube_actors.trials.record import Change, Record
 
 _KINDS = {"starts": "restart", "is": "crash", "ends:": "crash"}
 

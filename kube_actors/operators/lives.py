@@ -3,8 +3,8 @@
 import anyio
 
 from kube_actors.debug import Traced
-from kube_actors.trials.ledger import Ledger
-from kube_actors.trials.operators import Life, Operator, Stage
+from kube_actors.operators.ledger import Ledger
+from kube_actors.operators.runners import Life, Operator, Stage
 
 _RESTART_S = 0.2
 _ENDS_MAX = 3

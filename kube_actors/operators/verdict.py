@@ -4,10 +4,10 @@ from collections import Counter
 
 from attrs import Factory, define, frozen
 
+from kube_actors.operators.comparison import Mask
+from kube_actors.operators.mishaps import MISHAPS, Mishap
+from kube_actors.operators.record import ORACLES, Record, Remark
 from kube_actors.serialization import printable
-from kube_actors.trials.comparison import Mask
-from kube_actors.trials.mishaps import MISHAPS, Mishap
-from kube_actors.trials.record import ORACLES, Record, Remark
 
 
 @frozen

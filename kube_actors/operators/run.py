@@ -12,18 +12,18 @@ from attrs import evolve
 
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster import Cluster, Timings
+from kube_actors.operators.checks import failure, unknown_name
+from kube_actors.operators.comparison import Mask, loss, written
+from kube_actors.operators.injection import Injection
+from kube_actors.operators.ledger import Ledger
+from kube_actors.operators.lives import Lives
+from kube_actors.operators.mishaps import Mishap
+from kube_actors.operators.record import Key, Record, Remark, is_write, key_of
+from kube_actors.operators.runners import Output, Stage
+from kube_actors.operators.trial import BadTrial, Step, Trial
+from kube_actors.operators.user import User
 from kube_actors.simulation import determinism
 from kube_actors.simulation.harness import describe_exception
-from kube_actors.trials.checks import failure, unknown_name
-from kube_actors.trials.comparison import Mask, loss, written
-from kube_actors.trials.injection import Injection
-from kube_actors.trials.ledger import Ledger
-from kube_actors.trials.lives import Lives
-from kube_actors.trials.mishaps import Mishap
-from kube_actors.trials.operators import Output, Stage
-from kube_actors.trials.record import Key, Record, Remark, is_write, key_of
-from kube_actors.trials.trial import BadTrial, Step, Trial
-from kube_actors.trials.user import User
 
 _ALONE = Timings(store_tick_s=0.5)
 """One member has nobody to hear from, and its ticks would be most of what waiting costs."""

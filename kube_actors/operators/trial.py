@@ -9,10 +9,10 @@ from attrs import frozen
 
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client, objects_of
-from kube_actors.trials.checks import read_checks
-from kube_actors.trials.mishaps import MISHAPS
-from kube_actors.trials.operators import Operator
-from kube_actors.trials.record import ORACLES
+from kube_actors.operators.checks import read_checks
+from kube_actors.operators.mishaps import MISHAPS
+from kube_actors.operators.record import ORACLES
+from kube_actors.operators.runners import Operator
 
 _DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
 

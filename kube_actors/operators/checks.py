@@ -12,6 +12,8 @@ from kube_actors.api import Object
 from kube_actors.api.cel import DYN, CelError, Environment, Variable
 from kube_actors.api.manifest import MANIFEST_SUFFIXES
 from kube_actors.client import parse_condition
+from kube_actors.operators.record import State
+from kube_actors.operators.vocabulary import Objects, pattern_problem, resource_problem
 from kube_actors.serialization import (
     Document,
     InputError,
@@ -21,8 +23,6 @@ from kube_actors.serialization import (
     read_documents,
     shown,
 )
-from kube_actors.trials.record import State
-from kube_actors.trials.vocabulary import Objects, pattern_problem, resource_problem
 
 Check = Callable[[Mapping[str, list[Object]]], object]
 """Gets all objects by resource, as in ``objects["pods"]``; raises AssertionError or is false."""

@@ -7,9 +7,9 @@ from typing import Any
 import psutil
 import pytest
 
-from kube_actors.trials import Command, OperatorBroken, Trial, live_through
+from kube_actors.operators import Command, OperatorBroken, Trial, live_through
 from tests.cluster.test_up import kube_actors
-from tests.trials.corpus import FOLDER, SETUP
+from tests.operators.corpus import FOLDER, SETUP
 
 KUBECTL = f"{Path(sys.executable).with_name('kubectl')} --cache-dir=$KUBECONFIG.cache"
 HALF_DONE = f"""

@@ -7,8 +7,8 @@ import orjson
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.client import ApiRequest, Client
-from kube_actors.trials.record import Key
-from kube_actors.trials.trial import BadTrial, Step, Trial
+from kube_actors.operators.record import Key
+from kube_actors.operators.trial import BadTrial, Step, Trial
 
 _ALMIGHTY = """
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: operator, namespace: default}}

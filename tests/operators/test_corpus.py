@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from kube_actors.trials import Mishap, live_through, search
-from tests.trials.corpus import FOLDER, NAMES, trial
+from kube_actors.operators import Mishap, live_through, search
+from tests.operators.corpus import FOLDER, NAMES, trial
 
 PAGE = (FOLDER.parents[1] / "docs" / "operators.md").read_text(encoding="utf-8")
 TABLE = {

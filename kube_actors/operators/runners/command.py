@@ -14,7 +14,7 @@ from typing import Any
 import anyio
 
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
-from kube_actors.trials.operators.protocol import Life, Stage
+from kube_actors.operators.runners.protocol import Life, Stage
 
 
 class Command:

@@ -6,16 +6,16 @@ The operator is a ``Command`` in any language, in real time, or a Python ``Progr
 virtual time. Nothing happens to it that Kubernetes does not allow.
 """
 
-from kube_actors.trials.checks import Check, check_failure, read_checks
-from kube_actors.trials.comparison import Mask
-from kube_actors.trials.mishaps import MISHAPS, Mishap
-from kube_actors.trials.operators import Command, Program
-from kube_actors.trials.record import NOISE, ORACLES, Change, Key, Moment, Record, Remark, veiled
-from kube_actors.trials.report import write_report
-from kube_actors.trials.run import live_through
-from kube_actors.trials.search import search
-from kube_actors.trials.trial import BadTrial, Trial
-from kube_actors.trials.verdict import Finding, OperatorBroken, Verdict
+from kube_actors.operators.checks import Check, check_failure, read_checks
+from kube_actors.operators.comparison import Mask
+from kube_actors.operators.mishaps import MISHAPS, Mishap
+from kube_actors.operators.record import NOISE, ORACLES, Change, Key, Moment, Record, Remark, veiled
+from kube_actors.operators.report import write_report
+from kube_actors.operators.run import live_through
+from kube_actors.operators.runners import Command, Program
+from kube_actors.operators.search import search
+from kube_actors.operators.trial import BadTrial, Trial
+from kube_actors.operators.verdict import Finding, OperatorBroken, Verdict
 
 __all__ = [
     "Check",

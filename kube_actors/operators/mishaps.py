@@ -12,7 +12,7 @@ from random import Random
 from attrs import frozen
 
 from kube_actors.debug import EVENTS, Traced
-from kube_actors.trials.record import NOISE, Change, Record, is_write
+from kube_actors.operators.record import NOISE, Change, Record, is_write
 
 MISHAPS: Mapping[str, str] = {
     "crash-before": "the operator dies just before",

@@ -20,9 +20,9 @@ from anyio.abc import ByteStream
 
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import serve_connection
+from kube_actors.operators.runners.protocol import Life, Output, Stage
 from kube_actors.simulation.guest import GuestLoop, epoch_of, host_guests
 from kube_actors.simulation.harness import describe_exception
-from kube_actors.trials.operators.protocol import Life, Output, Stage
 
 _ADDRESS = ("10.0.0.1", 80)
 Main = Callable[[], Awaitable[object]]

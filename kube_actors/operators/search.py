@@ -7,13 +7,13 @@ from functools import partial
 from itertools import islice
 from typing import NamedTuple
 
+from kube_actors.operators.comparison import Mask
+from kube_actors.operators.mishaps import Mishap, draw, places
+from kube_actors.operators.record import Record
+from kube_actors.operators.run import live_through
+from kube_actors.operators.trial import BadTrial, Trial
+from kube_actors.operators.verdict import Finding, Verdict
 from kube_actors.simulation import Lost, minimize, run_in_order
-from kube_actors.trials.comparison import Mask
-from kube_actors.trials.mishaps import Mishap, draw, places
-from kube_actors.trials.record import Record
-from kube_actors.trials.run import live_through
-from kube_actors.trials.trial import BadTrial, Trial
-from kube_actors.trials.verdict import Finding, Verdict
 
 _Live = Callable[[int, Sequence[Mishap]], Record]
 

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from kube_actors.debug import Traced
-from kube_actors.trials.checks import failure, read_checks, unknown_name
-from kube_actors.trials.comparison import Mask
-from kube_actors.trials.record import Change, Key, Moment, Record
+from kube_actors.operators.checks import failure, read_checks, unknown_name
+from kube_actors.operators.comparison import Mask
+from kube_actors.operators.record import Change, Key, Moment, Record
 
 READY, OTHER = {"type": "Ready", "status": "True"}, {"type": "Other", "status": "False"}
 

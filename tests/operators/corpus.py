@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from kube_actors.trials import Program, Trial
+from kube_actors.operators import Program, Trial
 
 FOLDER = Path(__file__).parents[2] / "examples" / "operators"
 SETUP, RESIZE, DELETE = FOLDER / "setup.yaml", FOLDER / "resize.yaml", "delete database/main"

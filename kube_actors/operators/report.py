@@ -6,11 +6,11 @@ from pathlib import Path
 import orjson
 
 from kube_actors.debug import REQUESTS, Traced
+from kube_actors.operators.comparison import differing, fields_of, written
+from kube_actors.operators.record import ORACLES, Change, Moment, Record, Remark, is_write, key_of
+from kube_actors.operators.timeline import recording_of
+from kube_actors.operators.verdict import Finding, Verdict
 from kube_actors.simulation.report import html, perfetto
-from kube_actors.trials.comparison import differing, fields_of, written
-from kube_actors.trials.record import ORACLES, Change, Moment, Record, Remark, is_write, key_of
-from kube_actors.trials.timeline import recording_of
-from kube_actors.trials.verdict import Finding, Verdict
 
 _ROWS_MAX, _FIELDS_SHOWN, _LOG_MAX = 3000, 4, 100_000
 _HEAD = """<!doctype html><html lang="en"><meta charset="utf-8">

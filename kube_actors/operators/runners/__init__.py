@@ -3,8 +3,8 @@
 Both find the cluster by $KUBECONFIG, come to it by HTTP and die without a last word.
 """
 
-from kube_actors.trials.operators.command import Command
-from kube_actors.trials.operators.program import Program
-from kube_actors.trials.operators.protocol import Life, Operator, Output, Stage
+from kube_actors.operators.runners.command import Command
+from kube_actors.operators.runners.program import Program
+from kube_actors.operators.runners.protocol import Life, Operator, Output, Stage
 
 __all__ = ["Command", "Life", "Operator", "Output", "Program", "Stage"]

@@ -12,9 +12,7 @@ from click.testing import CliRunner
 from kube_actors.apiserver.pipeline import apply
 from kube_actors.cli import main
 from kube_actors.client.remote import connect
-from kube_actors.testing import World
-from kube_actors.testing.operator_search import OperatorSearch
-from kube_actors.trials import (
+from kube_actors.operators import (
     MISHAPS,
     BadTrial,
     Mishap,
@@ -25,8 +23,10 @@ from kube_actors.trials import (
     search,
     write_report,
 )
-from kube_actors.trials.mishaps import draw
-from tests.trials.corpus import FOLDER, RESIZE, SETUP, trial
+from kube_actors.operators.mishaps import draw
+from kube_actors.testing import World
+from kube_actors.testing.operator_search import OperatorSearch
+from tests.operators.corpus import FOLDER, RESIZE, SETUP, trial
 
 
 def test_every_kind_strikes_in_the_first_round_and_a_right_operator_survives() -> None:

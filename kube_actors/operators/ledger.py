@@ -13,11 +13,20 @@ from kube_actors.actor import ActorError
 from kube_actors.api import Object
 from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
 from kube_actors.debug import Traced
+from kube_actors.operators.checks import failure
+from kube_actors.operators.record import (
+    NOISE,
+    Change,
+    Key,
+    Moment,
+    Record,
+    Remark,
+    is_write,
+    veiled,
+)
+from kube_actors.operators.trial import Trial
 from kube_actors.store import Store
 from kube_actors.store.messages import KeyValue, Watch
-from kube_actors.trials.checks import failure
-from kube_actors.trials.record import NOISE, Change, Key, Moment, Record, Remark, is_write, veiled
-from kube_actors.trials.trial import Trial
 
 _WRITES_MAX, _READS_MAX, _COUNTED_S = 100, 1000, 10
 """Of one object in that time: more is a loop, whose end need not be waited for."""

@@ -19,8 +19,8 @@ import lightkube
 import pytest
 from lightkube.resources.core_v1 import Namespace
 
-from kube_actors.trials import BadTrial, Program, Trial, live_through
-from tests.trials.corpus import FOLDER
+from kube_actors.operators import BadTrial, Program, Trial, live_through
+from tests.operators.corpus import FOLDER
 
 
 async def curious() -> None:
@@ -86,8 +86,8 @@ def test_one_that_spins_ends_its_run() -> None:
 
 DIGESTS = """
 import sys
-from kube_actors.trials import search
-from tests.trials.corpus import trial
+from kube_actors.operators import search
+from tests.operators.corpus import trial
 for name in ("kopf_twice", "kr8s_missed_deletion", "client_half_done"):
     print(search(trial(name, mended=True), seeds=map(int, sys.argv[1:])).digests[7])
 """

@@ -9,11 +9,11 @@ from attrs import evolve
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.debug import KINDS, FaultRule, Traced
-from kube_actors.trials.ledger import Ledger
-from kube_actors.trials.lives import Lives
-from kube_actors.trials.mishaps import Mishap
-from kube_actors.trials.operators import Stage
-from kube_actors.trials.record import key_of
+from kube_actors.operators.ledger import Ledger
+from kube_actors.operators.lives import Lives
+from kube_actors.operators.mishaps import Mishap
+from kube_actors.operators.record import key_of
+from kube_actors.operators.runners import Stage
 
 _HOLD = FaultRule("hold-event", delay_s=0)
 _RULES: Mapping[str, tuple[FaultRule, ...]] = {

@@ -14,7 +14,7 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.debug import Traced
-from kube_actors.trials.record import Change, Key, Record, State, is_write, key_of
+from kube_actors.operators.record import Change, Key, Record, State, is_write, key_of
 
 _VOLATILE = re.compile(
     r"\.(resourceVersion|generation|observedGeneration|nodeName|containerID|nodePort|volumeName"
