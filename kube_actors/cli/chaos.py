@@ -64,6 +64,21 @@ for _name, _meaning in _VERBS.items():
     _verb(_name, _meaning)
 
 
+@chaos.command("list")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON, with each fault's fields.")
+def list_faults(as_json: bool) -> None:
+    """List every fault of the catalogue, the targets that support it, and its effect."""
+    from kube_actors.faults import CATALOGUE
+
+    if as_json:
+        echo_json([spec.to_data() for spec in CATALOGUE.values()])
+        return
+    rows = [("FAULT", "GROUP", "TARGETS", "EFFECT")]
+    rows += [(s.name, s.group, ",".join(s.targets), s.meaning) for s in CATALOGUE.values()]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    echo(*("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows))
+
+
 @chaos.group()
 def api() -> None:
     """Faults for clients of the API, by rules; `kinds` tells what there is.

@@ -62,6 +62,8 @@ def chaos_run(**options: Any) -> None:
                 replays[seed] = _replay(result, options)
                 results.append(result)
                 _print(result, replays[seed])
+    except BrokenPipeError:
+        raise  # The reader left, as `head` does; click exits quietly.
     except (ValueError, OSError, StatusError, UnknownKind) as error:
         raise click.UsageError(str(error)) from None
     finally:

@@ -11,6 +11,20 @@ from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import InputPath
 
+_DIRECTORY = click.Path(file_okay=False, path_type=Path)
+_FILE = click.Path(dir_okay=False, path_type=Path)
+_EXISTING = click.Path(exists=True, path_type=Path)
+_quick = click.option(
+    "--quick", is_flag=True, help="Detect failures in seconds instead of minutes."
+)
+_backend = click.option(
+    "--backend",
+    type=click.Choice(["asyncio", "trio"]),
+    default="asyncio",
+    show_default=True,
+    help="The async library to run on.",
+)
+
 
 class Commands(click.Group):
     """Command group that reports each failure as one line on stderr, without click's usage text."""
@@ -101,12 +115,11 @@ def _etcd_listener(command: Any) -> Any:
 
 def _api(command: Any) -> Any:
     """Add kube-apiserver's audit, authentication and admission flags, and the scheduler's."""
-    path = click.Path(dir_okay=False, path_type=Path)
     number = click.IntRange(0)
     options = [
         click.option(
             "--authentication-config",
-            type=path,
+            type=_FILE,
             help="OpenID Connect providers whose users may log in: an apiserver.config.k8s.io/v1 "
             "AuthenticationConfiguration.",
         ),
@@ -118,17 +131,17 @@ def _api(command: Any) -> Any:
         ),
         click.option(
             "--scheduler-config",
-            type=path,
+            type=_FILE,
             help="Profiles of the scheduler: a kubescheduler.config.k8s.io/v1 "
             "KubeSchedulerConfiguration.",
         ),
         click.option(
             "--audit-policy-file",
-            type=path,
+            type=_FILE,
             help="An audit.k8s.io/v1 Policy file. Regardless of the policy, the bodies of "
             "Secrets, ConfigMaps and tokens are never logged.",
         ),
-        click.option("--audit-log-path", type=path, help="Audit log file, in JSON lines."),
+        click.option("--audit-log-path", type=_FILE, help="Audit log file, in JSON lines."),
         click.option(
             "--audit-log-maxsize",
             type=number,
@@ -214,7 +227,7 @@ def _runtime(command: Any) -> Any:
 @_runtime
 @click.option(
     "--stages",
-    type=click.Path(exists=True, path_type=Path),
+    type=_EXISTING,
     multiple=True,
     help="KWOK's Stages, a file or directory: for Nodes annotated kwok.x-k8s.io/node=fake.",
 )
@@ -232,7 +245,7 @@ def _runtime(command: Any) -> Any:
 )
 @click.option(
     "--data-dir",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=_DIRECTORY,
     help="Keep the store here; without it everything is in memory.",
 )
 @click.option(
@@ -252,10 +265,10 @@ def _runtime(command: Any) -> Any:
 )
 @click.option(
     "--kubeconfig",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=_FILE,
     help="Where to write the kubeconfig [default: DATA_DIR/kubeconfig or .kube-actors/kubeconfig].",
 )
-@click.option("--quick", is_flag=True, help="Detect failures in seconds instead of minutes.")
+@_quick
 @click.option("--dns/--no-dns", default=True, help="Serve cluster DNS [default: on].")
 @click.option(
     "--dashboard", "--page", is_flag=True, help="Serve the dashboard on loopback and print its URL."
@@ -268,17 +281,17 @@ def _runtime(command: Any) -> Any:
 )
 @click.option(
     "--store-cacert",
-    type=click.Path(exists=True, path_type=Path),
+    type=_EXISTING,
     help="CA certificate of that etcd (PEM).",
 )
 @click.option(
     "--store-cert",
-    type=click.Path(exists=True, path_type=Path),
+    type=_EXISTING,
     help="Client certificate for that etcd (PEM).",
 )
 @click.option(
     "--store-key",
-    type=click.Path(exists=True, path_type=Path),
+    type=_EXISTING,
     help="Client key for that etcd (PEM).",
 )
 @click.option("--store-user", metavar="NAME", help="User name for etcd authentication.")
@@ -290,13 +303,7 @@ def _runtime(command: Any) -> Any:
 @_quota
 @_api
 @_log
-@click.option(
-    "--backend",
-    type=click.Choice(["asyncio", "trio"]),
-    default="asyncio",
-    show_default=True,
-    help="The async library to run on.",
-)
+@_backend
 def up(**options: Any) -> None:
     """Run a cluster until Ctrl-C."""
     from kube_actors.cli.up import run_up
@@ -321,16 +328,8 @@ def _joining(command: Any) -> Any:
             type=click.Path(exists=True, file_okay=False, path_type=Path),
             help="The certificate directory created by `pki init` and `pki issue`.",
         ),
-        click.option(
-            "--quick", is_flag=True, help="Detect failures in seconds instead of minutes."
-        ),
-        click.option(
-            "--backend",
-            type=click.Choice(["asyncio", "trio"]),
-            default="asyncio",
-            show_default=True,
-            help="The async library to run on.",
-        ),
+        _quick,
+        _backend,
     ]
     for option in reversed(options):
         command = option(command)
@@ -342,7 +341,7 @@ def _joining(command: Any) -> Any:
 @click.option(
     "--data-dir",
     required=True,
-    type=click.Path(file_okay=False, path_type=Path),
+    type=_DIRECTORY,
     help="Data directory for this master's store member.",
 )
 @click.option(
@@ -354,7 +353,7 @@ def _joining(command: Any) -> Any:
 )
 @click.option(
     "--kubeconfig",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=_FILE,
     help="Where to write the kubeconfig [default: DATA_DIR/kubeconfig].",
 )
 @_etcd_listener
@@ -380,7 +379,7 @@ def master(**options: Any) -> None:
 @_joining
 @click.option(
     "--data-dir",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=_DIRECTORY,
     help="Directory for pods' files; without it they are deleted when the node exits.",
 )
 @_runtime
@@ -417,18 +416,12 @@ def node(**options: Any) -> None:
 )
 @click.option(
     "--data-dir",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=_DIRECTORY,
     help="Keep the data here; without it everything is in memory.",
 )
 @_quota
 @_log
-@click.option(
-    "--backend",
-    type=click.Choice(["asyncio", "trio"]),
-    default="asyncio",
-    show_default=True,
-    help="The async library to run on.",
-)
+@_backend
 def serve(**options: Any) -> None:
     """Run the store as an etcd cluster, without Kubernetes, until Ctrl-C."""
     from kube_actors.cli.store_server import run_store_server
@@ -442,7 +435,7 @@ def pki() -> None:
 
 
 @pki.command("init")
-@click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
+@click.argument("directory", type=_DIRECTORY)
 def pki_init(directory: Path) -> None:
     """Create a new cluster's CA, token signing key and admin credentials in DIRECTORY."""
     from kube_actors.cli.pki import run_init
@@ -451,7 +444,7 @@ def pki_init(directory: Path) -> None:
 
 
 @pki.command("issue")
-@click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
+@click.argument("directory", type=_DIRECTORY)
 @click.argument("names", nargs=-1, required=True, metavar="NAME...")
 @click.option(
     "--host", "hosts", multiple=True, help="A host name or address to put in the certificate."
@@ -475,7 +468,7 @@ def pki_issue(directory: Path, names: tuple[str, ...], **options: Any) -> None:
 
 
 @pki.command("show")
-@click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
+@click.argument("directory", type=_DIRECTORY)
 def pki_show(directory: Path) -> None:
     """List the certificates in DIRECTORY, with their hosts and expiry dates."""
     from kube_actors.cli.pki import run_show
@@ -484,16 +477,10 @@ def pki_show(directory: Path) -> None:
 
 
 @main.command()
-@click.option(
-    "--backend",
-    type=click.Choice(["asyncio", "trio"]),
-    default="asyncio",
-    show_default=True,
-    help="The async library to run on.",
-)
+@_backend
 @click.option(
     "--manifest",
-    type=click.Path(exists=True, path_type=Path),
+    type=_EXISTING,
     help="The application to run [default: a built-in web server].",
 )
 def demo(backend: str, manifest: Path | None) -> None:
