@@ -64,6 +64,55 @@ for _name, _meaning in _VERBS.items():
     _verb(_name, _meaning)
 
 
+@chaos.command()
+@kubeconfig_option
+@click.argument("fault")
+@click.argument("targets", nargs=-1, metavar="[TARGET]...")
+@click.option("--set", "fields", multiple=True, metavar="FIELD=VALUE", help="A field of the fault.")
+@click.option("--for", "duration", metavar="DURATION", help="Heal it after this long, such as 30s.")
+def inject(
+    kubeconfig: Kubeconfig,
+    fault: str,
+    targets: tuple[str, ...],
+    fields: tuple[str, ...],
+    duration: str | None,
+) -> None:
+    """Inject any FAULT of `chaos list`, and print its id and the targets that it hit.
+
+    Example: chaos inject loss 'node/*' --set probability=0.2 --for 30s
+    """
+    from kube_actors.api.schedules import duration_s
+    from kube_actors.cli.remote import request_json
+
+    data: dict[str, Any] = {"targets": list(targets)} if targets else {}
+    for field in fields:
+        name, equals, text = field.partition("=")
+        if not equals or name in data or name == "fault":
+            raise click.UsageError(f"--set {field}: expected FIELD=VALUE, once for each field")
+        try:
+            data[name] = json.loads(text)
+        except ValueError:
+            data[name] = text
+    try:
+        for_s = None if duration is None else duration_s(duration)
+    except ValueError:
+        raise click.UsageError(f"--for {duration}: expected a duration such as 30s or 2m") from None
+    body = {"inject": {"fault": fault, **data}, "forS": for_s}
+    handle = request_json(kubeconfig, "chaos/faults", body)
+    echo(f"fault {handle['id']}: {handle['text']} (on {','.join(handle['targets'])})")
+
+
+@chaos.command()
+@kubeconfig_option
+@click.argument("ids", nargs=-1, required=True, type=int, metavar="ID...")
+def end(kubeconfig: Kubeconfig, ids: tuple[int, ...]) -> None:
+    """Heal only the faults with these ids, which `inject` and `status` print."""
+    from kube_actors.cli.remote import request_json
+
+    request_json(kubeconfig, "chaos/faults", {"heal": list(ids)})
+    echo(*(f"healed fault {number}" for number in ids))
+
+
 @chaos.command("list")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON, with each fault's fields.")
 def list_faults(as_json: bool) -> None:

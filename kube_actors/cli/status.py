@@ -98,6 +98,9 @@ def render_status(status: ClusterStatus) -> list[str]:
         if not node.up:
             state += " (down)"
         lines.append(_row(name, state))
+    if status.faults:
+        lines += ["", _row("FAULT ID", "ACTIVE FAULT")]
+        lines += [_row(number, text) for number, text in status.faults.items()]
     if status.dns:
         lines += ["", f"cluster DNS is at {status.dns}{_dns_port_note(status.dns)}"]
     return lines

@@ -39,7 +39,7 @@ from kube_actors.cluster.config import (
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
 from kube_actors.cluster.directory import cluster_directory, record_master_count
 from kube_actors.cluster.disks import StoreDisks
-from kube_actors.cluster.faults import Faults, Machine
+from kube_actors.cluster.faults import Faults, Machine, change_faults
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.host_loop import CheckedLibrary
 from kube_actors.cluster.keys import (
@@ -57,7 +57,7 @@ from kube_actors.cluster.readiness import master_states, node_states, start_in_b
 from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.cluster.store_status import ChaosDone, to_json_data
-from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
+from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, FaultChange, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import Image
@@ -270,6 +270,7 @@ class Cluster(Lifecycle, PodStreaming, Checks):
             nodes,
             dns_endpoint(self.wiring.dns),
             self.faults.partitions,
+            {str(handle.id): str(handle) for handle in self.faults.active},
         ).plain()
 
     # How it is built.
@@ -427,6 +428,8 @@ class Cluster(Lifecycle, PodStreaming, Checks):
             return await self.status()
         if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)
+        if what == "chaos/faults":
+            return change_faults(self.faults, REQUESTS.read(FaultChange, asked))
         if what == "chaos":
             said = REQUESTS.read(ChaosVerb, asked)
             return self.chaos(said.verb, said.targets)

@@ -71,6 +71,19 @@ class RebuiltStore:
 
 
 @frozen
+class FaultChange:
+    """A request to heal the faults with the ids in ``heal``, or to inject one of the catalogue.
+
+    ``inject`` has the form that ``kube_actors.faults.fault_from_data`` reads. The fault is healed
+    after ``for_s`` seconds, if given.
+    """
+
+    inject: dict[str, Any] | None = None
+    for_s: float | None = None
+    heal: tuple[int, ...] = ()
+
+
+@frozen
 class ChaosVerb:
     """A request to inject or heal a fault: an action such as "kill", and its targets.
 

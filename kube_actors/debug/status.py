@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import field, frozen
 
 from kube_actors.serialization import StrictConverter
 
@@ -90,7 +90,8 @@ class ClusterStatus:
     """The cluster's status. ``masters`` is keyed by ``master/NUMBER``, ``nodes`` by name.
 
     ``dns`` is the address and port of cluster DNS, or "". ``partitions`` lists the injected
-    partitions that are still active, each as its groups of target names.
+    partitions that are still active, each as its groups of target names. ``faults`` describes
+    every active fault, by id.
     """
 
     store: StoreState
@@ -98,6 +99,7 @@ class ClusterStatus:
     nodes: Mapping[str, NodeState]
     dns: str = ""
     partitions: tuple[tuple[tuple[str, ...], ...], ...] = ()
+    faults: Mapping[str, str] = field(factory=dict)
 
     @property
     def silent_parts(self) -> list[str]:

@@ -8,6 +8,7 @@ import os
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
+from inspect import isawaitable
 from pathlib import Path
 from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
@@ -18,6 +19,7 @@ from kube_actors.api import Object
 from kube_actors.cluster import FORKED, AlreadyRunning, Cluster, NotRunning
 from kube_actors.host import keep_on_fork
 from kube_actors.testing.baseline import Baseline
+from kube_actors.testing.blocking_faults import BlockingFaults
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -47,7 +49,9 @@ class BlockingCluster:
         self._baseline: Baseline | None = None
         self._process = os.getpid()
         self.broken = False
-        """True once ``chaos`` has been called; the cluster may take time to recover."""
+        """True once ``chaos`` or ``faults`` has been used; the cluster may take time to recover."""
+        self.faults = BlockingFaults(lambda: self.cluster.faults, self._disturb)
+        """The methods of ``Cluster.faults``, as blocking calls."""
 
     def __enter__(self) -> Self:
         return self.start()
@@ -186,6 +190,14 @@ class BlockingCluster:
             self.cluster.chaos(verb, targets)
 
         self.run(carry_out)
+
+    def _disturb(self, function: Callable[[], Any]) -> Any:
+        async def call() -> Any:
+            result = function()
+            return await result if isawaitable(result) else result
+
+        self.broken = True
+        return self.run(call)
 
     def keep(self) -> None:
         """Save the current objects, such as shared CRDs, as the baseline for ``reset``."""

@@ -8,9 +8,11 @@ restarts and heal one by one. A fault is validated whole before anything changes
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.machines import Machine
 from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
+from kube_actors.cluster.faults.requests import change_faults
 from kube_actors.faults import UnknownTarget
 
 __all__ = [
+    "change_faults",
     "TARGETED_VERBS",
     "VERBS",
     "AddedRules",

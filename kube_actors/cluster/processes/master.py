@@ -306,7 +306,7 @@ class MasterProcess:
             return await self._administration.answer(what.removeprefix("store/"), asked)
         if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)
-        if what == "chaos":
+        if what in ("chaos", "chaos/faults"):
             raise ValueError(
                 "chaos acts inside one process: here kill, stop or cut off the processes"
             )
