@@ -42,10 +42,10 @@ class _OptionsFirst(click.Group):
 @click.group(cls=_OptionsFirst)
 @kubeconfig_option
 def chaos(**_: object) -> None:
-    """Break a part of a running `up`, or mend it.
+    """Inject a fault into a cluster that was started with `up`, or heal it.
 
     TARGET is an actor (store/1, apiserver/2, kubelet/node-1), a machine (master/2, node/node-3) or
-    `leader`. `api` makes the API answer badly, whoever asks.
+    `leader`. `api` injects faults into the API server's responses.
     """
 
 
@@ -130,9 +130,9 @@ def list_faults(as_json: bool) -> None:
 
 @chaos.group()
 def api() -> None:
-    """Faults for clients of the API, by rules; `kinds` tells what there is.
+    """Manage rules that inject faults into API requests; `kinds` lists the faults.
 
-    They strike whoever comes by HTTP; the cluster's own components do not.
+    The rules affect HTTP clients only, not the cluster's own components.
     """
 
 
@@ -193,7 +193,7 @@ def _rule_options(command: Any) -> Any:
     help="Rules as YAML or JSON, a list of them, instead of options; - is stdin.",
 )
 def add_rule(kubeconfig: Kubeconfig, fault: str | None, file: Path | None, **said: Any) -> None:
-    """Let FAULT happen to the requests that the options mean, until it is healed."""
+    """Inject FAULT into the API requests that match the options, until the rule is healed."""
     given = {name: value for name, value in said.items() if value not in (None, (), False)}
     if (fault is None) == (file is None) or (file is not None and given):
         raise click.UsageError("say a FAULT and its options, or -f with a file of rules")
@@ -239,7 +239,7 @@ def _read(file: Path) -> list[Any]:
 @kubeconfig_option
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
 def list_rules(kubeconfig: Kubeconfig, output: str) -> None:
-    """List the rules that stand, and the last requests that were struck."""
+    """List the active fault rules and the latest requests that they affected."""
     answer = _ask(kubeconfig)
     if output == "json":
         echo_json(answer)
@@ -262,14 +262,14 @@ def list_rules(kubeconfig: Kubeconfig, output: str) -> None:
 @kubeconfig_option
 @click.argument("rules", nargs=-1)
 def heal_rules(kubeconfig: Kubeconfig, rules: tuple[str, ...]) -> None:
-    """End the RULES, or all of them."""
+    """Remove the named fault RULES, or all rules if none is named."""
     _ask(kubeconfig, heal=list(rules), healAll=not rules)
     echo(" ".join(rules) + " healed" if rules else "all rules are healed")
 
 
 @api.command("kinds")
 def list_kinds() -> None:
-    """List the faults there are, and on which ground a correct client must survive them."""
+    """List the kinds of API fault, and why a correct client must survive each."""
     from kube_actors.debug import KINDS
 
     for name, kind in KINDS.items():

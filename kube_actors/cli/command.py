@@ -30,7 +30,7 @@ class Commands(click.Group):
     """Command group that reports each failure as one line on stderr, without click's usage text."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
-        """Run a command line; ends the process with the exit code that the failure has."""
+        """Run the command line. On failure, print a one-line error and exit with its exit code."""
         try:
             return super().main(*args, **{**kwargs, "standalone_mode": False})
         except click.ClickException as error:

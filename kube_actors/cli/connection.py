@@ -28,7 +28,10 @@ def send_request(
     body: bytes | None,
     timeout_s: float,
 ) -> http.client.HTTPResponse:
-    """Send a GET, or a POST of ``body``; ``cleanup`` closes the connection.
+    """Send one HTTP request to the API server and return the response.
+
+    The request is a POST if ``body`` is given, and otherwise a GET. The connection is registered
+    with the exit stack ``cleanup``, which closes it.
 
     Raises OSError, HTTPException and ValueError.
     """

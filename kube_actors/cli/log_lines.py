@@ -15,7 +15,7 @@ from kube_actors.serialization import printable
 
 
 def begin_log(options: dict[str, Any]) -> None:
-    """Write the log to stderr from now on, as ``--log-format`` and ``--log-level`` say."""
+    """Configure logging to stderr according to ``--log-format`` and ``--log-level``."""
     handler = logging.StreamHandler()
     handler.setFormatter(JsonFormatter() if options["log_format"] == "json" else TextFormatter())
     # What libraries say is of use only when something is wrong.
@@ -40,7 +40,7 @@ class TextFormatter(logging.Formatter):
     """Text formatter: ``2026-12-19T21:33:07.123Z INFO store/1 leader-elected term=3``."""
 
     def format(self, record: logging.LogRecord) -> str:
-        """Write one record."""
+        """Format a log record as text."""
         component, event, fields = _event(record)
         line = " ".join(
             (_time(record), record.levelname, component, event, *map(format_field, fields.items()))
@@ -54,7 +54,7 @@ class JsonFormatter(logging.Formatter):
     """JSON formatter: ``time``, ``level``, ``component``, ``event`` and the event's fields."""
 
     def format(self, record: logging.LogRecord) -> str:
-        """Write one record."""
+        """Format a log record as JSON."""
         component, event, fields = _event(record)
         line = {
             "time": _time(record),

@@ -14,7 +14,7 @@ class InputPath(click.Path):
         super().__init__(exists=True, dir_okay=dir_okay, path_type=Path)
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """Check the path, or return ``STDIN``."""
+        """Check that the argument names an existing file; return ``STDIN`` for ``-``."""
         if value == "-":
             from kube_actors.serialization import STDIN
 
@@ -32,7 +32,7 @@ class Limit(click.FloatRange):
         super().__init__(min=0, min_open=not zero_okay)
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """Check the number."""
+        """Convert the argument to a number, and reject it unless it is positive."""
         if math.isnan(number := super().convert(value, param, ctx)):
             self.fail(f"{value!r} is not a number.", param, ctx)
         return number

@@ -38,7 +38,7 @@ def run_issue(
     node: bool,
     etcd: bool,
 ) -> None:
-    """Make one certificate per name."""
+    """Run ``kube-actors pki issue``: issue a certificate and a key for each of ``names``."""
     if etcd and (node or hosts):
         raise click.UsageError("--etcd cannot be combined with --node or --host")
     pki, chance = PkiDirectory(directory), os.urandom

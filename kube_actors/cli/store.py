@@ -12,7 +12,10 @@ from kube_actors.host import sync_file
 
 @click.group()
 def store() -> None:
-    """Members, alarms, snapshots and repair of the store; `serve` runs it without Kubernetes."""
+    """Administer the cluster's etcd-like store: members, alarms, snapshots and repair.
+
+    `serve` runs the store without Kubernetes.
+    """
 
 
 def _ask(kubeconfig: Kubeconfig, verb: str, **asked: Any) -> dict[str, Any]:

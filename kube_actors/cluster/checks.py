@@ -49,7 +49,10 @@ def _compile(condition: Condition) -> Callable[[Object], str]:
 
 
 class _Check:
-    """One condition on one target. ``failure`` is its latest result; None if it holds."""
+    """A condition on API objects that ``always`` or ``eventually`` evaluates after each change.
+
+    ``failure`` is the latest violation, or None while the condition holds.
+    """
 
     def __init__(self, cluster: "Checks", name: str, target: str, condition: Condition) -> None:
         self._cluster, self._name, self._target = cluster, name, target
@@ -107,7 +110,10 @@ class Checks:
     started_s: float
 
     def mirror(self) -> Mirror:
-        """Make a copy of all objects that follows the store inside its ``following`` block."""
+        """Create a ``Mirror``: an in-memory copy of all API objects, like an informer cache.
+
+        The copy is kept up to date only inside ``async with mirror.following()``.
+        """
         if not isinstance(self.store, StoreClient):
             return Mirror(self.store, [self.store])
         members = (Address(f"store/{n}") for n in range(1, self.config.masters + 1))

@@ -145,7 +145,10 @@ class Timings:
 
     @classmethod
     def quick(cls) -> "Timings":
-        """Return short timings that detect failures sooner, but also trip on stalls more often."""
+        """Return short timeouts for demos and tests, which detect failures within seconds.
+
+        The cost is that a brief stall is more often mistaken for a failure.
+        """
         return cls(
             lease_duration_s=3.0,
             renew_deadline_s=2.0,

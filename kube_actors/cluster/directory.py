@@ -76,7 +76,10 @@ def _hold_scratch(scratch: Path) -> int:
 
 
 def read_stored_number(directory: Path | None, name: str) -> int | None:
-    """Read a number stored by an earlier run; raises DataDirectoryError if the file is damaged."""
+    """Read an integer setting that an earlier run saved as the file ``name`` in the data directory.
+
+    Returns None if there is no such file. Raises DataDirectoryError if the file is damaged.
+    """
     path = (directory or Path()) / name
     if directory is None or not path.exists():
         return None
@@ -90,7 +93,7 @@ def read_stored_number(directory: Path | None, name: str) -> int | None:
 
 
 def store_number(directory: Path | None, name: str, number: int) -> None:
-    """Store a number atomically for later runs."""
+    """Save an integer setting for later runs, atomically, as the file ``name`` in ``directory``."""
     if directory is not None:
         write_private(directory / name, f"{number}\n".encode())
 

@@ -68,7 +68,9 @@ class HostLoop:
             raise RuntimeError(OTHER_LOOP if os.getpid() == self._process else FORKED)
 
     def exit_if_forked(self) -> None:
-        """End this process if it is a child that is about to tear down its parent's cluster."""
+        """Exit if this process is a forked child, so that it cannot shut down its parent's
+        cluster.
+        """
         if os.getpid() != self._process:
             _exit_child()
 

@@ -87,7 +87,7 @@ class Lifecycle:
         return self
 
     async def stop(self) -> None:
-        """Stop what ``start`` started, and wait for the shutdown to finish.
+        """Stop a cluster that was started with ``start``, and wait for the shutdown to finish.
 
         If the cluster failed while it ran, that exception is raised here.
 
@@ -114,7 +114,7 @@ class Lifecycle:
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> Any:
-            """Explain what is missing; called for what was not set."""
+            """Raise NotRunning for an attribute that exists only after the cluster has started."""
             if name in type(self).__annotations__:
                 raise NotRunning(
                     f"the cluster has no {name} before it runs: "
@@ -188,9 +188,9 @@ class _BackgroundContext:
 
 
 class _DetachedBlock(AbstractAsyncContextManager[None]):
-    """A block on asyncio that any task may leave.
+    """Implements ``async with Cluster()`` on asyncio, where another task may exit the block.
 
-    If it fails, the task that entered it is cancelled, and leaving raises the failure.
+    If the cluster fails, the task that entered it is cancelled, and leaving raises the failure.
     """
 
     def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
@@ -210,7 +210,7 @@ class _DetachedBlock(AbstractAsyncContextManager[None]):
         await self._aside.end(abruptly=kind is not None)
 
     def check_task(self) -> None:
-        """Accept any task."""
+        """Do nothing, because on asyncio any task may exit the block."""
 
     def _interrupt(self) -> None:
         self._interrupted = self._host is not None and self._host.cancel()
@@ -221,7 +221,7 @@ class _DetachedBlock(AbstractAsyncContextManager[None]):
 
 
 class _InlineBlock(AbstractAsyncContextManager[None]):
-    """A block on trio, which only the task that entered it may leave."""
+    """Implements ``async with Cluster()`` on trio, where the entering task must exit the block."""
 
     def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
         self._block = block

@@ -77,7 +77,7 @@ class ApiLoadBalancer:
         await self._coming.wait()
 
     def opened(self, master: int, app: AsgiApp) -> None:
-        """Send requests to a master from now on."""
+        """Add a master to the load balancer's backends; ``app`` is its API server's ASGI app."""
         self._masters[master] = _Master(app)
         self._rank_all()
 
@@ -95,7 +95,7 @@ class ApiLoadBalancer:
         self._rank_all()
 
     def masters(self) -> list[int]:
-        """Return the living masters, the best first."""
+        """Return the numbers of the running masters, in the order in which requests prefer them."""
         return self._best_first
 
     def _rank_all(self) -> None:

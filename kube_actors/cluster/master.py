@@ -72,17 +72,19 @@ class MasterPlan:
 
     @property
     def name(self) -> str:
-        """The machine's name in fault targets and in the status."""
+        """The master's name, ``master/NUMBER``, as used in fault targets and in the cluster
+        status.
+        """
         return f"master/{self.number}"
 
     @property
     def apiservers(self) -> tuple[Address, ...]:
-        """Every apiserver, this master's own first."""
+        """The actor addresses of all API servers, starting with the one on this master."""
         return self._own_first("apiserver")
 
     @property
     def stores(self) -> tuple[Address, ...]:
-        """Every store member, this master's own first."""
+        """The actor addresses of all store members, starting with the one on this master."""
         return self._own_first("store")
 
     def _own_first(self, component: str) -> tuple[Address, ...]:

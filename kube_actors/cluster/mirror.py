@@ -23,7 +23,7 @@ _CATCH_UP_S: Final = 1.0
 
 
 class Mirror:
-    """The objects of a cluster at ``revision``.
+    """An in-memory copy of all API objects as of the store revision ``revision``.
 
     Attributes:
         resources: Objects by (group, plural), then by (namespace, name).
@@ -46,7 +46,10 @@ class Mirror:
 
     @asynccontextmanager
     async def following(self) -> AsyncIterator[anyio.CancelScope]:
-        """Follow the store while the block lasts; the scope cancels the block."""
+        """Keep the copy up to date by watching the store, inside an ``async with`` block.
+
+        Yields a cancel scope with which the block can be cancelled.
+        """
         try:
             async with anyio.create_task_group() as tasks:
                 for member in self._members:

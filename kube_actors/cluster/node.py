@@ -49,7 +49,7 @@ class NodePlan:
 
     @property
     def name(self) -> str:
-        """The machine's name in fault targets and in the status."""
+        """The node's name, ``node/NAME``, as used in fault targets and in the cluster status."""
         return f"node/{self.spec.name}"
 
 
@@ -60,7 +60,10 @@ def plan_node(
     apiservers: tuple[Address, ...],
     timings: Timings,
 ) -> NodePlan:
-    """Return the plan of node ``number`` (from 1); a simulated node gets fake addresses."""
+    """Build the configuration of node ``number`` (from 1), including its IP address and pod CIDR.
+
+    A simulated node gets addresses that are never bound on the host.
+    """
     real = spec.runtime != "simulated"
     plan = wiring.plan_of(spec)
     first = number % len(apiservers)

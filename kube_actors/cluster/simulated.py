@@ -21,7 +21,7 @@ EPOCH_S: Final = 1_767_225_600.0
 
 
 class _Default(str):
-    """A default argument, which can be told from an equal string that the caller passed."""
+    """A string that marks an argument's default value, to distinguish it from an explicit one."""
 
     __slots__ = ()
 
@@ -34,7 +34,10 @@ _RUN: Final[ContextVar[tuple[int, Iterator[int]] | None]] = ContextVar("run", de
 
 @contextmanager
 def simulating(seed: int) -> Iterator[None]:
-    """Give the clusters that this task and its children create the defaults of a simulation."""
+    """Make clusters that are created inside this block default to deterministic simulation.
+
+    This applies to the current task and its children. The clusters' seeds derive from ``seed``.
+    """
     token = _RUN.set((seed, count()))
     try:
         yield
@@ -49,7 +52,9 @@ def resolve_defaults(
     seed: int | None,
     clock: Clock | None,
 ) -> tuple[str, str | None, int | None, Clock | None]:
-    """Return a cluster's runtime, listen address, seed and clock.
+    """Fill in the defaults of a cluster's runtime, listen address, seed and clock, and return them.
+
+    The defaults differ inside a simulation on virtual time.
 
     Raises:
         InvalidConfig: Real pods or a socket were requested on virtual time.

@@ -64,7 +64,7 @@ class StoreAdministration:
         self._rebuild = rebuild
 
     def follow(self, masters: Iterable[int]) -> None:
-        """Ask the stores of these masters from now on."""
+        """Set the masters, by number, to whose store members administration requests are sent."""
         self._places = tuple(masters)
 
     def _client(self, *masters: int) -> StoreClient:
@@ -72,7 +72,9 @@ class StoreAdministration:
         return StoreClient(self._actor, [member_address(place) for place in places])
 
     async def answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
-        """Execute one verb; ``asked`` is the decoded request body.
+        """Execute one store administration command, such as listing members or saving a snapshot.
+
+        ``verb`` names the command, and ``asked`` is the decoded request body.
 
         Raises ValueError if the request is invalid or rejected, and an ActorError in ``CANNOT_NOW``
         if a retry may succeed.

@@ -48,7 +48,7 @@ class AskedMember:
 
 @frozen
 class UpdatedMember:
-    """Change a member's name or URLs; empty fields stay unchanged."""
+    """A request to change a store member's name or URLs; empty fields stay unchanged."""
 
     member: int = field(validator=_number)
     name: str = ""
@@ -58,7 +58,7 @@ class UpdatedMember:
 
 @frozen
 class DisarmedAlarm:
-    """Clear one kind of alarm on all members."""
+    """A request to clear a store alarm (NOSPACE or CORRUPT), like ``etcdctl alarm disarm``."""
 
     kind: Literal["nospace", "corrupt"] = "nospace"
 

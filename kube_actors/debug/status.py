@@ -42,7 +42,10 @@ class StoreState:
 
     @property
     def without_majority(self) -> bool:
-        """True if the store is read-only or has lost its quorum, even before the members notice."""
+        """True if the store is read-only, or if no majority of its members responds.
+
+        This can be true before the members themselves notice that they have lost the quorum.
+        """
         answering = sum(member.answers for member in self.members.values())
         return self.read_only or answering <= len(self.members) // 2
 
@@ -116,7 +119,7 @@ class ClusterStatus:
 
     @classmethod
     def read(cls, plain: object) -> "ClusterStatus":
-        """Read it from plain JSON data; raises Malformed."""
+        """Decode a cluster status from JSON data. Raises Malformed."""
         return _STATUS.read(cls, plain)
 
     def plain(self) -> dict[str, Any]:

@@ -7,7 +7,10 @@ WRITES = ("create", "update", "patch", "delete", "deletecollection")
 
 @frozen(kw_only=True)
 class Traced:
-    """One trace record: a request and its ``code``, a watch ``event``, or an injected ``fault``.
+    """One record in a trace of API activity: an HTTP request, a watch event or an injected fault.
+
+    A request has a status ``code``, a watch event has ``event``, and an injected fault has
+    ``fault``.
 
     ``rule`` is the rule that injected the fault. ``at_s`` counts from the first record or rule.
     ``version`` is the resourceVersion seen or written, 0 for none. ``newest`` is a later version
@@ -32,7 +35,9 @@ class Traced:
 
     @property
     def about(self) -> str:
-        """The verb or event and its target, as in ``patch pods default/web``."""
+        """A short description of the traced request or event, such as ``patch pods
+        default/web``.
+        """
         where = "/".join(filter(None, (self.namespace, self.name)))
         return " ".join(filter(None, (self.event or self.verb, self.resource, where)))
 

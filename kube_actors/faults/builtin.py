@@ -38,13 +38,13 @@ class Kill(TargetedFault):
 @register("crash", "process", _ANY, lasting=False)
 @frozen
 class Crash(TargetedFault):
-    """End the target as an exception does; its supervisor restarts it."""
+    """Crash the target as an unhandled exception would; its supervisor restarts it."""
 
 
 @register("pause", "process", _ANY)
 @frozen
 class Pause(TargetedFault):
-    """Hold all that the target sends and receives, as SIGSTOP does; a node's pods stop too."""
+    """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too."""
 
 
 @register("shutdown", "process", ("node",))
@@ -56,10 +56,11 @@ class Shutdown(TargetedFault):
 @register("partition", "network", _ANY)
 @frozen
 class Partition(TargetedFault):
-    """Cut the links between groups, or between a single group and everything else.
+    """Partition the network between groups, or between one group and everything else.
 
-    Each of ``targets`` is one group, such as ``master/1,master/2``. Links inside a group stay, and
-    with several groups so do the links to whatever is in none of them.
+    Each of ``targets`` is one group, such as ``master/1,master/2``. Members of a group can still
+    reach each other. If there are several groups, machines that are in none of them can still reach
+    all groups.
     """
 
     one_way: bool = field(
@@ -154,25 +155,25 @@ class DiskFailure(TargetedFault):
 @register("torn-write", "disk", _STORES)
 @frozen
 class TornWrite(TargetedFault):
-    """Crash the member during its next write, of which only a part is stored; then it is over."""
+    """Crash a store member during its next disk write, so that only a part is stored."""
 
 
 @register("bit-rot", "disk", _STORES)
 @frozen
 class BitRot(TargetedFault):
-    """Restart the member with a corrupt log; healing rebuilds it from the other members."""
+    """Restart a store member with a corrupt log; healing rebuilds it from the others."""
 
 
 @register("disk-loss", "disk", _STORES)
 @frozen
 class DiskLoss(TargetedFault):
-    """Restart the member with an empty disk; healing rebuilds it from the other members."""
+    """Restart a store member with an empty disk; healing rebuilds it from the others."""
 
 
 @register("clock-skew", "clock", _MACHINES)
 @frozen
 class ClockSkew(TargetedFault):
-    """Step a machine's wall clock; healing steps it back."""
+    """Shift a machine's wall clock by a fixed offset, until the fault is healed."""
 
     offset_s: float = field(
         metadata=about("Seconds ahead; negative for behind.", -_SECONDS_MAX, _SECONDS_MAX)
@@ -182,7 +183,7 @@ class ClockSkew(TargetedFault):
 @register("clock-drift", "clock", _MACHINES)
 @frozen
 class ClockDrift(TargetedFault):
-    """Run a machine's clock fast or slow; healing sets it right again."""
+    """Make a machine's clock run fast or slow; healing restores the correct time."""
 
     rate: float = field(metadata=about("The clock's seconds per true second.", 0.01, 100))
 
@@ -249,7 +250,9 @@ class PullFailure(LastingPodFault):
 
 @frozen
 class ApiRule(Fault):
-    """A fault in the API server's responses to HTTP clients; the rule says which and for whom.
+    """A fault that is injected into the API server's responses to HTTP clients.
+
+    ``rule`` specifies the effect and which requests it applies to.
 
     The cluster's own components and ``Cluster.client`` do not use HTTP and are not affected.
     """

@@ -19,7 +19,7 @@ _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "b
 
 
 class UnsupportedFault(ValueError):
-    """A system, or one of its targets, cannot have this fault. The message names both."""
+    """The cluster or simulation cannot inject this kind of fault, or not into this target."""
 
 
 def about(meaning: str, least: float = -math.inf, most: float = math.inf) -> dict[str, Any]:
@@ -28,7 +28,11 @@ def about(meaning: str, least: float = -math.inf, most: float = math.inf) -> dic
 
 
 def selector_tuple(value: str | Iterable[str | Iterable[str]]) -> tuple[str, ...]:
-    """Normalize one selector or several; an inner list becomes a union. Raises ValueError."""
+    """Convert one target selector, such as ``node/*``, or a list of them into a validated tuple.
+
+    A nested list becomes one comma-separated selector that matches any of its items. Raises
+    ValueError.
+    """
     try:
         texts = tuple(
             each if isinstance(each, str) else ",".join(each)
@@ -100,7 +104,7 @@ def _check_field(field: "attrs.Attribute[Any]", value: object) -> None:
 
 @attrs.frozen
 class TargetedFault(Fault):
-    """A fault on the targets that its selectors match."""
+    """Base class of faults whose targets are chosen by selectors such as ``node/*``."""
 
     targets: tuple[str, ...] = attrs.field(
         converter=selector_tuple, metadata=about("Selectors of the targets.")
@@ -212,7 +216,10 @@ def fault_from_data(data: object) -> Fault:
 
 
 def require_supported(fault: Fault, supported: Collection[str], system: str) -> None:
-    """Raise UnsupportedFault unless ``fault`` is among the names that ``system`` supports."""
+    """Raise UnsupportedFault if the fault's name is not in ``supported``.
+
+    ``system`` names the cluster or simulation in the error message.
+    """
     if fault.name not in supported:
         raise UnsupportedFault(
             f"{system} does not support the fault {fault.name}; it supports {', '.join(supported)}"

@@ -20,7 +20,7 @@ _ERASING: Final = ("bit-rot", "disk-loss")
 
 @frozen
 class Topology:
-    """The targets of generated faults.
+    """The masters, nodes and workloads of a cluster, from which random faults pick their targets.
 
     Attributes:
         masters: The number of masters.
@@ -34,7 +34,7 @@ class Topology:
 
 
 class _Choices:
-    """Random targets in one topology."""
+    """Picks random fault targets among a cluster's masters, nodes and pods."""
 
     def __init__(self, random: Random, topology: Topology) -> None:
         self.random = random

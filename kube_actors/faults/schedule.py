@@ -28,7 +28,11 @@ def _is_time(value: object) -> bool:
 
 
 def check_duration(fault: Fault, for_s: float | None) -> None:
-    """Raise Malformed unless ``for_s`` is None, or a duration that ``fault`` can have."""
+    """Validate ``for_s``, the number of seconds after which a fault is to be healed.
+
+    None is always valid. Raises Malformed if the duration is not positive, or if the fault is
+    instantaneous.
+    """
     if for_s is None:
         return
     if not _is_time(for_s) or not for_s:
@@ -39,7 +43,10 @@ def check_duration(fault: Fault, for_s: float | None) -> None:
 
 @attrs.frozen
 class Entry:
-    """A fault that begins ``at_s`` seconds into a run and lasts ``for_s`` (None: never healed)."""
+    """One fault in a schedule, with its start time and duration.
+
+    It is injected ``at_s`` seconds into the run, and healed ``for_s`` seconds later (None: never).
+    """
 
     at_s: float
     fault: Fault = attrs.field(validator=attrs.validators.instance_of(Fault))
@@ -84,7 +91,10 @@ def _in_order(entries: Iterable[Entry]) -> tuple[Entry, ...]:
 
 @attrs.frozen
 class Schedule:
-    """Entries in the order in which they begin; those with equal times keep their order."""
+    """A fault schedule: the faults to inject during a run, sorted by start time.
+
+    Entries with the same start time keep the order in which they were given.
+    """
 
     entries: tuple[Entry, ...] = attrs.field(default=(), converter=_in_order)
 

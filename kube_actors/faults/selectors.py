@@ -46,7 +46,10 @@ class UnknownTarget(KeyError):
 
 @frozen
 class Target:
-    """One part of a system that selectors can match; ``role`` is one of ``ROLES`` or empty."""
+    """Something that a fault can be injected into, such as a master, a node or a pod.
+
+    ``role`` is its Raft role (one of ``ROLES``), or empty.
+    """
 
     name: str
     labels: Mapping[str, str] = field(factory=dict, hash=False)
@@ -55,7 +58,11 @@ class Target:
 
 @frozen
 class Selector:
-    """One parsed selector. ``count`` is 0 for all matches, and a percentage with ``percent``."""
+    """A parsed target selector, such as ``2 of node/*``, which chooses the targets of a fault.
+
+    ``count`` is how many of the matches to sample (0: all). It is a percentage if ``percent`` is
+    true.
+    """
 
     text: str
     pattern: str

@@ -92,7 +92,10 @@ class SessionUnknown(RaftError, LookupError):
 
 
 class AlreadyAnswered(RaftError):
-    """The client already acknowledged this request's reply; it was not applied again."""
+    """A client's request is a late duplicate, and was not applied again.
+
+    The client has already confirmed that it received the reply to this request.
+    """
 
     def __init__(self, session: int, sequence: int) -> None:
         super().__init__(f"request {sequence} of session {session} has been answered")
@@ -109,7 +112,7 @@ class SessionFull(RaftError):
 
 
 class BadSessions(RaftError, ValueError):
-    """Encoded sessions, or a client's request, cannot be decoded."""
+    """The bytes of a serialized client session table, or of a client request, cannot be decoded."""
 
 
 class CorruptState(RaftError):

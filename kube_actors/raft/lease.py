@@ -43,13 +43,16 @@ class Lease:
         self.broken = False
 
     def round_began(self, number: int, tick: int, config: RaftConfig) -> None:
-        """Remember when a round of heartbeats was sent."""
+        """Record the tick at which the leader sent heartbeat broadcast ``number``.
+
+        The lease is measured from that tick once a quorum has replied.
+        """
         while self.sent and tick - self.sent[0][1] > lease_ticks(config):
             self.sent.popleft()
         self.sent.append((number, tick))
 
     def answered(self, member: int, number: int) -> None:
-        """Record that ``member`` acknowledged heartbeat round ``number``."""
+        """Record that ``member`` replied to heartbeat ``number``, which extends the lease."""
         for sent, tick in self.sent:
             if sent == number:
                 self.held[member] = max(tick, self.held.get(member, tick))

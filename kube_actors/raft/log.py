@@ -40,7 +40,7 @@ class LogStorage(Protocol):
 
     @property
     def last_term(self) -> int:
-        """The term of the last entry; of the last compacted one if the log is empty."""
+        """The term of the last log entry, or of the last compacted entry if the log is empty."""
 
     def term(self, index: int) -> int:
         """Return the term of an entry, which may be the last compacted one.
@@ -114,7 +114,7 @@ class MemoryLog:
 
     @property
     def last_term(self) -> int:
-        """The term of the last entry; of the last compacted one if the log is empty."""
+        """The term of the last log entry, or of the last compacted entry if the log is empty."""
         return self.entries[-1].term if self.entries else self.offset_term
 
     def term(self, index: int) -> int:
@@ -185,7 +185,7 @@ class MemoryLog:
             write.last_index = min(write.last_index, last_index)
 
     def new_entries(self, entries: Sequence[Entry]) -> Sequence[Entry]:
-        """Return the given entries without the leading ones that this log already has.
+        """Given entries from the leader, skip those at the start that this log already contains.
 
         The remaining entries either extend the log or conflict with it.
         """

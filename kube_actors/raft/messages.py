@@ -247,7 +247,11 @@ class TransferLeader:
 
 @frozen
 class TimeoutNow:
-    """The leader tells a caught-up follower to campaign at once (thesis 3.10)."""
+    """The message by which a leader makes a follower start an election immediately.
+
+    It is the last step of a leadership transfer, sent once the follower's log has caught up (thesis
+    3.10).
+    """
 
     source: int
     target: int

@@ -1,7 +1,7 @@
 """Majority and joint quorums, for counting votes and computing the commit index.
 
 A ``Quorum`` is a majority of the voters and, in joint consensus, also a majority of the outgoing
-voters (paper §6). An empty half imposes no constraint.
+voters (paper §6). If either set of voters is empty, only the other one counts.
 """
 
 from collections.abc import Collection, Iterable, Mapping

@@ -163,7 +163,7 @@ class Raft:
             election.tick_election(state)
 
     def propose(self, data: bytes) -> Index:
-        """Propose one entry; see ``propose_many``."""
+        """Propose appending one entry to the replicated log; ``propose_many`` has the details."""
         return proposals.propose(self._state, (data,), _NORMAL)  # type: ignore[return-value]
 
     def propose_many(self, data: Sequence[bytes]) -> Index:
@@ -250,7 +250,10 @@ class Raft:
         return election.forget_leader(self._state)
 
     def tell_commit(self, member: int = 0) -> None:
-        """Send the commit index now, for use with ``broadcast_commits=False``.
+        """Send the leader's commit index to ``member`` (0: all members) without waiting.
+
+        With ``broadcast_commits=False``, followers otherwise learn of a commit only from the next
+        append or heartbeat.
 
         Does nothing unless this member is the leader and the recipient's commit index is behind.
 
@@ -418,9 +421,10 @@ class Raft:
 
     @property
     def answering(self) -> tuple[int, ...]:
-        """Voters heard from within the last election timeout, this one included.
+        """The IDs of this member and of the voters that it heard from in the last election timeout.
 
-        Complete at a leader; a follower usually hears only its leader.
+        Only a leader hears from all reachable voters; a follower usually hears only from its
+        leader.
         """
         return tuple(self._state.answering())
 

@@ -15,7 +15,7 @@ from kube_actors.raft.messages import Entry, HardState, Message, Snapshot
 
 
 class Role(Enum):
-    """A member's role: the states of the paper's figure 4, plus pre-candidate (thesis 9.6).
+    """A member's role: follower, candidate, leader (paper, figure 4) or pre-candidate (thesis 9.6).
 
     A pre-candidate checks that it could win an election before it increments its term.
     """

@@ -33,7 +33,11 @@ class ReadRequest:
 
 @define
 class ReadRound:
-    """Reads that wait until a quorum has answered heartbeat round ``number`` or a later one."""
+    """A batch of linearizable reads that wait for the leader to confirm its leadership.
+
+    They may be served once a quorum has replied to a heartbeat with sequence number ``number`` or
+    higher.
+    """
 
     number: int
     index: int
@@ -57,7 +61,8 @@ class Reads:
     def clear(self) -> None:
         """Drop all pending reads on a role change; their callers must retry.
 
-        ``round`` is not reset, so that a late reply cannot count for a newer round.
+        The heartbeat sequence number (``round``) is not reset, so that a late reply is never taken
+        for a reply to a newer heartbeat.
         """
         self.waiting.clear()
         self.rounds.clear()

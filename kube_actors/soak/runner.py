@@ -59,7 +59,11 @@ class Probe:
 
 @frozen
 class Plan:
-    """The arguments of ``kube-actors chaos run``. Without a ``schedule``, faults are generated."""
+    """The configuration of a chaos test: manifests, checks, faults and cluster size.
+
+    The fields are the arguments of ``kube-actors chaos run``. Without a ``schedule``, random faults
+    are generated.
+    """
 
     manifests: Sequence[Any]
     always: Sequence[Check] = ()
@@ -77,7 +81,9 @@ class Plan:
 
 @define
 class Result:
-    """The record of one run. Times are seconds since the workloads were first ready.
+    """The outcome and timeline of one chaos test run.
+
+    Times are seconds since the workloads were first ready.
 
     Attributes:
         injected: The begin, end and description of each fault.
@@ -97,7 +103,10 @@ class Result:
 
 
 def run_once(plan: Plan, seed: int) -> Result:
-    """Run the plan with one seed. Raises ValueError or StatusError if the plan is wrong."""
+    """Run a chaos test once in a new cluster, with the given random seed.
+
+    Raises ValueError or StatusError if the plan is invalid.
+    """
 
     async def main() -> Result | Exception:
         runtime = "process" if plan.real_time else "simulated"
@@ -115,7 +124,10 @@ def run_once(plan: Plan, seed: int) -> Result:
 
 
 def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
-    """Run the plan; on virtual time, return the smallest failing run that is found."""
+    """Run a chaos test with one seed and, if it fails, minimize its fault schedule.
+
+    Returns the smallest failing run that was found. A run in real time is not minimized.
+    """
     result = run_once(plan, seed)
     if (found := result.violation) is None or plan.real_time or not shrink:
         return result

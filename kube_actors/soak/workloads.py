@@ -33,7 +33,7 @@ def replicas(objects: Objects) -> dict[str, tuple[int, int]]:
 
 
 def pod_selectors(objects: Objects) -> tuple[str, ...]:
-    """Return one fault selector for the pods of each workload."""
+    """Return, for each workload, a target selector with which faults can address its pods."""
     found = []
     for obj in _workloads(objects):
         meta = obj["metadata"]

@@ -30,7 +30,7 @@ OPERATIONS_MAX = 100
 
 
 class NotRestored(TimeoutError):
-    """Something writes objects faster than the reset reverts them."""
+    """The cluster could not be reset between tests, because something keeps changing objects."""
 
 
 @define

@@ -31,7 +31,10 @@ class Clusters:
 
     @contextmanager
     def lent(self, options: Mapping[str, Any]) -> Iterator[BlockingCluster]:
-        """Yield a cluster in its initial state. One that had faults injected is not reused."""
+        """Lend a test a running cluster with these options, and reset the cluster afterwards.
+
+        A cluster into which the test injected faults is stopped instead of reused.
+        """
         options = {**DEFAULTS, **options}
         key = repr(sorted(options.items()))
         cluster = self._idle.pop(key, None)

@@ -34,7 +34,7 @@ class OperatorSearch:
 
     @property
     def folder(self) -> Path | None:
-        """Where this test's report goes, if any is wanted."""
+        """The directory for this test's HTML report; None unless ``--world-report`` was given."""
         return self.reports and self.reports / re.sub(r"\W+", "-", self.test)
 
     def __call__(

@@ -39,7 +39,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Make the markers ``world`` and ``cluster`` known."""
+    """Register the pytest markers of this plugin."""
     config.addinivalue_line(
         "markers",
         "cluster(masters, nodes, runtime, …): arguments of kube_actors.Cluster, for the fixture "
@@ -81,7 +81,11 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None
 
 @pytest.fixture
 def kube_actors_test(request: pytest.FixtureRequest) -> "OperatorSearch":
-    """``kube-actors test`` as a fixture: ``kube_actors_test("./operator", setup=…, steps=…)``."""
+    """A fixture that searches for an operator's bugs by running it under injected faults.
+
+    It is the equivalent of ``kube-actors test``. Call it as ``kube_actors_test("./operator",
+    setup=…, steps=…)``.
+    """
     from kube_actors.testing.operator_search import OperatorSearch
 
     names = ("seed", "seeds", "explore", "place", "report")
@@ -92,7 +96,10 @@ def kube_actors_test(request: pytest.FixtureRequest) -> "OperatorSearch":
 
 @pytest.fixture
 def world(request: pytest.FixtureRequest, kube_actors_test: "OperatorSearch") -> "World":
-    """Simulated clusters with faults, one per seed; see ``kube_actors.testing.World``."""
+    """A fixture that runs an operator in simulated clusters with injected faults, one per seed.
+
+    See ``kube_actors.testing.World``.
+    """
     from kube_actors.testing.world import World, WorldSettings
 
     marker = request.node.get_closest_marker("world")

@@ -38,7 +38,9 @@ class OperatorRecorder:
         self._newest: dict[tuple[str, ...], int] = {}
 
     def attend(self, world: ClusterSimulation) -> None:
-        """Subscribe to a simulation that has not started yet."""
+        """Start recording the messages and store writes of a simulation; call this before it
+        runs.
+        """
         world.network.listeners.append(self._hear)
         world.history.listeners.append(self._changed)
 

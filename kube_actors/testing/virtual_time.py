@@ -12,7 +12,9 @@ _USAGE: Final = "virtual_time takes seed=N or seeds=COUNT or a list, and backend
 
 
 def parametrize(metafunc: pytest.Metafunc, marker: pytest.Mark) -> None:
-    """Make one test for each backend and seed of the marker."""
+    """Parametrize a ``virtual_time`` test with each seed and async backend that its marker
+    lists.
+    """
     options = dict(marker.kwargs)
     if (
         marker.args
@@ -39,7 +41,7 @@ def _listed(value: Any) -> list[Any]:
 
 
 def call(item: pytest.Function, test: Callable[..., Any], /, **fixtures: Any) -> Any:
-    """Run the function of a test on virtual time."""
+    """Run an async test function in a new event loop with a simulated clock (virtual time)."""
     from kube_actors.simulation import run
 
     # pytest-asyncio and pytest-trio may have wrapped it already.

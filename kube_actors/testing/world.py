@@ -72,12 +72,16 @@ class WorldSettings:
 
     @property
     def shape(self) -> Shape:
-        """The parameters for generating fault schedules."""
+        """The cluster size, duration and fault kinds used to generate random fault schedules."""
         return Shape(self.masters, self.nodes, self.seconds, verbs=self.faults)
 
 
 class WorldBroken(AssertionError):
-    """A seed violated an invariant. ``run`` is that run, ``shrunk`` its minimized schedule."""
+    """The test failure that the ``world`` fixture raises when a simulation violates an invariant.
+
+    ``run`` is the failing run. ``shrunk`` has its fault schedule reduced to the faults that are
+    needed to reproduce the failure.
+    """
 
     def __init__(self, text: str, run: Run, shrunk: Shrunk) -> None:
         super().__init__(text)

@@ -207,7 +207,9 @@ class _Scenario:
         return f"version 1 is served again, as revision {revision}"
 
     async def write(self) -> str | None:
-        """Try one write; return None if it fails."""
+        """Patch a ConfigMap to test whether the cluster accepts writes; return None if it does
+        not.
+        """
         beat = {"metadata": {"annotations": {"demo/at": f"{self.steps.elapsed_s:.3f}"}}}
         try:
             await self.client.patch("configmaps", "web-page", beat, "default")
@@ -286,7 +288,7 @@ class _Scenario:
         return partial(self.client.get, resource, wanted, "default")
 
     async def page(self) -> Object:
-        """Fetch through the Service's virtual IP, as soon as it answers."""
+        """Fetch the demo application's page through its Service IP, retrying until it responds."""
         return await self.steps.until(partial(get, self.address, self.port))
 
     async def patch(self, patch: Object | list[Object], kind: Literal["json", "strategic"]) -> None:
@@ -303,7 +305,10 @@ class _Scenario:
         return True
 
     async def all_ready(self) -> list[Object] | None:
-        """Return the web pods when exactly all replicas are Ready and none is leaving."""
+        """Return the demo's web pods if all replicas are Ready, and otherwise None.
+
+        Terminating pods are not counted.
+        """
         listed = await self.client.list("pods", "default", label_selector="app=web")
         pods = [p for p in listed["items"] if "deletionTimestamp" not in p["metadata"]]
         if len(pods) != REPLICAS or not all(is_ready(p) for p in pods):

@@ -70,7 +70,7 @@ class Steps:
         echo("", f"{self._number:2}. {title}")
 
     def observed(self, what: str) -> None:
-        """Print what a step saw and how long it took."""
+        """Print the result of the current demo step and how long the step took."""
         echo(f"    \u2713 {what}  [{time.perf_counter() - self._began:.2f} s]")
 
     def fail(self, reason: str) -> NotObserved:
@@ -78,7 +78,10 @@ class Steps:
         return NotObserved(self.title, reason)
 
     async def until(self, look: Callable[[], Awaitable[T | None]]) -> T:
-        """Poll ``look`` until it returns something other than None, ignoring failed requests."""
+        """Poll the async function ``look``, and return its first result that is not None.
+
+        A request that fails inside ``look`` is retried.
+        """
         while True:
             with suppress(StatusError, ActorError, RequestFailed):
                 seen = await look()

@@ -49,10 +49,10 @@ def listen_of(options: Mapping[str, Any]) -> EtcdListen | None:
 async def serve_cluster(
     cluster: Cluster, listen: EtcdListen, directory: Path
 ) -> AsyncIterator[list[str]]:
-    """Serve every store member of a cluster as an etcd; yield lines that say how to reach it.
+    """Serve the etcd API for each store member, and yield usage instructions to print.
 
-    ``directory`` is where its clients find their certificates, and where ``pki issue --etcd``
-    makes more.
+    With TLS, the client certificates are written to ``directory``, where ``pki issue --etcd`` can
+    create more.
     """
     names = {"127.0.0.1", "localhost", (cluster.config.listen or "").rpartition(":")[0]}
     if listen.secure and listen.host not in names:

@@ -42,7 +42,7 @@ async def run_api_endpoint(
 
 
 async def point_here(client: Client, config: ApiServerConfig) -> None:
-    """Write this master's address to the Service and its endpoints, where it differs."""
+    """Point the ``kubernetes`` Service and its endpoints at this master, unless they already do."""
     for wanted in kubernetes_service(config):
         plural = _PLURALS.get(wanted["kind"])
         if plural is None:

@@ -96,7 +96,7 @@ class BlockClaim:
         self._holder = holder
 
     def close(self) -> None:
-        """Free the block for others."""
+        """Release the reserved loopback range, so that another cluster can use it."""
         self._holder.close()
 
 

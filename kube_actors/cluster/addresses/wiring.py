@@ -77,7 +77,10 @@ class PodNetwork:
         return {"networkpolicies": _NO_POLICIES} if self.plan.real and not self.fabric else {}
 
     def plan_of(self, node: NodeSpec) -> AddressPlan:
-        """Return the address plan for a node; a simulated node gets fake addresses."""
+        """Return the CIDRs from which a node and its pods get their addresses.
+
+        A simulated node uses CIDRs that are never bound on the host.
+        """
         if node.runtime == "simulated":
             return SIMULATED_PLAN.in_family(ipv6=self.plan.ipv6)
         return self.plan

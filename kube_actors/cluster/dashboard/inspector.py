@@ -23,7 +23,11 @@ class InspectionHandler:
         self._recorder = Recorder(door.faults)
 
     async def answer(self, what: str, asked: object) -> dict[str, Any]:
-        """Handle one of the paths in ``QUESTIONS``. Raises ValueError, ActorError."""
+        """Handle a debug API request for dashboard data, request traces or API faults.
+
+        ``what`` is its path, one of ``QUESTIONS``, and ``asked`` its decoded body. Raises
+        ValueError or ActorError.
+        """
         if what == "trace":
             return self._recorder.answer(asked)
         if what == "chaos/api":

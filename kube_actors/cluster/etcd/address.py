@@ -91,7 +91,7 @@ class EtcdListen:
 
     @property
     def url(self) -> str:
-        """The address for people and for ``etcdctl --endpoints``."""
+        """The endpoint's URL, as shown to the user and as passed to ``etcdctl --endpoints``."""
         if self.path:
             return f"unix://{self.path}"
         host = self.advertised or self.host
@@ -99,7 +99,10 @@ class EtcdListen:
         return f"{'https' if self.secure else 'http'}://{host}:{self.port}"
 
     async def open(self) -> tuple[Any, "EtcdListen"]:
-        """Listen; return the listener and where it is. Raises CannotListen."""
+        """Open the listening socket, and return it together with this address and its actual port.
+
+        Raises CannotListen.
+        """
         from kube_actors.etcd import listen_privately
 
         try:
@@ -115,7 +118,7 @@ class EtcdListen:
         return listener, evolve(self, port=port)
 
     def remove(self) -> None:
-        """Remove the socket's file once nobody listens."""
+        """Delete the Unix socket file, if there is one. Call this after closing the listener."""
         if self.path:
             Path(self.path).unlink(missing_ok=True)
 

@@ -107,7 +107,7 @@ class StoreServer(Lifecycle):
 
     @property
     def problems(self) -> list[str]:
-        """Why members are down, one line each."""
+        """Return one error message for each store member that is down because of an error."""
         return [machine.trouble for machine in self._machines if machine.trouble]
 
     @asynccontextmanager

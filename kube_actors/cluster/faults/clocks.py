@@ -12,7 +12,10 @@ from kube_actors.faults import ClockDrift, ClockSkew
 
 
 class MachineClock(Clock):
-    """A machine's view of ``truth``: offset by skew, and running at the rate of its drift."""
+    """The clock of one master or node, to which injected clock skew and drift are applied.
+
+    ``truth`` is the underlying correct clock.
+    """
 
     __slots__ = ("_drifted_s", "_gained_s", "_rate", "_since_s", "_skew_s", "_truth")
 
@@ -28,7 +31,9 @@ class MachineClock(Clock):
         return now_s if self._rate == 1.0 else now_s + self._drifted_s + self._drift_s()
 
     def steady(self) -> float:
-        """Return the seconds that this machine has counted; drift changes the rate, never steps."""
+        """Return this machine's monotonic time in seconds, which drift affects and skew does
+        not.
+        """
         steady_s = self._truth.steady() + self._gained_s
         return steady_s if self._rate == 1.0 else steady_s + self._drift_s()
 
@@ -37,13 +42,13 @@ class MachineClock(Clock):
         return self._truth.certificate_time()
 
     def on_step(self, listener: Callable[[], None]) -> AbstractContextManager[None]:
-        """Call ``listener`` whenever the true clock steps while the block lasts."""
+        """Return a context manager that calls ``listener`` whenever the underlying clock jumps."""
         return self._truth.on_step(listener)
 
     def set(self, skew_s: float, rate: float) -> float:
-        """Change skew and rate, and return the size of the wall clock's step.
+        """Set the clock's offset and speed, and return by how many seconds its wall time jumped.
 
-        At a rate of 1 the wall clock drops what it has gained by drift.
+        Setting the rate back to 1 also removes the error that drift has added to the wall time.
         """
         drift_s = self._drift_s()
         before_s = self._skew_s + self._drifted_s + drift_s
@@ -57,7 +62,10 @@ class MachineClock(Clock):
 
 
 class Clocks:
-    """The clocks of a cluster's machines; ``stepped`` is called with a machine's name."""
+    """The clocks of all masters and nodes, on which clock faults are injected.
+
+    The callback ``stepped`` receives the name of a machine whose wall clock has jumped.
+    """
 
     def __init__(self, truth: Clock, stepped: Callable[[str], None]) -> None:
         self._truth = truth
@@ -66,7 +74,7 @@ class Clocks:
         self._faulty: dict[str, list[FaultHandle]] = {}
 
     def at(self, address: str) -> Clock:
-        """Return the clock that an actor reads."""
+        """Return the clock of the machine on which the actor at ``address`` runs."""
         machine = machine_of(address)
         return self._of(machine) if machine else self._truth.at(address)
 
@@ -78,7 +86,10 @@ class Clocks:
         return self._clocks[machine]
 
     def apply(self, active: Iterable[FaultHandle]) -> None:
-        """Set every clock: skews add up and rates multiply."""
+        """Update each machine's clock to reflect the active clock faults.
+
+        If a machine has several faults, their offsets are added and their rates multiplied.
+        """
         before, self._faulty = self._faulty, {}
         for handle in active:
             for machine in handle.remaining:

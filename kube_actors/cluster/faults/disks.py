@@ -32,10 +32,10 @@ ERASING = (BitRot, DiskLoss)
 
 
 class DiskState:
-    """The faults on one member's disk; it outlives the member.
+    """The faults that are active on one store member's disk; they survive the member's restarts.
 
-    ``needs_rebuild`` is set from the injection of an erasing fault until the member starts after
-    its healing.
+    ``needs_rebuild`` is true from the injection of bit rot or disk loss until the member starts
+    again after that fault is healed.
     """
 
     def __init__(self, master: int, seed: int) -> None:
@@ -48,12 +48,12 @@ class DiskState:
         self.changed: anyio.Event | None = None
 
     def having(self, kind: type[Fault] | tuple[type[Fault], ...]) -> list[FaultHandle]:
-        """Return the active faults of a kind."""
+        """Return this disk's active faults that are instances of the fault class ``kind``."""
         return [handle for handle in self.handles if isinstance(handle.fault, kind)]
 
     @property
     def is_intact(self) -> bool:
-        """True unless the member's log is erased or still being rebuilt."""
+        """True if the member has its Raft log: no fault erased it, and no rebuild is running."""
         if self.needs_rebuild or self.keeper is None:
             return False
         identity = self.keeper.load()
@@ -69,7 +69,10 @@ class DiskState:
             raise DiskFailed("input/output error (injected fault disk-failure)")
 
     async def before_write(self) -> None:
-        """Wait as long as the disk is slow, then raise the error of a write that fails."""
+        """Apply the active disk faults to a write: wait if the disk is slow, raise if it is broken.
+
+        A full disk raises too.
+        """
         began_s = anyio.current_time()
         while delay_s := sum(
             h.fault.delay_s for h in self.handles if isinstance(h.fault, DiskSlow)
@@ -113,7 +116,10 @@ class FaultyDisk:
     def save(
         self, hard_state: HardState | None, entries: Sequence[Entry]
     ) -> Coroutine[Any, Any, None]:
-        """Append durably. Not a coroutine itself, so that a sound disk pays for none."""
+        """Write the hard state and log entries durably, subject to the active disk faults.
+
+        Without faults, this returns the wrapped disk's coroutine directly, to avoid overhead.
+        """
         if self._state.handles:
             return self._save_faulty(hard_state, entries)
         return self._inner.save(hard_state, entries)
@@ -141,7 +147,10 @@ class FaultyDisk:
 
 
 class Disks:
-    """The disks of a cluster's store members; ``restart`` restarts an actor or a machine."""
+    """Injects disk faults into the disks of all store members.
+
+    ``restart`` is a callback that restarts an actor or a machine by name.
+    """
 
     def __init__(self, seed: int, restart: Callable[[str], None]) -> None:
         self._seed = seed
@@ -149,7 +158,7 @@ class Disks:
         self.states: dict[int, DiskState] = {}
 
     def wrap(self, master: int, disk: Disk) -> Disk:
-        """Return the disk for a member that is starting."""
+        """Wrap the disk of a starting store member, so that faults can be injected into it."""
         state = self.states.get(master) or DiskState(master, self._seed)
         self.states[master] = state
         state.keeper = disk.identity if isinstance(disk, KeepsIdentity) else None
@@ -165,13 +174,16 @@ class Disks:
         return next((state for state in self.states.values() if name in state.names), None)
 
     def can_spare(self, names: Iterable[str]) -> bool:
-        """Test whether a majority of logs is intact without those of these targets."""
+        """Check whether a majority of members would keep their logs if ``names`` lost theirs."""
         spent = set(names)
         intact = [s for s in self.states.values() if spent.isdisjoint(s.names) and s.is_intact]
         return 2 * len(intact) > len(self.states)
 
     def apply(self, active: Iterable[FaultHandle]) -> None:
-        """Give each disk its faults, and restart the members that must notice a change."""
+        """Update each disk to reflect the active disk faults.
+
+        A store member is restarted when bit rot or disk loss is injected into it or healed.
+        """
         handles = list(active)
         for state in self.states.values():
             was_erased = bool(state.having(ERASING))

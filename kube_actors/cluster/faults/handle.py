@@ -64,7 +64,7 @@ class FaultHandle:
                 self._ended.set()
 
     def release(self, *targets: str) -> None:
-        """Remove targets from ``remaining``, and heal the fault if none is left."""
+        """Heal this fault on the given targets only. The fault ends once no target is left."""
         self.remaining = tuple(name for name in self.remaining if name not in targets)
         if not self.remaining:
             self.heal()
@@ -116,5 +116,5 @@ class AddedRules:
         return tuple(hit for hit in self._book.hits if hit.rule in self.names)
 
     def heal(self) -> None:
-        """Remove those of the rules that still apply."""
+        """Remove these API fault rules, skipping any that are already gone."""
         self._book.heal(name for name in self.names if name in self._book.standing)

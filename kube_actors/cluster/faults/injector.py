@@ -86,7 +86,10 @@ class Injector:
         api.on_change = self._follow_rules
 
     def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
-        """Supply what exists only once the machines run: an API client and the store's leader."""
+        """Give the injector an API client and a function that finds the store's leader.
+
+        They are not constructor arguments because they exist only once the masters are running.
+        """
         self._deleter, self.leader = (tasks, client), leader
 
     @property

@@ -9,7 +9,10 @@ from kube_actors.faults import Corrupt, Delay, Duplicate, LinkFault, Loss, Parti
 
 
 def link_state(active: Iterable[FaultHandle], source: str, target: str) -> tuple[bool, LinkQuality]:
-    """Return whether the link from ``source`` to ``target`` is cut, and what it does otherwise."""
+    """Compute the effect of the active network faults on messages from ``source`` to ``target``.
+
+    Returns whether a partition cuts the link, and the link's quality (such as loss and delay).
+    """
     sender, receiver = _End(source), _End(target)
     cut, quality = False, LinkQuality()
     for handle in active:

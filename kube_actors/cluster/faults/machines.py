@@ -38,20 +38,25 @@ class Machine:
     cache: WatchCache | None = None
 
     def addresses(self) -> tuple[str, ...]:
-        """Return its actors, including killed ones; none while it is down."""
+        """Return the addresses of this machine's actors, including killed ones.
+
+        The result is empty while the machine is down.
+        """
         if self.supervisor is None:
             return ()
         return tuple(child.address for child in self.supervisor.statistics().children)
 
     def running(self) -> tuple[str, ...]:
-        """Return the actors that run on it now."""
+        """Return the addresses of the actors that are running on this machine now."""
         if self.supervisor is None:
             return ()
         children = self.supervisor.statistics().children
         return tuple(child.address for child in children if child.state is State.RUNNING)
 
     def parts(self) -> tuple[str, ...]:
-        """Return the actors that it has when it is up."""
+        """Return the addresses of the components that belong on this machine, even if it is
+        down.
+        """
         kind, _, name = self.name.partition("/")
         return tuple(f"{part}/{name}" for part in (NODE_PARTS if kind == "node" else MASTER_PARTS))
 
@@ -68,7 +73,10 @@ def machine_of(address: str) -> str:
 
 
 def owners(address: str) -> frozenset[str]:
-    """Return every target name that includes an address: its prefixes, parent and machine."""
+    """Return all fault target names that cover the actor at ``address``.
+
+    These are the prefixes of the address, the actor's parent, and the machine that it runs on.
+    """
     names = [*covering(address), machine_of(address)]
     if address.startswith("controller/"):
         names.append(f"controllers/{address.rpartition('/')[2]}")

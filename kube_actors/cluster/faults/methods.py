@@ -43,10 +43,10 @@ class Faults(Injector):
         return self.inject(kinds.Kill(target), for_s)
 
     def crash(self, target: Targets) -> FaultHandle:
-        """End the target as an exception does; its supervisor restarts it.
+        """Crash the target as an unhandled exception would; its supervisor restarts it.
 
-        Unlike ``inject``, this accepts a target that is down: it logs a warning, and the handle's
-        ``targets`` leave it out.
+        Unlike with ``inject``, a target that is already down is not an error. It is skipped with a
+        warning, and omitted from the handle's ``targets``.
         """
         fault = kinds.Crash(target)
         names = self._select(kinds.Kill(target), fault.targets)
@@ -56,7 +56,7 @@ class Faults(Injector):
         return self._begin(fault, (running,))
 
     def pause(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Hold all that the target sends and receives; a node's pods stop too.
+        """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too.
 
         Unlike ``inject``, this accepts a node with a CRI runtime, whose pods keep running.
         """
@@ -78,11 +78,11 @@ class Faults(Injector):
         return self.inject(kinds.Shutdown(names), for_s)
 
     def revive(self, target: Targets) -> None:
-        """Release the target from every kill and shutdown; it restarts with what it had stored."""
+        """Restart a target that was killed or shut down. It keeps the data that it had stored."""
         self._release(target, (kinds.Kill, kinds.Shutdown))
 
     def resume(self, target: Targets) -> None:
-        """Release the target, and a machine's actors, from every pause."""
+        """Unfreeze a paused target. If the target is a machine, its paused actors resume too."""
         self._release(target, (kinds.Pause,))
 
     def _release(self, target: Targets, classes: tuple[type[kinds.Fault], ...]) -> None:
@@ -132,7 +132,11 @@ class Faults(Injector):
         return self.inject(kinds.Loss(target, probability, peers=peers, direction=direction), for_s)
 
     def lose(self, target: Targets, probability: float) -> FaultHandle:
-        """Set the target's loss: as ``loss``, but replacing an earlier ``lose`` on it."""
+        """Drop the target's messages with the given probability.
+
+        Unlike ``loss``, this replaces an earlier ``lose`` on the same target instead of adding to
+        it.
+        """
         return self._set(kinds.Loss(target, probability), probability)
 
     def delay(
@@ -174,7 +178,9 @@ class Faults(Injector):
         direction: Direction = "both",
         for_s: float | None = None,
     ) -> FaultHandle:
-        """Let later messages overtake some between the target and its peers."""
+        """Reorder some of the messages between the target and its peers, by delaying them
+        briefly.
+        """
         fault = kinds.Reorder(target, probability, peers=peers, direction=direction)
         return self.inject(fault, for_s)
 
@@ -237,7 +243,9 @@ class Faults(Injector):
     def clock_skew(
         self, target: Targets, offset_s: float, *, for_s: float | None = None
     ) -> FaultHandle:
-        """Step a machine's wall clock ahead, or back if ``offset_s`` is negative."""
+        """Shift a machine's wall clock ahead by ``offset_s`` seconds, or back if that is
+        negative.
+        """
         return self.inject(kinds.ClockSkew(target, offset_s), for_s)
 
     def clock_drift(
@@ -304,7 +312,9 @@ class Faults(Injector):
     # Verbs by name
 
     def carry_out(self, verb: str, groups: Sequence[Sequence[str]]) -> None:
-        """Run one of ``VERBS``. If this raises, nothing has changed.
+        """Inject or heal a fault by the name of a chaos action, such as "kill" or "heal".
+
+        ``VERBS`` lists the actions. If this raises, nothing has changed.
 
         Raises:
             ValueError: The verb is unknown or lacks its arguments.
@@ -337,22 +347,28 @@ class Faults(Injector):
 
     @property
     def troubles(self) -> list[str]:
-        """Why store members cannot use their disks, according to each one's last attempt."""
+        """Messages about the store members whose last attempt to use their disk failed."""
         return [machine.trouble for machine in self.machines.values() if machine.trouble]
 
     @property
     def partitions(self) -> tuple[tuple[tuple[str, ...], ...], ...]:
-        """The groups of each active partition."""
+        """The active network partitions, each as the groups of targets that it separates."""
         return tuple(h.groups for h in self.active if isinstance(h.fault, kinds.Partition))
 
     def between(self, one: str, other: str) -> tuple[float, float]:
-        """Return the loss and the mean delay in seconds from one machine or actor to another."""
+        """Return the injected loss probability and mean delay (seconds) from ``one`` to ``other``.
+
+        Both are names of machines or actors.
+        """
         cut, quality = link_state(self._of_group("network"), one, other)
         lost = quality.drop + quality.corrupt - quality.drop * quality.corrupt
         return (1.0, 0.0) if cut else (lost, sum(quality.delay_s) / 2)
 
     def crash_loops(self, count: int) -> dict[str, str]:
-        """Return the last error of each part that has crashed by itself ``count`` times or more."""
+        """Return the last error of each actor that has crashed at least ``count`` times.
+
+        Injected crashes do not count.
+        """
         found = self._root.crash_loops(count)
         for machine in self.machines.values():
             if machine.supervisor is not None:
@@ -360,7 +376,10 @@ class Faults(Injector):
         return found
 
     def disk_replaced(self, master: int) -> None:
-        """End what a rebuild repairs: a store member's kill, bit rot and disk loss."""
+        """Heal the faults that rebuilding a master's store member repairs.
+
+        These are bit rot, disk loss, and a kill of the store member.
+        """
         for handle in self.active:
             if isinstance(handle.fault, ERASING):
                 handle.release(f"master/{master}", f"store/{master}")

@@ -38,7 +38,7 @@ def cached(machines: Mapping[str, Machine], plural: str) -> Iterator[Entry]:
 
 
 class Pods:
-    """The pods of one cluster."""
+    """Finds a cluster's pods as fault targets, and injects pod faults through their nodes."""
 
     def __init__(self, machines: Mapping[str, Machine]) -> None:
         self._machines = machines
@@ -58,7 +58,7 @@ class Pods:
         return found
 
     def obstacle(self, fault: Fault, name: str) -> str:
-        """Return why a pod cannot have a fault; empty if it can."""
+        """Return why ``fault`` cannot be injected into the pod ``name``, or "" if it can."""
         pod = self.known[name]
         node = pod["spec"].get("nodeName")
         if isinstance(fault, PodKill):
@@ -91,7 +91,10 @@ class Pods:
         ]
 
     def end_containers(self, fault: ContainerExit | OomKill, name: str, clock: Clock) -> None:
-        """End the running containers of a pod that has no ``obstacle``."""
+        """Terminate a pod's running containers, to inject a container exit or an OOM kill.
+
+        The caller must have checked with ``obstacle`` that the fault can be injected.
+        """
         pod = self.known[name]
         runtime = self._machines[f"node/{pod['spec']['nodeName']}"].runtime
         assert isinstance(runtime, ProcessRuntime | SimulatedRuntime)
@@ -101,7 +104,7 @@ class Pods:
             runtime.crash_container(run, clock.now(), code, "OOMKilled" if is_oom else "")
 
     def apply(self, active: Iterable[FaultHandle]) -> None:
-        """Give every node the lasting pod faults."""
+        """Pass the active pod faults (unready, slow start, pull failure) to every node."""
         before, self._active = self._active, [h for h in active if h.fault.spec.lasting]
         if self._active != before:
             for machine in self._machines.values():
@@ -130,7 +133,10 @@ def _follow(handle: FaultHandle, pod: Target) -> bool:
 
 
 async def delete_pod(client: Client, handle: FaultHandle, name: str, uid: str) -> None:
-    """Delete one pod of a ``pod-kill``; retry while the API is unavailable and it is not healed."""
+    """Delete a pod through the API on behalf of a ``pod-kill`` fault.
+
+    While the API is unavailable, the request is retried until the fault is healed.
+    """
     assert isinstance(handle.fault, PodKill)
     _, namespace, pod = name.split("/")
     while True:

@@ -12,7 +12,7 @@ from kube_actors.node import ProcessRuntime
 
 
 class Processes:
-    """The supervised actors of one actor system."""
+    """Injects kill, pause and shutdown faults into the supervised actors of a cluster."""
 
     def __init__(
         self, system: ActorSystem, root: Supervisor, machines: Mapping[str, Machine]
@@ -41,18 +41,20 @@ class Processes:
         return next((each for each in self.supervisors() if address in each), None)
 
     def is_running(self, address: str) -> bool:
-        """Test whether an actor has a live incarnation that no fault is about to end."""
+        """Check whether the actor at ``address`` is running and not about to be killed by a
+        fault.
+        """
         return address in self._system.ports and owners(address).isdisjoint(self._down)
 
     def restart(self, address: str) -> None:
-        """Replace a running or paused actor with a new incarnation."""
+        """Restart the running or paused actor at ``address``."""
         supervisor = self.supervisor_of(address)
         if supervisor is not None and self.is_running(address):
             supervisor.kill(address)
             supervisor.revive(address)
 
     def apply(self, active: Iterable[FaultHandle]) -> None:
-        """Bring every process to the state that the active process faults give it."""
+        """Kill, pause, shut down or restart actors and machines to reflect the active faults."""
         handles = list(active)
         paused_before, shut_before = self._paused, self._shut_down
         self._killed, self._paused = _targets(handles, Kill), _targets(handles, Pause)

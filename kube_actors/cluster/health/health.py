@@ -45,7 +45,9 @@ class Health:
         """The error of the last failed status request."""
 
     def follow(self, masters: Iterable[int]) -> None:
-        """Poll these masters from now on, and forget all others."""
+        """Set the masters whose health is polled, by number, and discard the state of all
+        others.
+        """
         self._known = {number: self._known.get(number) for number in masters}
 
     @property

@@ -79,7 +79,7 @@ class Join:
         return name if kind in NODE_ACTORS and not self.is_master(name) else ""
 
     def others(self, name: str) -> dict[str, Endpoint]:
-        """Return the endpoints of the other masters, by name."""
+        """Return the host and port of every master except ``name``, keyed by master name."""
         return {each: self.masters[each] for each in self.names if each != name}
 
 

@@ -92,6 +92,9 @@ class MasterList:
 
 
 def place_of(member: MemberInfo) -> int:
-    """Return the number of a member's master, which differs from its id after a rebuild."""
+    """Return the number of the master on which a store member runs.
+
+    It differs from the Raft member ID after a rebuild, which gives the member a new ID.
+    """
     rest = member.address.removeprefix("store/")
     return int(rest) if rest.isdecimal() else member.id

@@ -66,7 +66,7 @@ class PkiDirectory:
 
     @classmethod
     def create(cls, path: Path, *, block: int, now_s: float, entropy: Entropy) -> "PkiDirectory":
-        """Make the authority, the shared token key and the administrator's credentials.
+        """Create a PKI directory with a new CA, token signing key and administrator credentials.
 
         ``block`` is the loopback block of the cluster's addresses (127.BLOCK.0.0/16).
         """

@@ -155,11 +155,12 @@ def on_pre_vote(state: RaftState, message: PreVote) -> None:
 def on_vote(state: RaftState, message: Vote) -> None:
     """Vote at most once a term, first come first served (RequestVote; paper §5.2, §5.4.1).
 
-    The vote goes to the candidate that already has it, or to the first one that asks while no
-    leader of this term is known, provided that its log is at least as up to date. With lease reads,
-    a promise to a leader rejects all requests except a transfer's (thesis 6.4.1, 4.2.3). Only a
-    grant resets the election timer. The reply goes into ``after_persist``, because term and vote
-    must be durable first.
+    The vote is granted to the first candidate that asks while no leader of this term is known, and
+    again if that candidate repeats its request. The candidate's log must be at least as up to date
+    as this member's. With lease reads, a member that has recently heard from a leader rejects all
+    requests except those of a leadership transfer (thesis 6.4.1, 4.2.3). Only a grant resets the
+    election timer. The reply goes into ``after_persist``, because term and vote must be durable
+    first.
     """
     # A lease promise to the leader of an older term still applies in this term.
     free = state.vote == 0 and state.leader == 0 and (message.force or not _has_promised(state))
@@ -194,6 +195,9 @@ def on_vote_reply(state: RaftState, message: VoteReply) -> None:
 
 
 def on_timeout_now(state: RaftState, message: TimeoutNow) -> None:
-    """Campaign immediately for a leadership transfer; the leader has brought the log up to date."""
+    """Start an election immediately, because the leader is transferring leadership to this member.
+
+    The leader sends TimeoutNow only after it has brought this member's log up to date.
+    """
     if state.role is FOLLOWER and message.source == state.leader:
         campaign(state, force=True)

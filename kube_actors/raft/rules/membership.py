@@ -35,8 +35,9 @@ class ChangeType(IntEnum):
 class Transition(IntEnum):
     """How a membership change uses joint consensus.
 
-    AUTO: like IMPLICIT, but a single change skips joint consensus. IMPLICIT: enter it and leave it
-    automatically. EXPLICIT: enter it and stay until ``LEAVE_JOINT`` is proposed.
+    With IMPLICIT, the group enters joint consensus and leaves it automatically. With EXPLICIT, the
+    group stays in joint consensus until ``LEAVE_JOINT`` is proposed. AUTO is like IMPLICIT, but
+    skips joint consensus if only one member changes.
     """
 
     AUTO = 0

@@ -1,4 +1,7 @@
-"""Proposals: appended at the leader or forwarded to it, within a limit on uncommitted bytes."""
+"""Handling of proposed log entries: a leader appends them, and a follower forwards them.
+
+Proposals are dropped while the uncommitted entries exceed a size limit.
+"""
 
 from collections.abc import Sequence
 

@@ -79,14 +79,17 @@ def leads_by_lease(state: RaftState) -> bool:
 
 
 def number_round(state: RaftState) -> None:
-    """Increment the heartbeat round number, to distinguish new replies from older ones."""
+    """Increment the sequence number that heartbeats carry, to tell new replies from older ones."""
     state.reads.round += 1
     if state.config.read_only is ReadOnly.LEASE:
         state.lease.round_began(state.reads.round, state.ticks, state.config)
 
 
 def begin_round(state: RaftState) -> None:
-    """Start a heartbeat round for all waiting reads; the caller sends the heartbeats."""
+    """Start confirming leadership for all waiting linearizable reads (ReadIndex).
+
+    The reads are tied to a new heartbeat sequence number. The caller must then send the heartbeats.
+    """
     reads = state.reads
     number_round(state)
     reads.rounds.append(ReadRound(reads.round, state.log.committed, {state.id}, reads.waiting))

@@ -27,7 +27,11 @@ _FROM_LEADER: Final = (Append, Heartbeat, InstallSnapshot)
 
 
 def settle_term(state: RaftState, message: Message) -> bool:
-    """Handle a message's differing term (§5.1); return True if the message is to be processed."""
+    """Handle a message whose term differs from this member's (paper §5.1).
+
+    Returns True if the caller should go on to process the message, and False if it is stale or
+    ignored.
+    """
     kind = type(message)
     if message.term > state.term:
         if message.term > TERM_MAX:

@@ -71,7 +71,10 @@ class SnapshotChunkReply:
 
 
 class SnapshotSource(Protocol):
-    """The encoded snapshot to send, in memory or in a file; it must not change meanwhile."""
+    """The interface from which a sender reads a serialized snapshot, in memory or in a file.
+
+    The content must not change during the transfer.
+    """
 
     @property
     def total_bytes(self) -> int:
@@ -103,7 +106,9 @@ class SnapshotBlocks:
         self.checksum: bytes = digest.digest()
 
     def read(self, offset: int, bytes_max: int) -> bytes:
-        """Return up to ``bytes_max`` bytes, joined across blocks; b"" from the end on."""
+        """Return up to ``bytes_max`` bytes of the snapshot from ``offset`` on, or b"" past its
+        end.
+        """
         end = min(offset + bytes_max, self.total_bytes)
         parts: list[bytes] = []
         at = bisect_right(self._ends, offset)

@@ -140,9 +140,10 @@ class SnapshotReceiving:
         return transfer
 
     def take(self) -> tuple[list[ReceivedChunk], SnapshotChunkReply | None]:
-        """Return the chunks received in order so far, and a reply that reopens the window.
+        """Return the snapshot chunks that have arrived in order since the last call, for storing.
 
-        The reply is None if there was nothing to take.
+        Also returns a reply that tells the sender that there is buffer space again. The reply is
+        None if there were no chunks.
         """
         transfer = self._transfer
         if transfer is None or not transfer.pieces:
