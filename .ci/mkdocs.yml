@@ -17,6 +17,7 @@ nav:
       - chaos-run.md
       - operators.md
       - simulation.md
+      - lab.md
       - linearizability.md
       - consensus.md
       - runtimes.md

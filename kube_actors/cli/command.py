@@ -510,6 +510,7 @@ def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
 from kube_actors.cli.chaos import chaos  # noqa: E402  (their options need nothing heavy)
 from kube_actors.cli.chaos_run import chaos_run  # noqa: E402
 from kube_actors.cli.images import images  # noqa: E402
+from kube_actors.cli.lab import lab  # noqa: E402
 from kube_actors.cli.operators import test, trace  # noqa: E402
 from kube_actors.cli.sim import sim  # noqa: E402
 from kube_actors.cli.store import store  # noqa: E402
@@ -517,5 +518,5 @@ from kube_actors.cli.top import top  # noqa: E402
 
 store.add_command(serve)
 chaos.add_command(chaos_run)
-for _command in (chaos, images, sim, store, test, top, trace):
+for _command in (chaos, images, lab, sim, store, test, top, trace):
     main.add_command(_command)

@@ -37,6 +37,7 @@ class RaftConfig:
         id: This member's ID, at least 1.
         election_ticks: A follower campaigns after a random timeout of between this many ticks and
             twice as many without hearing from a leader.
+        election_ticks_max: Exclusive upper bound of that timeout; 0 means twice ``election_ticks``.
         heartbeat_ticks: Interval between the leader's heartbeats; less than ``election_ticks``.
         pre_vote: Run a pre-vote before each election (thesis 9.6).
         check_quorum: A leader steps down if it has not heard from a quorum for an election timeout,
@@ -66,6 +67,7 @@ class RaftConfig:
 
     id: int = field(validator=_positive)
     election_ticks: int = field(default=10, validator=_positive)
+    election_ticks_max: int = 0
     heartbeat_ticks: int = field(default=1, validator=_positive)
     pre_vote: bool = True
     check_quorum: bool = True
@@ -88,6 +90,11 @@ class RaftConfig:
         if self.heartbeat_ticks >= self.election_ticks:
             raise ValueError(
                 f"heartbeat_ticks ({self.heartbeat_ticks}) must be less than "
+                f"election_ticks ({self.election_ticks})"
+            )
+        if self.election_ticks_max and self.election_ticks_max <= self.election_ticks:
+            raise ValueError(
+                f"election_ticks_max ({self.election_ticks_max}) must be greater than "
                 f"election_ticks ({self.election_ticks})"
             )
         if self.snapshot_resend_ticks < 0:

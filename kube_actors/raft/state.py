@@ -164,7 +164,9 @@ class RaftState:
         """Reset the election timer with a new random timeout (§5.2)."""
         self.election_elapsed = 0
         ticks = self.config.election_ticks
-        self.timeout_ticks = ticks + self.random.randrange(ticks)
+        self.timeout_ticks = self.random.randrange(
+            ticks, self.config.election_ticks_max or 2 * ticks
+        )
 
     def members(self) -> tuple[int, ...]:
         """Return all members of the newest configuration, including learners."""

@@ -1,0 +1,68 @@
+"""The multi-writer ABD register (Attiya, Bar-Noy and Dolev 1995; Lynch and Shvartsman 1997)."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from kube_actors.lab.node import Effects, Node, Request
+
+
+class Abd(Node):
+    """Each request queries a majority for the newest version, then stores one on a majority.
+
+    A version is (counter, request ID, value); the ID breaks ties, also across restarts.
+    """
+
+    write_back = True
+
+    def on_start(self, out: Effects, records: Sequence[Any]) -> None:
+        """Recover the newest durable version."""
+        self.version = max(records, default=(0, 0, None))
+        self.answers: dict[tuple[str, int], dict[int, Any]] = {}
+
+    def on_request(self, out: Effects, request: Request) -> None:
+        """Begin the query phase."""
+        for node in self.nodes:
+            out.send(node, ("query", request, None))
+
+    def on_message(self, out: Effects, source: int, message: Any) -> None:
+        """Answer as a replica, or count an answer as the coordinator."""
+        kind, request, version = message
+        if kind == "query":
+            out.send(source, ("version", request, self.version))
+        elif kind == "store":
+            out.write(version, (source, request, version))
+        else:
+            answers = self.answers.setdefault((kind, request.id), {})
+            is_new = source not in answers
+            answers[source] = version
+            if is_new and len(answers) == len(self.nodes) // 2 + 1:
+                self._end_phase(out, kind, request, max(answers.values()))
+
+    def on_durable(self, out: Effects, token: Any) -> None:
+        """Adopt a stored version if it is newer, and acknowledge it."""
+        source, request, version = token
+        self.version = max(self.version, version)
+        out.send(source, ("stored", request, version))
+
+    def _end_phase(self, out: Effects, kind: str, request: Request, version: Any) -> None:
+        if kind == "stored" or (request.function == "read" and not self.write_back):
+            out.reply(request.id, version[2])
+            return
+        if request.function == "write":
+            version = (version[0] + 1, request.id, request.value)
+        for node in self.nodes:
+            out.send(node, ("store", request, version))
+
+
+class NoWriteBack(Abd):
+    """A mutant whose reads skip the store phase."""
+
+    write_back = False
+
+
+class NoRecovery(Abd):
+    """A mutant that ignores its disk after a crash."""
+
+    def on_start(self, out: Effects, records: Sequence[Any]) -> None:
+        """Start empty."""
+        super().on_start(out, ())
