@@ -15,9 +15,13 @@ SHIPPED: Final = {
     "abd": "abd:Abd",
     "abd/no-write-back": "abd:NoWriteBack",
     "abd/no-recovery": "abd:NoRecovery",
+    "multi-paxos": "multi_paxos:MultiPaxos",
+    "multi-paxos/ignores-promises": "multi_paxos:IgnoresPromises",
     "primary-backup": "primary_backup:PrimaryBackup",
     "raft": "raft:RaftNode",
     "raft/local-reads": "raft:LocalReads",
+    "viewstamped": "viewstamped:Viewstamped",
+    "viewstamped/keeps-own-log": "viewstamped:KeepsOwnLog",
 }
 """The built-in protocols; a name with a slash is a mutant."""
 

@@ -7,7 +7,7 @@ from kube_actors.lab import LabError, Setup, load_protocol, random_schedule, shr
 SETUP = Setup()
 
 
-@pytest.mark.parametrize("name", ["abd", "raft"])
+@pytest.mark.parametrize("name", ["abd", "multi-paxos", "raft", "viewstamped"])
 def test_correct_protocol_serves_requests_without_violation(name: str) -> None:
     outcome = simulate(load_protocol(name), 0, random_schedule(0, SETUP), SETUP)
     assert outcome.violation is None
@@ -27,3 +27,11 @@ def test_shrunk_schedule_reproduces_the_flaw_of_primary_backup() -> None:
 def test_unknown_option_lists_the_known_ones() -> None:
     with pytest.raises(LabError, match="tick_s"):
         load_protocol("raft", {"tick": 1})
+
+
+@pytest.mark.parametrize(
+    ("name", "seed"),
+    [("abd/no-recovery", 2), ("multi-paxos/ignores-promises", 0), ("viewstamped/keeps-own-log", 0)],
+)
+def test_mutant_is_found(name: str, seed: int) -> None:
+    assert simulate(load_protocol(name), seed, random_schedule(seed, SETUP), SETUP).violation

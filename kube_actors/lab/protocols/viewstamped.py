@@ -1,0 +1,169 @@
+"""Viewstamped Replication Revisited (Liskov and Cowling 2012), with recovery.
+
+The log is only in memory. Unlike in the paper, a replica stores the view number before it sends
+DoViewChange, so that it cannot recover into an older view (Michael et al. 2017). A group in which
+a majority is recovering at once stays unavailable.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from kube_actors.lab.node import Effects, Node, Request, Status
+
+
+class Viewstamped(Node):
+    """A replica. A message is (kind, view, arguments), and the method ``_<kind>`` handles it."""
+
+    def on_start(self, out: Effects, records: Sequence[Any]) -> None:
+        """Begin in view 0 on the first start, and recover on any later one."""
+        self.view = self.normal_view = max(records, default=0)
+        self.state = "recovering" if records else "starting"
+        self.log: tuple[Request, ...] = ()
+        self.commit = 0
+        self.value: int | None = None
+        self.nonce = out.random.getrandbits(63)
+        self.answers: dict[object, dict[int, Any]] = {}
+        if not records:
+            out.write(0)
+        self.on_timer(out, "heartbeat")
+
+    def on_durable(self, out: Effects, token: Any) -> None:
+        """Finish the first start, or send the DoViewChange that waited for the disk."""
+        if token is None:
+            self._install(out, 0, (), 0)
+        else:
+            out.send(self._primary(token[1]), token)
+
+    def on_timer(self, out: Effects, name: str) -> None:
+        """Suspect the primary, or repeat the periodic message of this state."""
+        if name == "view":
+            self._change_view(out, self.view + 1)
+            return
+        out.set_timer(name, 0.05)
+        if self.state == "recovering":
+            self._broadcast(out, "recovery", self.nonce)
+        elif self._is_primary():
+            self._broadcast(out, "prepare", len(self.log), (), self.commit)
+
+    def on_request(self, out: Effects, request: Request) -> None:
+        """Forward the request to the primary."""
+        out.send(self._primary(self.view), ("request", self.view, (request,)))
+
+    def on_message(self, out: Effects, source: int, message: Any) -> None:
+        """Dispatch a message; a recovering replica takes part in nothing else."""
+        kind, view, arguments = message
+        if self.state == "starting" or (self.state == "recovering") != (kind == "recovered"):
+            return
+        if view >= self.view or kind in ("recovery", "get_state"):
+            getattr(self, f"_{kind}")(out, source, view, *arguments)
+
+    def status(self) -> Status:
+        """Report the role, the view and the log."""
+        return Status(
+            "leader" if self._is_primary() else self.state, self.view, self.log, self.commit
+        )
+
+    def _primary(self, view: int) -> int:
+        return self.nodes[view % len(self.nodes)]
+
+    def _is_primary(self) -> bool:
+        return self.state == "normal" and self._primary(self.view) == self.id
+
+    def _broadcast(self, out: Effects, kind: str, *arguments: object) -> None:
+        for node in self.nodes:
+            out.send(node, (kind, self.view, arguments))
+
+    def _majority(self, key: object, source: int, answer: object = None) -> dict[int, Any]:
+        """Record an answer; return all answers for the key once a majority has given one."""
+        answers = self.answers.setdefault(key, {})
+        answers[source] = answer
+        return answers if 2 * len(answers) > len(self.nodes) else {}
+
+    def _execute(self, out: Effects, commit: int) -> None:
+        for request in self.log[self.commit : commit]:
+            self.commit += 1
+            if request.function == "write":
+                self.value = request.value
+            out.reply(request.id, self.value)
+
+    def _install(self, out: Effects, view: int, log: Any, commit: int) -> None:
+        self.state, self.view, self.normal_view, self.log = "normal", view, view, log
+        self._execute(out, commit)
+        out.set_timer("view", 0.3)
+
+    # Normal operation (section 4.1) and state transfer (5.2).
+
+    def _request(self, out: Effects, source: int, view: int, request: Request) -> None:
+        if self._is_primary():
+            self._broadcast(out, "prepare", len(self.log), (request,), self.commit)
+            self.log += (request,)
+
+    def _prepare(
+        self, out: Effects, source: int, view: int, after: int, new: Any, commit: int
+    ) -> None:
+        if view > self.view or self.state != "normal" or after > len(self.log):
+            out.send(source, ("get_state", view, ()))
+            return
+        if after == len(self.log):
+            self.log += new
+        self._install(out, view, self.log, commit)
+        out.send(source, ("prepare_ok", view, (len(self.log),)))
+
+    def _prepare_ok(self, out: Effects, source: int, view: int, length: int) -> None:
+        if self._is_primary() and view == self.view:
+            lengths = sorted(self._majority(("ok", view), source, length).values(), reverse=True)
+            if lengths:
+                self._execute(out, lengths[len(self.nodes) // 2])
+
+    def _get_state(self, out: Effects, source: int, view: int) -> None:
+        if self._is_primary():
+            out.send(source, ("start_view", self.view, (self.log, self.commit)))
+
+    # View changes (4.2).
+
+    def _change_view(self, out: Effects, view: int) -> None:
+        self.state, self.view = "view-change", view
+        self._broadcast(out, "start_view_change")
+        out.set_timer("view", 0.3)
+
+    def _start_view_change(self, out: Effects, source: int, view: int) -> None:
+        if view > self.view:
+            self._change_view(out, view)
+        if self.state == "view-change" and self._majority(("start", view), source):
+            out.write(view, ("do_view_change", view, (self.normal_view, self.log, self.commit)))
+
+    def _do_view_change(self, out: Effects, source: int, view: int, *report: Any) -> None:
+        if view > self.view:
+            self._change_view(out, view)
+        reports = self._majority(("do", view), source, report)
+        if self.state == "view-change" and self.id in reports:
+            commit = max(each[2] for each in reports.values())
+            self._install(out, view, self._choose_log(reports), commit)
+            self._broadcast(out, "start_view", self.log, self.commit)
+
+    def _choose_log(self, reports: dict[int, Any]) -> Any:
+        return max(reports.values(), key=lambda each: (each[0], len(each[1])))[1]
+
+    def _start_view(self, out: Effects, source: int, view: int, log: Any, commit: int) -> None:
+        if view > self.view or self.state != "normal" or len(log) > len(self.log):
+            self._install(out, view, log, commit)
+
+    # Recovery (4.3).
+
+    def _recovery(self, out: Effects, source: int, view: int, nonce: int) -> None:
+        if self.state == "normal":
+            out.send(source, ("recovered", self.view, (nonce, self.log, self.commit)))
+
+    def _recovered(self, out: Effects, source: int, view: int, nonce: int, *state: Any) -> None:
+        if nonce == self.nonce and (answers := self._majority(nonce, source, (view, *state))):
+            newest = max(answer[0] for answer in answers.values())
+            answer = answers.get(self._primary(newest))
+            if answer is not None and answer[0] == newest:
+                self._install(out, *answer)
+
+
+class KeepsOwnLog(Viewstamped):
+    """A mutant whose new primary keeps its own log instead of the most recent one."""
+
+    def _choose_log(self, reports: dict[int, Any]) -> Any:
+        return self.log
