@@ -2,12 +2,11 @@
 
 from random import Random
 
-from kube_actors.faults.builtin import Kill, Partition
-from kube_actors.faults.schedule import Entry, Schedule
+from kube_actors.faults import Entry, Kill, Partition, Schedule
 from kube_actors.lab.loader import Protocol
 from kube_actors.lab.node import LabError
 from kube_actors.lab.simulator import Outcome, Setup, simulate
-from kube_actors.simulation.delta_debugging import minimize
+from kube_actors.simulation import minimize
 
 
 def random_schedule(seed: int, setup: Setup) -> Schedule:

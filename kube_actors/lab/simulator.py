@@ -8,16 +8,11 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from kube_actors.faults.builtin import Kill, Partition
-from kube_actors.faults.schedule import Entry, Schedule
-from kube_actors.faults.selectors import Target, UnknownTarget, select
+from kube_actors.faults import Entry, Kill, Partition, Schedule, Target, UnknownTarget, select
 from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.lab.loader import Protocol, describe_error
 from kube_actors.lab.node import Effects, LabError, Node, Request, Status
-from kube_actors.simulation.linearizability.checker import Verdict, check
-from kube_actors.simulation.linearizability.explanation import explain
-from kube_actors.simulation.linearizability.history import Event
-from kube_actors.simulation.linearizability.registers import Register
+from kube_actors.simulation.linearizability import Event, Register, Verdict, check, explain
 
 CLIENT_TIMEOUT_S: Final = 0.3
 STEPS_MAX: Final = 1_000_000

@@ -38,7 +38,7 @@ def run(
     protocol: str, seeds: str, nodes: int, option: tuple[str, ...], schedule: Path | None
 ) -> None:
     """Simulate PROTOCOL, a name or file.py:Class; exit with 1 at the first violation."""
-    from kube_actors.faults.schedule import Schedule
+    from kube_actors.faults import Schedule
     from kube_actors.lab import Setup, load_protocol, random_schedule, shrink, simulate
 
     numbers, completed = _parse_seeds(seeds), 0

@@ -6,10 +6,7 @@ from contextlib import suppress
 from typing import Any, ClassVar
 
 from kube_actors.lab.node import Effects, LabError, Node, Request, Status
-from kube_actors.raft.config import RaftConfig
-from kube_actors.raft.errors import ProposalDropped
-from kube_actors.raft.messages import Entry
-from kube_actors.raft.raft import Raft
+from kube_actors.raft import Entry, ProposalDropped, Raft, RaftConfig
 
 
 def election_safety(nodes: Sequence["RaftNode"]) -> str | None:
