@@ -36,7 +36,10 @@ GROUPS = ("system:serviceaccounts", "system:serviceaccounts:kube-system", "syste
 
 @message("dns.resolve")
 class Resolve:
-    """A DNS query from an actor for a cluster name; ``kind`` is A, AAAA, SRV, PTR …"""
+    """A message that asks the DNS actor to resolve a name in the cluster's domain.
+
+    ``kind`` is the record type, such as A, AAAA, SRV or PTR.
+    """
 
     name: str
     kind: str = "A"
@@ -44,14 +47,21 @@ class Resolve:
 
 @message("dns.resolved")
 class Resolved:
-    """The reply to ``Resolve``: each record's data, including CNAMEs that were followed."""
+    """The DNS actor's reply to ``Resolve``.
+
+    ``records`` holds the data of each DNS record, including any CNAMEs that were followed.
+    """
 
     records: tuple[str, ...]
 
 
 @frozen
 class DnsConfig:
-    """DNS server settings; ``upstreams`` are the (address, port) to forward other names to."""
+    """The settings of the cluster's DNS server.
+
+    ``upstreams`` lists the (address, port) of the name servers that get the queries for names
+    outside the cluster's domain.
+    """
 
     sockets: DnsSockets | None
     apiservers: tuple[Address, ...]
@@ -60,7 +70,7 @@ class DnsConfig:
 
 
 class InformerRecords:
-    """An implementation of ``Records`` backed by informers."""
+    """Looks up the Services, EndpointSlices and namespaces that DNS serves in informer caches."""
 
     def __init__(self, client: Client) -> None:
         self.namespaces = Informer(client, "namespaces", project=lambda each: True)
@@ -159,7 +169,7 @@ async def _answer_actors(actor: Actor, zone: Zone, metrics: Metrics) -> None:
 
 
 class _LazyQueryHandler:
-    """Loads ``QueryHandler`` lazily, on the first query.
+    """A DNS query handler that imports the real one, ``QueryHandler``, on the first query.
 
     Most clusters get no queries, and dnspython is slow to import, so a thread imports it.
     """

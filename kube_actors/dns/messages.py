@@ -25,7 +25,11 @@ _HEADER = 12
 
 @frozen
 class Question:
-    """A parsed query; ``name`` is lower case without trailing dot, ``kind`` a record type."""
+    """A parsed DNS query.
+
+    ``name`` is in lower case and has no trailing dot. ``kind`` is the record type, such as A or
+    SRV.
+    """
 
     message: dns.message.Message
     name: str
@@ -64,7 +68,10 @@ def read_question(packet: bytes) -> Question | bytes | None:
 
 
 def refused_bytes(packet: bytes, code: int) -> bytes:
-    """Reject a possibly malformed packet with a bare header that has its ID and opcode."""
+    """Encode a DNS error response with the response code ``code`` for a rejected packet.
+
+    The response is only a header with the packet's ID and opcode, so the packet may be malformed.
+    """
     return packet[:2] + bytes((0x80 | packet[2] & 0x79, code)) + bytes(8)
 
 
@@ -96,10 +103,11 @@ def write_answer(
     tcp: bool,
     foreign: "list[dns.rrset.RRset] | None" = None,
 ) -> bytes:
-    """Encode an authoritative response, truncated and flagged TC if it does not fit.
+    """Encode an authoritative DNS response to a query.
 
-    ``authority`` is the zone's SOA, for a response without records. ``foreign`` are the upstream
-    records of a CNAME target.
+    A response that is too large is truncated and gets the TC flag. ``authority`` is the zone's SOA
+    record, for a response without records. ``foreign`` holds the records that an upstream server
+    returned for a CNAME target outside the cluster.
     """
     response = dns.message.make_response(
         question.message, recursion_available=recursive, our_payload=UDP_MAX
@@ -145,7 +153,7 @@ def _sets(question: Question, records: tuple[Record, ...], ttl_s: int) -> list[d
 
 
 def ask_for(name: str, kind: str) -> bytes:
-    """Encode an upstream query for a CNAME target."""
+    """Encode the DNS query that asks an upstream server for the target of a CNAME."""
     return dns.message.make_query(name, kind, use_edns=0, payload=UDP_MAX).to_wire()
 
 

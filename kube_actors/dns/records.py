@@ -1,4 +1,7 @@
-"""DNS projections of Services and EndpointSlices, and their lookup interface. Pure."""
+"""The fields of Services and EndpointSlices that DNS needs, and an interface to look them up.
+
+Nothing here does I/O.
+"""
 
 from collections.abc import Sequence
 from typing import Protocol
@@ -10,7 +13,10 @@ from kube_actors.api import Object
 
 @frozen
 class Port:
-    """A named port; ``protocol`` is lower case, as in ``_http._tcp``."""
+    """A named port of a Service or EndpointSlice, for an SRV record.
+
+    ``protocol`` is in lower case, as in ``_http._tcp``.
+    """
 
     name: str
     protocol: str
@@ -19,7 +25,10 @@ class Port:
 
 @frozen
 class Host:
-    """A ready endpoint; ``name`` is its hostname, or else its address with dashes."""
+    """A ready endpoint of a Service, with its DNS label and IP address.
+
+    ``name`` is the endpoint's hostname or, without one, its address with dashes (``10-1-2-3``).
+    """
 
     name: str
     address: str
@@ -27,7 +36,11 @@ class Host:
 
 @frozen
 class ServiceRecord:
-    """A Service for DNS; ``addresses`` is empty if headless, ``external_name`` "" if unset."""
+    """The fields of a Service that DNS needs.
+
+    ``addresses`` holds the cluster IPs and is empty for a headless or ExternalName Service.
+    ``external_name`` is "" for other types of Service.
+    """
 
     namespace: str
     name: str
@@ -43,7 +56,10 @@ class ServiceRecord:
 
 @frozen
 class SliceRecord:
-    """The ready endpoints of an EndpointSlice; ``service`` names its Service, or is ""."""
+    """The ports and ready endpoints of an EndpointSlice, as DNS needs them.
+
+    ``service`` is the name of the Service that the slice belongs to, or "" if there is none.
+    """
 
     namespace: str
     service: str
@@ -64,14 +80,14 @@ class Records(Protocol):
         """Find the EndpointSlices of a Service."""
 
     def services_at(self, address: str) -> Sequence[ServiceRecord]:
-        """Find the Services with that cluster address."""
+        """Return the Services that have this cluster IP, for a reverse lookup."""
 
     def slices_at(self, address: str) -> Sequence[SliceRecord]:
-        """Find the EndpointSlices with a ready endpoint at that address."""
+        """Return the EndpointSlices that have a ready endpoint at this IP, for a reverse lookup."""
 
 
 def record_service(service: Object) -> ServiceRecord:
-    """Project a core/v1 Service to its name, addresses and ports."""
+    """Extract the fields that DNS needs from a Service: its name, addresses and ports."""
     metadata, spec = service["metadata"], service.get("spec") or {}
     external = spec.get("externalName") or "" if spec.get("type") == "ExternalName" else ""
     addresses = () if external else spec.get("clusterIPs") or (spec.get("clusterIP") or "",)
@@ -85,7 +101,7 @@ def record_service(service: Object) -> ServiceRecord:
 
 
 def record_slice(endpoint_slice: Object) -> SliceRecord:
-    """Project a discovery.k8s.io/v1 EndpointSlice to its ready endpoints."""
+    """Extract the fields that DNS needs from an EndpointSlice: its ports and ready endpoints."""
     metadata = endpoint_slice["metadata"]
     hosts = [
         Host((endpoint.get("hostname") or dashed(address)).lower(), address)

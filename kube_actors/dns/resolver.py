@@ -22,7 +22,10 @@ FOREIGN_S = 30
 
 
 class QueryHandler:
-    """Handles DNS queries; UDP responses are cached in ``answers``."""
+    """Resolves DNS queries from the cluster's zone, or forwards them to upstream servers.
+
+    Responses to UDP queries are stored in the response cache ``answers``.
+    """
 
     def __init__(self, zone: Zone, answers: ResponseCache, upstreams: Upstreams) -> None:
         self._zone = zone

@@ -39,7 +39,12 @@ class ResponseCache:
         return len(self._known)
 
     def find(self, question: bytes) -> bytes | None:
-        """Return the cached response, or None if it is missing, expired or lacks a record order."""
+        """Return the cached response to a DNS query, or None on a cache miss.
+
+        For round-robin DNS, a response is cached once for each order of its records, and the orders
+        are served in rotation. An entry is a miss if it has expired or does not have all its orders
+        yet.
+        """
         self.asked += 1
         known = self._known.get(question[2:])
         if known is None or len(known.wires) < known.orders:
@@ -52,14 +57,23 @@ class ResponseCache:
         return question[:2] + known.wires[turn]
 
     def next_order(self, question: bytes) -> int:
-        """Return the zero-based index of the next record order to encode for this query."""
+        """Return how many orderings of this query's records are cached already.
+
+        For round-robin DNS, the caller uses that number to choose the ordering to encode next.
+        """
         known = self._known.get(question[2:])
         return len(known.wires) if known is not None else 0
 
     def keep(
         self, question: bytes, answer: bytes, about: str, *, orders: int = 1, for_s: float = 0.0
     ) -> None:
-        """Cache a response; with ``for_s`` 0, until it is invalidated."""
+        """Cache the encoded response to a DNS query.
+
+        ``about`` names the Service (``namespace/name``) whose change invalidates the response, or
+        is "" if any change does. ``orders`` is how many orderings of the records to collect for
+        round-robin DNS. The entry expires after ``for_s`` seconds; with 0, it stays until it is
+        invalidated.
+        """
         key = question[2:]
         known = self._known.get(key)
         if known is None:
@@ -73,7 +87,10 @@ class ResponseCache:
             known.wires.append(answer[2:])
 
     def forget(self, about: str) -> None:
-        """Invalidate the responses about an object, and those that may depend on any object."""
+        """Invalidate the cached responses for the Service ``about`` (``namespace/name``).
+
+        Responses that are not tied to a single Service are invalidated too.
+        """
         self.changes += 1
         for each in (about, ""):
             for key in self._about.pop(each, ()):

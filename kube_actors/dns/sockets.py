@@ -1,6 +1,7 @@
-"""DNS listeners for UDP and TCP (RFC 7766) on one address; a cache hit starts no task.
+"""The DNS server's UDP and TCP (RFC 7766) listeners.
 
-The caller owns the sockets, so they and their queued queries survive a restart of the actor.
+A UDP query whose response is cached is served without starting a task. The caller owns the sockets,
+so they and their queued queries survive a restart of the DNS actor.
 """
 
 import logging
@@ -52,10 +53,10 @@ class DnsSockets:
 
 
 def open_sockets(address: str, make: Callable[[int], socket.socket] | None = None) -> DnsSockets:
-    """Listen on port 53, or on a high port if 53 is privileged or in use.
+    """Open the DNS server's UDP and TCP sockets on port 53, or on a high port if that fails.
 
-    ``make`` optionally creates the sockets, given a socket type. Raises OSError if the address
-    cannot be bound.
+    Port 53 may be privileged or in use. ``make`` is an optional function that creates a socket of a
+    given type. Raises OSError if the address cannot be bound.
     """
     for port in (PORT, UNPRIVILEGED_PORT):
         try:
@@ -86,7 +87,11 @@ def _open(address: str, port: int, make: Callable[[int], socket.socket] | None) 
 async def serve_udp(
     sock: socket.socket, find: Callable[[bytes], bytes | None], answer: Answerer
 ) -> None:
-    """Serve UDP until cancelled; queries beyond ``ASKED_MAX`` in flight are dropped."""
+    """Serve DNS queries on a UDP socket until cancelled.
+
+    The function ``find`` looks up a cached response, and ``answer`` resolves the other queries.
+    While ``ASKED_MAX`` queries are being resolved, further uncached ones are dropped.
+    """
     asked = 0
 
     async def reply(packet: bytes, client: tuple[Any, ...]) -> None:

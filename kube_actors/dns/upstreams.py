@@ -18,7 +18,10 @@ _HEADER = 12
 
 
 class Upstreams:
-    """A DNS forwarder; ``servers`` are (address, port), and may be empty."""
+    """Forwards DNS queries for names outside the cluster to upstream name servers.
+
+    ``servers`` lists the (address, port) of each, and may be empty.
+    """
 
     def __init__(self, servers: tuple[tuple[str, int], ...], random: Random) -> None:
         self.servers = servers
@@ -102,7 +105,11 @@ async def _over_tcp(
 
 
 def machine_servers(own: str, path: Path = Path("/etc/resolv.conf")) -> tuple[tuple[str, int], ...]:
-    """Return the host's name servers except ``own``; none if the file cannot be read."""
+    """Return up to three of the host's name servers from resolv.conf, as (address, port).
+
+    The address ``own``, that of the cluster's DNS server, is left out. The result is empty if the
+    file cannot be read.
+    """
     try:
         lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
     except OSError:

@@ -28,10 +28,12 @@ class Record:
 
 @frozen
 class Answer:
-    """A lookup result: NXDOMAIN if not ``exists``, NODATA if it exists without records.
+    """The result of looking up a name in the cluster's DNS zone.
 
-    ``alias`` is the last record's CNAME target outside the zone. ``about`` names the objects whose
-    change invalidates the result: ``namespace/service``, or "" for any.
+    It is NXDOMAIN if ``exists`` is false, and NODATA if the name exists but ``records`` is empty.
+    ``alias`` is set if the last record is a CNAME whose target is outside the zone. ``about`` names
+    the Service (``namespace/name``) whose change invalidates a cached result, or is "" if any
+    change does.
     """
 
     exists: bool = True
@@ -51,9 +53,10 @@ class Zone:
         self._records = records
 
     def answer(self, name: str, kind: str) -> Answer | None:
-        """Resolve a lower-case ``name`` without trailing dot; None if it is not in the zone.
+        """Look up the records of type ``kind`` for a name; return None if it is outside the zone.
 
-        CNAMEs inside the zone are followed, as stub resolvers expect.
+        ``name`` must be in lower case, without a trailing dot. CNAMEs inside the zone are followed,
+        as stub resolvers expect.
         """
         found = self._one(name, kind)
         if found is None:

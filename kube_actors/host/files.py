@@ -55,7 +55,7 @@ def sync_directory(path: Path) -> None:
 
 
 def allocate(descriptor: int, size: int) -> None:
-    """Give an empty file ``size`` bytes of zeros on disk, so that a full disk is noticed now."""
+    """Preallocate ``size`` bytes of zeros for an empty file, so that a full disk fails early."""
     if hasattr(os, "posix_fallocate"):
         try:
             os.posix_fallocate(descriptor, 0, size)

@@ -45,10 +45,10 @@ def close_on_fork(resource: Resource) -> Resource:
 
 
 def keep_on_fork(owner: object) -> None:
-    """Keep an object alive forever in forked children, so that its cleanup never runs there.
+    """Prevent an object from being garbage collected in forked child processes, even at their exit.
 
-    This includes whatever it refers to, and holds even at the child's exit. Its ``finally`` blocks
-    would wait for threads that are gone, or kill the parent's processes.
+    This also protects everything that the object refers to. If its ``finally`` blocks ran in a
+    child, they would wait for threads that do not exist there, or kill the parent's processes.
     """
     _kept.add(owner)
 

@@ -5,7 +5,7 @@ from typing import Any
 
 
 def optional_module(name: str) -> Any:
-    """Import a module; return None where there is no such module."""
+    """Import and return a module, or return None if this platform does not have it."""
     try:
         return import_module(name)
     except ImportError:

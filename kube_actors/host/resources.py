@@ -1,4 +1,4 @@
-"""Limits and abilities of this process, as far as the operating system reports them."""
+"""Queries about this process: its descriptor limit, its memory use and its platform's features."""
 
 import select
 import sys
@@ -17,7 +17,10 @@ def descriptors_max() -> int | None:
 
 
 def peak_memory_bytes() -> int:
-    """Return the peak resident size; without ``getrusage``, an estimate of Python's heap."""
+    """Return this process's peak resident memory in bytes.
+
+    On a platform without ``getrusage``, the result is an estimate of Python's current heap size.
+    """
     if resource is None:
         return sys.getallocatedblocks() * 64
     unit = 1 if sys.platform == "darwin" else 1024
@@ -34,5 +37,5 @@ def is_readable(descriptor: int) -> bool:
 
 
 def runs_processes() -> bool:
-    """Return whether pods can be real processes here, which takes Linux."""
+    """Check whether this platform can run pods as real processes, which requires Linux."""
     return sys.platform == "linux" and resource is not None and hasattr(select, "epoll")

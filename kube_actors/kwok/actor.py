@@ -28,7 +28,11 @@ Key = tuple[ResourceRef, str, str]
 
 @frozen
 class _Seen:
-    """Projection of a watched object; ``fake`` is for nodes, ``node`` and ``address`` for pods."""
+    """The few fields of a watched object that the kwok actor keeps.
+
+    ``fake`` is true for a node that KWOK manages. ``node`` and ``address`` are a pod's node name
+    and IP.
+    """
 
     namespace: str
     name: str
@@ -41,7 +45,10 @@ class _Seen:
 
 @frozen
 class _PendingStage:
-    """The stage chosen for an object as of resource version ``version``, and its due time."""
+    """The KWOK stage that will run next on an object, and the time at which it is due.
+
+    ``version`` is the resourceVersion of the object for which the stage was chosen.
+    """
 
     version: int
     stage: Stage | None = None
@@ -64,7 +71,10 @@ def _seen(obj: Object) -> _Seen:
 async def run_stages(
     actor: Actor, apiservers: Sequence[Address], stages: Mapping[str, StageSpec], heartbeat_s: float
 ) -> None:
-    """Run stages until cancelled, as an administrator: a stage may target any kind."""
+    """Apply KWOK stages to the objects that they match, until cancelled.
+
+    The client is in ``system:masters``, because a stage may target any kind.
+    """
     client = Client(actor, apiservers, user=MANAGER, groups=("system:masters",))
     await _Player(client, stages, heartbeat_s).run()
 

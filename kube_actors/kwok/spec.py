@@ -1,4 +1,7 @@
-"""The Stage schema, in its older form (``next``, ``key``) and newer form (``steps``, ``jq``)."""
+"""Classes for the fields of KWOK's ``Stage`` resource.
+
+Both the older syntax (``next``, ``key``) and the newer one (``steps``, ``jq``) are supported.
+"""
 
 from typing import Literal
 
@@ -9,14 +12,14 @@ Operator = Literal["In", "NotIn", "Exists", "DoesNotExist"]
 
 @frozen
 class Source:
-    """A CEL or jq expression, as a string."""
+    """The source text of a CEL or jq expression in a KWOK Stage."""
 
     expression: str
 
 
 @frozen
 class ValueFrom:
-    """An expression that reads a weight, a duration or a time from the object."""
+    """An expression in a Stage that computes a weight, duration or time from the matched object."""
 
     cel: Source | None = None
     jq: Source | None = None
@@ -25,7 +28,7 @@ class ValueFrom:
 
 @frozen
 class Requirement:
-    """A condition on the results of the jq query ``key``."""
+    """A selector condition of a Stage: ``operator`` tests the results of the jq query ``key``."""
 
     key: str = ""
     operator: Operator = "Exists"
@@ -34,7 +37,11 @@ class Requirement:
 
 @frozen
 class Match(Requirement):
-    """One selector condition: ``cel``, ``jq``, or else its own ``Requirement`` fields."""
+    """One entry of a Stage's ``selector.matchExpressions``.
+
+    It is a CEL expression (``cel``), a jq condition (``jq``) or, in the older syntax, a jq
+    condition given directly by ``key``, ``operator`` and ``values``.
+    """
 
     cel: Source | None = None
     jq: Requirement | None = None
@@ -42,7 +49,7 @@ class Match(Requirement):
 
 @frozen
 class Selector:
-    """A stage's selector; all conditions must hold."""
+    """Selects the objects that a Stage applies to; an object must meet all of its conditions."""
 
     match_labels: dict[str, str] = Factory(dict)
     match_annotations: dict[str, str] = Factory(dict)
@@ -51,7 +58,11 @@ class Selector:
 
 @frozen
 class Delay:
-    """A random delay between the duration and the jitter value; just the latter if smaller."""
+    """How long a Stage waits before it runs.
+
+    With a jitter duration, the delay is random between the duration and the jitter duration. A
+    jitter duration that is smaller than the duration is used as it is.
+    """
 
     duration_milliseconds: int = 0
     duration_from: ValueFrom | None = None
@@ -68,7 +79,10 @@ class Impersonation:
 
 @frozen
 class Patch:
-    """A patch as a Go template of YAML, for the top-level field ``root`` or the whole object."""
+    """A patch that a Stage sends, written as a Go template that renders to YAML.
+
+    It applies to the top-level field ``root``, or to the whole object if that is empty.
+    """
 
     template: str
     subresource: str = ""
@@ -102,14 +116,17 @@ class Finalizers:
     empty: bool = False
 
     def after(self, found: list[str]) -> list[str]:
-        """Apply the changes to an object's finalizers."""
+        """Return the finalizer list that results from applying these changes to ``found``."""
         kept = [] if self.empty else [name for name in found if Finalizer(name) not in self.remove]
         return list(dict.fromkeys([*kept, *(each.value for each in self.add)]))
 
 
 @frozen
 class Step:
-    """One step's actions, run in field order; ``apply`` creates another object."""
+    """One entry of a Stage's ``steps``: record an Event, change finalizers, patch, apply, delete.
+
+    The actions that are set run in that order. ``apply`` creates another object.
+    """
 
     event: Event | None = None
     finalizers: Finalizers | None = None
@@ -120,7 +137,7 @@ class Step:
 
 @frozen
 class Next:
-    """The older form of ``steps``."""
+    """A Stage's ``next`` field, which lists its actions in KWOK's older syntax."""
 
     event: Event | None = None
     finalizers: Finalizers | None = None
@@ -131,7 +148,7 @@ class Next:
     status_patch_as: Impersonation | None = None
 
     def steps(self) -> tuple[Step, ...]:
-        """Convert to the newer form."""
+        """Return the same actions in the newer ``steps`` syntax."""
         status = Patch(
             self.status_template, self.status_subresource, "status", None, self.status_patch_as
         )
@@ -142,7 +159,10 @@ class Next:
 
 @frozen
 class ResourceRef:
-    """The kind that a stage applies to; ``api_group`` is an apiVersion."""
+    """The kind of object that a Stage applies to.
+
+    Despite its name, ``api_group`` holds an apiVersion, such as ``apps/v1``.
+    """
 
     kind: str
     api_group: str = "v1"
@@ -150,7 +170,11 @@ class ResourceRef:
 
 @frozen
 class StageSpec:
-    """A Stage's spec. Without a selector it never runs; ``immediate_next_stage`` is always on."""
+    """The spec of a KWOK Stage: which objects it matches, its delay and its actions.
+
+    A stage without a selector never runs. ``immediate_next_stage`` is accepted, but stages always
+    behave as if it were true.
+    """
 
     resource_ref: ResourceRef
     selector: Selector | None = None

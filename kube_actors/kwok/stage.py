@@ -51,7 +51,10 @@ def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
 
 
 class Stage:
-    """A compiled stage; raises ValueError or TemplateError if it does not compile."""
+    """A KWOK Stage with its expressions and templates compiled.
+
+    The constructor raises ValueError or TemplateError if one of them does not compile.
+    """
 
     def __init__(self, name: str, spec: StageSpec, scene: TemplateFunctions) -> None:
         self.name = name
@@ -93,7 +96,10 @@ class Stage:
         return least_s if most_s is None else random.uniform(min(least_s, most_s), most_s)
 
     def written(self, patch: Patch, obj: Object) -> Any:
-        """Render a patch's template for ``obj``; raises TemplateError or StatusError."""
+        """Render a patch's Go template for the object ``obj``, and return the patch body to send.
+
+        Raises TemplateError or StatusError.
+        """
         body = decode_yaml(self._templates[patch].render(obj)).value
         if not patch.root or body is None:
             return body

@@ -11,7 +11,7 @@ MANAGER = "kwok"
 
 
 async def play(client: Client, events: EventRecorder, stage: Stage, obj: Object) -> Object:
-    """Run a stage's steps and return the resulting object.
+    """Run a KWOK stage's steps on an object through the API, and return the resulting object.
 
     Raises the errors of the client and of ``Stage.written``.
     """

@@ -26,7 +26,11 @@ _CONDITIONS = [
 
 
 class TemplateFunctions:
-    """Template functions; the caller keeps ``addresses`` (by node, then pod uid) up to date."""
+    """The functions that the Go templates of KWOK stages can call.
+
+    The caller must keep ``addresses`` up to date: it maps each node name to the IPs of its pods by
+    UID.
+    """
 
     def __init__(
         self, now: Callable[[], float], random: Random, node: Callable[[str], Object | None]

@@ -64,7 +64,7 @@ class ClusterNetwork:
         self.inside = (self._tools["nsenter"], *user) if rootless else ()
 
     def close(self) -> None:
-        """Let go of all namespaces."""
+        """Release all network namespaces by ending the helper process that holds them."""
         while self._routed:
             ROUTES.pop(self._routed.pop(), None)
         while self._homes:
@@ -74,7 +74,10 @@ class ClusterNetwork:
         self._orders.close()
 
     def namespace(self, *, routes: bool = False) -> int:
-        """Create an empty namespace and return its number. Raises OSError."""
+        """Create an empty network namespace, and return the number that identifies it.
+
+        Raises OSError.
+        """
         return self._ask(f"new {routes:d} {self.has_ipv6:d}")
 
     async def namespace_aside(self) -> int:
@@ -86,7 +89,11 @@ class ClusterNetwork:
         return await anyio.to_thread.run_sync(self.namespace, limiter=self._making)
 
     def drop(self, number: int) -> None:
-        """Release a namespace; it and its links end with its last process. Raises OSError."""
+        """Release the network namespace with the given number.
+
+        The kernel removes the namespace and its interfaces once no process is left in it. Raises
+        OSError.
+        """
         HOMES.pop(self._homes.pop(number, ""), None)
         self._ask(f"drop {number}")
 
@@ -120,9 +127,10 @@ class ClusterNetwork:
         HOMES[address] = partial(self.socket, number, socket.SOCK_STREAM)
 
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
-        """Run a tool in a namespace to completion, even if cancelled, and return its output.
+        """Run a command such as ``ip`` or ``nft`` in a network namespace, and return its output.
 
-        Raises OSError.
+        ``number`` identifies the namespace, and ``lines`` go to the command's stdin. The command
+        runs to completion even if the caller is cancelled. Raises OSError. Raises OSError.
         """
         tool, *arguments = command.split()
         return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
@@ -210,10 +218,10 @@ def table(name: str, chains: Mapping[str, Iterable[str]], *sets: str) -> list[st
 
 
 def family_of(address: str) -> str:
-    """Return what nftables calls the family of an address or a block."""
+    """Return the nftables family, ``ip`` or ``ip6``, of an IP address or CIDR."""
     return "ip6" if ":" in address else "ip"
 
 
 def socket_family(address: str) -> int:
-    """Return the socket address family of an address or a block."""
+    """Return ``AF_INET`` or ``AF_INET6`` for an IP address or CIDR."""
     return AF_INET6 if ":" in address else AF_INET

@@ -35,7 +35,10 @@ class SimulatedAddress(ConnectionRefusedError):
 
 @contextmanager
 def guard_addresses(lookup: Lookup) -> Iterator[None]:
-    """Reject connections to the addresses that ``lookup`` knows until the block ends."""
+    """Block outgoing connections to simulated IP addresses while this context manager is active.
+
+    The function ``lookup`` says whether an address belongs to a simulated object.
+    """
     lookups = _lookups.get([])
     _lookups.set(lookups)
     lookups.append(lookup)

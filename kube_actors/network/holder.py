@@ -14,7 +14,10 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def main() -> None:
-    """Reply to each command with a number or an error, until the cluster's process exits."""
+    """Serve the cluster process's commands to create or drop a namespace, or to open a socket.
+
+    Each reply is a number or an error message. The loop ends when the cluster's process exits.
+    """
     orders = socket.socket(fileno=0)
     while data := orders.recv(256):
         verb, *words = data.split()

@@ -129,11 +129,14 @@ class HttpConnection:
 
     @property
     def reusable(self) -> bool:
-        """Whether the response was read to its end, and the peer allows another request."""
+        """True if the connection can carry another request.
+
+        That requires the last response to be fully read, and the peer to allow keep-alive.
+        """
         return self._complete and self._keep_alive and not self._buffer
 
     def is_stale(self) -> bool:
-        """Return whether the peer has closed the idle connection, or sent something unasked."""
+        """Check whether the peer has closed this idle connection or sent unexpected data on it."""
         return is_readable(self.stream.extra(SocketAttribute.raw_socket).fileno())
 
     async def aclose(self) -> None:

@@ -44,7 +44,10 @@ def _loopback(balancers: str) -> list[str]:
 
 
 class HostPort(NamedTuple):
-    """A hostPort mapping to a pod's port; an empty ``address`` means any of the node's."""
+    """A container's ``hostPort``: traffic to ``port`` on the node goes to ``target`` in the pod.
+
+    ``address`` is the ``hostIP``; if it is empty, every address of the node matches.
+    """
 
     protocol: str
     port: int
@@ -103,7 +106,7 @@ class NodeNetwork:
         fabric.house(self.address, self.number)
 
     async def nft(self, lines: Iterable[str]) -> None:
-        """Change the node's nftables, a command a line."""
+        """Run nftables commands, one per line, in the node's network namespace."""
         await self.fabric.nft(self.number, lines)
 
     async def forget_flows(self, which: str) -> None:
@@ -113,7 +116,10 @@ class NodeNetwork:
             await self.fabric.run(self.number, f"conntrack -D {which}")
 
     async def attach(self, uid: str, address: str, ports: Sequence[HostPort] = ()) -> str:
-        """Give a pod a namespace with that address; return its path."""
+        """Create a pod's network namespace, connect it to the node, and return its file path.
+
+        The pod gets the IP ``address``, and its host ports (``ports``) are opened on the node.
+        """
         await self.detach(uid)
         pod = self._pods[uid] = _Pod(await self.fabric.namespace_aside(), address, ports)
         try:

@@ -1,8 +1,9 @@
-"""The proxy actor, one per node: assigns pod addresses and opens Service frontends.
+"""The kube-proxy actor of a node, which also allocates the IP addresses of the node's pods.
 
-It serves ``AssignAddress`` from the node's pod CIDR, watches Services and EndpointSlices, and syncs
-the frontends with their routes. Without ``bind`` (simulated nodes, whose addresses are not real) it
-only assigns addresses and watches nothing. In both cases it first recovers its predecessor's
+It handles the kubelet's ``AssignAddress`` requests from the node's pod CIDR. It also watches
+Services and EndpointSlices, and keeps one listening socket (a "frontend") open for each Service
+address and port. On simulated nodes, whose addresses are not real, ``bind`` is false: the actor
+then only assigns addresses and watches nothing. After a restart it first recovers the earlier
 assignments, so that no address is assigned twice.
 """
 
@@ -45,10 +46,11 @@ SYNC_SECONDS = tuple(0.001 * 2**power for power in range(15))
 
 @attrs.frozen
 class ProxyConfig:
-    """Settings of one node's proxy; node ports are opened at ``node_address``, unless it is "".
+    """The settings of one node's Service proxy.
 
-    A failed bind is retried every ``rebind_s`` seconds. If the node has its own ``network``, the
-    kernel forwards the traffic with nftables instead.
+    Node ports are opened at ``node_address``, or not at all if that is "". A failed bind is retried
+    every ``rebind_s`` seconds. If the node has a network namespace of its own (``network``), the
+    proxy opens no Service sockets, and the kernel forwards the traffic by nftables rules.
     """
 
     node: str
@@ -62,7 +64,10 @@ class ProxyConfig:
 
 
 async def run_proxy(actor: Actor, config: ProxyConfig) -> None:
-    """Serve one node's addresses and Services; never returns. The actor may hibernate."""
+    """Run one node's proxy, which assigns pod IPs and forwards Service traffic; never returns.
+
+    The actor may be suspended while it is idle.
+    """
     await _Proxy(actor, config).run()
 
 

@@ -66,10 +66,10 @@ class PodAddresses:
                 self._next = 2
 
     def skip(self) -> None:
-        """Advance by half the range, past addresses that were assigned but never reported.
+        """After a restart, move the allocation cursor ahead by half of the pod CIDR.
 
-        The API learns a pod's address only when its kubelet reports it, so the last few assigned
-        before a restart may be in use without a record.
+        The API learns a pod's address only when its kubelet reports it, so the last few addresses
+        assigned before the restart may be in use without a record. This skips them.
         """
         if self._by_pod:
             usable = self._size - 3

@@ -24,7 +24,7 @@ class Balancer:
         self._clients: OrderedDict[str, tuple[Backend, float]] = OrderedDict()
 
     def order(self, route: Route, client: str, now_s: float) -> list[Backend]:
-        """Return the backends in the order they are to be tried; empty if there is none."""
+        """Return a Service's backends in the order in which to try them for this client."""
         backends = route.backends
         if not backends:
             return []

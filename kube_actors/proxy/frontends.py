@@ -38,7 +38,10 @@ def report_bind_failure(
 
 
 class Frontends:
-    """The listening sockets of one proxy; ``apply`` is synchronous and level-triggered."""
+    """The sockets on which a node's proxy listens, one for each Service address and port.
+
+    Pass the complete routing table to ``apply`` after every change; that call does not block.
+    """
 
     def __init__(
         self,
@@ -59,11 +62,15 @@ class Frontends:
 
     @property
     def bound(self) -> tuple[Frontend, ...]:
-        """The frontends that are open or being opened: those not known to have failed."""
+        """The Service addresses that the proxy listens on or is about to, without failed binds."""
         return tuple(f for f in self._scopes if f not in self._failed)
 
     def apply(self, routes: dict[Frontend, Route]) -> None:
-        """Open new frontends, close removed ones, and update the routes of the rest in place."""
+        """Make the listening sockets match the routing table ``routes``.
+
+        Sockets are opened for new Service addresses and closed for removed ones. The others stay
+        open and use their new backends.
+        """
         self._routes = routes = {f: route for f, route in routes.items() if route.backends}
         for frontend in [f for f in self._scopes if f not in routes]:
             self._scopes.pop(frontend).cancel()

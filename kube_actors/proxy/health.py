@@ -52,7 +52,7 @@ class HealthPorts:
         )
 
     def apply(self, said: Mapping[int, Health]) -> None:
-        """Set the health to report per port, opening new ports and closing removed ones."""
+        """Serve exactly the health check ports in ``said``, a mapping from port to its status."""
         self._said = said
         for port in self._scopes.keys() - said.keys():
             self._scopes.pop(port).cancel()

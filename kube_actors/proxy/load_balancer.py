@@ -74,7 +74,10 @@ def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, R
 async def run_load_balancer(
     actor: Actor, apiservers: Sequence[Address], nodes: Sequence[str]
 ) -> None:
-    """Run the load balancer forever; ``nodes`` are the addresses of nodes not on loopback."""
+    """Run the actor that exposes LoadBalancer Services and node ports to the host; never returns.
+
+    ``nodes`` holds the IP addresses of the nodes that are not on the host's loopback.
+    """
     client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
     services, news = Informer(client, "services", project=_exposed), anyio.Event()
     services.subscribe(lambda old, new: news.set() if old or new else None)

@@ -16,7 +16,10 @@ from kube_actors.api import Object, ip_family, ipv6_counterpart, is_remote
 
 @attrs.frozen
 class ServicePort:
-    """One port of a Service; ``node_port`` is 0 if unset, and a sole port may have no ``name``."""
+    """One port of a Service.
+
+    ``node_port`` is 0 if there is none. ``name`` may be empty if the Service has no other port.
+    """
 
     name: str
     protocol: str
@@ -49,10 +52,10 @@ class ServiceInfo:
 
 @attrs.frozen
 class EndpointInfo:
-    """One address of an endpoint, its conditions and hints; ``node`` is "" when it is not known.
+    """One endpoint address from an EndpointSlice, with its conditions and topology hints.
 
-    ``needs_cni`` marks a pod whose address is simulated, unless its node uses a CRI engine's
-    network.
+    ``node`` is "" if the node is unknown. ``needs_cni`` marks a pod whose address is real only if
+    its node uses a CRI engine's network; otherwise the pod is simulated and gets no traffic.
     """
 
     address: str
@@ -67,7 +70,11 @@ class EndpointInfo:
 
 @attrs.frozen
 class SliceInfo:
-    """An EndpointSlice; ``ports`` are (name, protocol, number), ``service`` names its Service."""
+    """The fields of an EndpointSlice that routing needs.
+
+    ``ports`` holds (name, protocol, number) for each port. ``service`` is the name of the Service
+    that the slice belongs to.
+    """
 
     namespace: str
     name: str
@@ -87,7 +94,10 @@ class Frontend:
 
 @attrs.frozen
 class Route:
-    """A frontend's backends; ``affinity_s`` 0 means no session affinity."""
+    """The backends, as (IP, port), to which one Service address and port forwards traffic.
+
+    ``affinity_s`` is the session affinity timeout in seconds, or 0 without session affinity.
+    """
 
     service: str
     port_name: str
@@ -96,7 +106,7 @@ class Route:
 
 
 def project_service(service: Object) -> ServiceInfo:
-    """Project a core/v1 Service to the fields that routing needs."""
+    """Extract the fields that routing needs from a core/v1 Service."""
     metadata, spec = service["metadata"], service.get("spec") or {}
     addresses = spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
     routed = spec.get("type") != "ExternalName"
@@ -124,7 +134,7 @@ def project_service(service: Object) -> ServiceInfo:
 
 
 def project_slice(endpoint_slice: Object) -> SliceInfo:
-    """Project a discovery.k8s.io/v1 EndpointSlice to the fields that routing needs."""
+    """Extract the fields that routing needs from a discovery.k8s.io/v1 EndpointSlice."""
     metadata = endpoint_slice["metadata"]
     endpoints: list[EndpointInfo] = []
     for endpoint in endpoint_slice.get("endpoints") or ():
@@ -159,7 +169,10 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
 
 
 def without_simulated(endpoint_slice: SliceInfo, cni_nodes: Container[str]) -> SliceInfo:
-    """Drop simulated pods, which take no traffic; ``cni_nodes`` have a CRI engine's network."""
+    """Return an EndpointSlice without its simulated pods, which cannot receive traffic.
+
+    ``cni_nodes`` names the nodes that use a CRI engine's network; their pods are real and stay.
+    """
     real = (e for e in endpoint_slice.endpoints if not e.needs_cni or e.node in cni_nodes)
     return attrs.evolve(endpoint_slice, endpoints=tuple(real))
 

@@ -29,9 +29,11 @@ def _zone(node: Object) -> tuple[str, str]:
 
 
 class RoutingTable:
-    """A node's routes: call ``start``, then alternate ``routes`` and ``changed``.
+    """Keeps one node's Service routes up to date by watching Services and EndpointSlices.
 
-    Zones and load balancer IPs are used only with ``apart``: the node has its own network.
+    Call ``start`` once, then read ``routes`` and await ``changed`` in a loop. Topology zones and
+    load balancer IPs are used only if ``apart`` is true, which means that the node has a network
+    namespace of its own.
     """
 
     def __init__(self, client: Client, node: str, node_address: str, *, apart: bool) -> None:
@@ -68,7 +70,10 @@ class RoutingTable:
             await view.wait_synced()
 
     async def changed(self) -> None:
-        """Wait for a change since the last ``routes`` call, then pause briefly to batch bursts."""
+        """Wait until a Service or EndpointSlice has changed since ``routes`` was last called.
+
+        It then waits a little longer, so that a burst of changes is handled at once.
+        """
         await self._news.wait()
         await anyio.sleep(SETTLE_S)
 

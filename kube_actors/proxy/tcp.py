@@ -37,9 +37,10 @@ async def serve_tcp(
     clock: Callable[[], float],
     bound: Callable[[OSError | None], None],
 ) -> None:
-    """Accept until cancelled; connections run in the task group ``connections`` and outlive it.
+    """Accept TCP connections at one Service address and proxy them to backends, until cancelled.
 
-    Every node's proxy binds the same virtual address with SO_REUSEPORT, and the kernel spreads new
+    The connections run in the task group ``connections``, so they outlive this function. Every
+    node's proxy binds the same virtual address with SO_REUSEPORT, and the kernel spreads new
     connections among them. ``bound`` is called once, with None or the bind error.
     """
     try:

@@ -37,7 +37,10 @@ async def serve_udp(
     clock: Callable[[], float],
     bound: Callable[[OSError | None], None],
 ) -> None:
-    """Relay datagrams until cancelled; ``bound`` is called once, with None or the bind error."""
+    """Proxy UDP datagrams between one Service address and its backends, until cancelled.
+
+    The callback ``bound`` is called once: with None if the socket was bound, or with the error.
+    """
     try:
         socket = await anyio.create_udp_socket(
             local_host=frontend.address, local_port=frontend.port, reuse_port=True

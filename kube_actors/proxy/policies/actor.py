@@ -26,7 +26,11 @@ async def run_network_policies(
     nodes: Sequence[NodeNetwork],
     others: Sequence[Peer],
 ) -> None:
-    """Enforce NetworkPolicies forever; ``others`` are peers selected as if they were pods."""
+    """Enforce NetworkPolicies through each node's nftables; never returns.
+
+    ``others`` are peers that are not pods but that policies select as if they were, such as the
+    cluster's DNS server.
+    """
     client = Client(actor, apiservers, user=USER, groups=("system:authenticated",))
     policies: Informer[Object] = Informer(client, "networkpolicies", project=dict)
     pods = Informer(client, "pods", project=peer_of)

@@ -22,7 +22,10 @@ _SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "fro
 
 @frozen
 class Peer:
-    """A pod as seen by NetworkPolicies; ``ports`` are (name, protocol, number) of named ports."""
+    """The fields of a pod that NetworkPolicy rules need: IP, namespace, labels and named ports.
+
+    ``ports`` holds (name, protocol, number) for each named container port.
+    """
 
     address: IPv4Address | IPv6Address | None
     namespace: str
@@ -31,7 +34,10 @@ class Peer:
 
 
 def peer_of(pod: Object) -> Peer:
-    """Project a pod for policies; terminated and host-network pods have no address."""
+    """Extract the fields that NetworkPolicy rules need from a pod.
+
+    The address is None for a pod that has terminated or uses the host network.
+    """
     spec, status, address = pod["spec"], pod.get("status") or {}, None
     if not spec.get("hostNetwork") and status.get("phase") not in ("Succeeded", "Failed"):
         with suppress(ValueError):
@@ -43,7 +49,11 @@ def peer_of(pod: Object) -> Peer:
 
 @frozen
 class Policies:
-    """Input of rule generation: policies, peers with an address, and namespace labels."""
+    """The cluster state from which nftables rules for NetworkPolicies are generated.
+
+    It consists of the policies, the pods that have an IP (``peers``), and the labels of each
+    namespace.
+    """
 
     policies: Sequence[Object]
     peers: Sequence[Peer]
