@@ -57,7 +57,7 @@ class _WrittenEvent:
 
 @define
 class _Bucket:
-    """The token bucket for one object and event type."""
+    """The token bucket that rate-limits the Events of one type about one object."""
 
     tokens: float
     filled_s: float
@@ -65,7 +65,7 @@ class _Bucket:
 
 @define
 class _Similar:
-    """The last messages for one reason, oldest first."""
+    """The recent Event messages that share a reason, oldest first, used to aggregate them."""
 
     messages: list[str]
     last_s: float

@@ -75,7 +75,7 @@ class WatchBatch:
 
 @message("api.refused")
 class ApiRefused(ActorError):
-    """A watch or log stream could not be opened; ``body`` is the ``Status``."""
+    """The API server rejected a watch or log stream; ``body`` is the ``Status`` as JSON."""
 
     status: int
     body: Blob
@@ -120,14 +120,15 @@ class ReadPods:
 
 @message("kubelet.shut_down")
 class ShutDown:
-    """Request to ``kubelet/<node>`` for a graceful node shutdown; returns when the pods
-    have ended.
-    """
+    """A request to a kubelet for a graceful node shutdown; it replies once its pods have ended."""
 
 
 @message("kubelet.container_usage")
 class ContainerUsage:
-    """A container's usage: mean ``cpu_cores`` over the last seconds, resident ``memory_bytes``."""
+    """The CPU and memory usage of a container.
+
+    ``cpu_cores`` is the mean over the last few seconds, and ``memory_bytes`` the resident memory.
+    """
 
     name: str
     cpu_cores: float
@@ -136,7 +137,11 @@ class ContainerUsage:
 
 @message("kubelet.pod_usage")
 class PodUsage:
-    """A pod's usage. ``made_up`` names the source of simulated numbers; "" if they are measured."""
+    """The CPU and memory usage of a pod's containers.
+
+    If the numbers are simulated, ``made_up`` says where they come from. It is "" if they were
+    measured.
+    """
 
     pod_uid: str
     window_s: float
@@ -146,7 +151,7 @@ class PodUsage:
 
 @message("kubelet.node_usage")
 class NodeUsage:
-    """A node's usage, which is the sum of its pods'. ``at`` is in Unix seconds."""
+    """The CPU and memory usage of each pod on a node, at the Unix time ``at``."""
 
     at: float
     pods: tuple[PodUsage, ...]
@@ -162,7 +167,10 @@ class KubeletRefused(ActorError):
 
 @message("proxy.assign_address")
 class AssignAddress:
-    """A kubelet asks its node's proxy for the pod's address; idempotent per ``pod_uid``."""
+    """A kubelet's request to its node's proxy to allocate a pod IP.
+
+    Repeating the request for the same ``pod_uid`` returns the same address.
+    """
 
     pod_uid: str
     namespace: str
@@ -178,13 +186,16 @@ class AddressAssigned:
 
 @message("proxy.release_address")
 class ReleaseAddress:
-    """One-way message: the pod is gone and its address may be reused."""
+    """A kubelet's notice to its node's proxy that a pod is gone, so that its IP can be reused.
+
+    There is no reply.
+    """
 
     pod_uid: str
 
 
 @message("proxy.no_address")
 class NoAddress(ActorError):
-    """The node's pod CIDR is used up."""
+    """No pod IP could be allocated, because every address of the node's pod CIDR is in use."""
 
     cidr: str

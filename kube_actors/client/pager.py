@@ -18,9 +18,10 @@ def with_item_types(listed: Object) -> Object:
 
 
 async def list_pages(page: Callable[[int, str], Awaitable[Object]], page_size: int) -> Object:
-    """Join the results of ``page(limit, continue_token)`` into one consistent list.
+    """Fetch all pages of a paginated list, and return them as one consistent list.
 
-    If the snapshot expires between two pages (410), the list is read again in one piece.
+    The function ``page(limit, continue_token)`` fetches one page. If the continue token expires
+    (410), the whole list is fetched again without pagination.
     """
     listed = await page(page_size, "")
     while token := (listed.get("metadata") or {}).get("continue"):

@@ -9,7 +9,10 @@ def group_path(group: str, version: str) -> str:
 
 
 def path_of(kind: Kind, namespace: str | None = None, name: str = "", subresource: str = "") -> str:
-    """The path of a resource, or of one object; an empty namespace means all of them."""
+    """Return the URL path of a resource's collection, or of the object ``name`` in it.
+
+    Without a namespace, the path covers all namespaces.
+    """
     parts = [group_path(kind.group, kind.version)]
     if namespace and kind.namespaced:
         if not isinstance(namespace, str):

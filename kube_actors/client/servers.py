@@ -1,4 +1,4 @@
-"""API server selection: stick to one server until it fails, then move to the next healthy one.
+"""Chooses the API server that a client uses: the same one until it fails, then the next.
 
 A server that did not respond is skipped for a while, unless all are failing. The first choice is a
 hash of the client's name, which spreads clients across the servers.

@@ -37,7 +37,7 @@ MEANINGS = {_REQUESTS: "Requests to API servers, by status code, method and host
 
 
 def status_of(response: ApiResponse) -> StatusError:
-    """Read the ``Status`` of a failed response."""
+    """Convert a failed API response to the ``StatusError`` that its body describes."""
     try:
         body = orjson.loads(response.body)
     except orjson.JSONDecodeError:
@@ -87,7 +87,7 @@ class FailoverTransport:
 
     @property
     def apiserver(self) -> Address:
-        """The server that is preferred now."""
+        """The API server that the next request tries first."""
         return self._servers.preferred(self.actor.clock.monotonic())
 
     def avoid(self, apiserver: Address, error: Exception | None = None) -> None:
@@ -124,7 +124,7 @@ class FailoverTransport:
         return transport
 
     def signed(self, request: ApiRequest) -> ApiRequest:
-        """Return the request with this transport's user, unless it already has one."""
+        """Return the request with this transport's user and groups, unless it has a user."""
         if request.user:
             return request
         return ApiRequest(

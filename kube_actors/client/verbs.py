@@ -32,7 +32,7 @@ Query = tuple[tuple[str, str], ...]
 
 
 def query_of(**options: str | int | bool | None) -> Query:
-    """Make a query; options that are empty, zero, False or None are left out."""
+    """Build URL query parameters from keywords, leaving out empty, zero, False and None values."""
     for name, value in options.items():
         if value and not isinstance(value, str | int):
             raise TypeError(f"{name} takes a string as kubectl does, not {value!r}")
@@ -59,11 +59,14 @@ class Verbs:
 
     @property
     def actor(self) -> Actor:
-        """The actor that sends the requests and whose random source sets retry delays."""
+        """The actor on whose behalf this client sends requests; it also seeds the retry jitter."""
         return self.transport.actor
 
     async def kind(self, kind: Kind | str) -> Kind:
-        """Find a kind, asking the server for custom ones; raises ``UnknownKind``."""
+        """Resolve a name such as ``deploy`` to its ``Kind``, running API discovery if necessary.
+
+        Raises ``UnknownKind``.
+        """
         try:
             return self._known(kind)
         except UnknownKind:
@@ -111,7 +114,10 @@ class Verbs:
         return self.kinds
 
     async def raw(self, request: ApiRequest) -> ApiResponse:
-        """Send any request; the response may be a failure. Raises ``ActorError``."""
+        """Send an ``ApiRequest`` and return the response, even if it has an error status.
+
+        Raises ``ActorError`` if no server responds or the outcome of a write is unknown.
+        """
         if not isinstance(request, ApiRequest):
             raise TypeError(f"raw takes an ApiRequest('GET', '/api/v1/…'), not {request!r}")
         return await self.transport.request(request)
@@ -275,7 +281,7 @@ class Verbs:
         return await self._send("PUT", path, obj, _writing(dry_run, validation))
 
     async def update_status(self, obj: Object) -> Object:
-        """Replace through the status subresource: the server keeps the spec it has."""
+        """Update an object through its ``status`` subresource; the spec is left unchanged."""
         return await self.update(obj, subresource="status")
 
     async def patch(

@@ -28,7 +28,7 @@ REASONS_MAX = 3
 
 
 class _Waiting:
-    """One wait in progress; keeps the last observed state for the timeout message."""
+    """The state of one ``wait_for`` call; it keeps the last object seen for the timeout message."""
 
     def __init__(
         self, client: Verbs, kind: Kind, name: str, namespace: str | None, unmet: list[Condition]
@@ -130,12 +130,12 @@ async def wait_for(
     timeout_s: float = 30.0,
     namespace: str | None = None,
 ) -> Object | None:
-    """Wait until ``target`` (``deployment/web``) is as wanted; gives it, None if it is gone.
+    """Wait until an object such as ``deployment/web`` meets a condition, and return the object.
 
-    ``condition`` is a condition's type (``Available``), with a status (``Ready=False``),
-    ``create``, ``delete``, ``jsonpath={.status.phase}=Running``, or a predicate of the object.
-    A list of conditions is awaited in order, ``create`` first, like a repeated ``--for``. With
-    ``timeout_s`` 0 the object is checked once.
+    The result is None if the object is gone. ``condition`` is a condition's type (``Available``),
+    with a status (``Ready=False``), ``create``, ``delete``, ``jsonpath={.status.phase}=Running``,
+    or a predicate of the object. A list of conditions is awaited in order, ``create`` first, like a
+    repeated ``--for``. With ``timeout_s`` 0 the object is checked once.
 
     Raises:
         ValueError: a condition does not parse, or its JSONPath does not fit the object.

@@ -131,7 +131,7 @@ class WorkQueue:
             self._timer.set()
 
     def add_rate_limited(self, key: Hashable) -> None:
-        """Add after a delay that doubles with every call until ``forget``."""
+        """Queue a key after its backoff delay, which doubles with each call until ``forget``."""
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
         self._retries += 1
@@ -142,7 +142,7 @@ class WorkQueue:
         self._failures.pop(key, None)
 
     def failures(self, key: Hashable) -> int:
-        """How often ``add_rate_limited`` was called for the key since ``forget``."""
+        """Return how often a key was requeued with backoff since its last ``forget``."""
         return self._failures.get(key, 0)
 
     async def get(self) -> Any:

@@ -36,7 +36,7 @@ class EtcdUser:
 
 
 class Credentials:
-    """A user's auth token, fetched on first use and again whenever etcd rejects it."""
+    """Holds an etcd user's auth token, fetched on first use and whenever etcd rejects it."""
 
     def __init__(self, user: EtcdUser | None) -> None:
         self._user = user
@@ -83,10 +83,10 @@ def _unsent(error: GrpcError) -> GrpcError:
 
 
 class Session:
-    """One connection to one etcd member. Methods raise GrpcError.
+    """A client connection to one member of an external etcd.
 
-    Restoring etcd closes all connections, so the revision history is verified once per connection,
-    before its first use.
+    Restoring etcd from a backup closes all connections. So each connection checks once, before its
+    first use, whether etcd still has the revisions seen so far. Methods raise GrpcError.
     """
 
     def __init__(
@@ -160,7 +160,7 @@ class Session:
         return answer
 
     async def probe(self, timeout_s: float = 0) -> Any:
-        """Make a linearizable read that carries no data."""
+        """Make a minimal linearizable read, whose response carries etcd's current revision."""
         # The key is a single zero byte, which rarely exists and is cheap to count.
         request = pb.RangeRequest(key=b"\0", count_only=True)
         return await self.call("KV/Range", request, pb.RangeResponse, timeout_s)
@@ -315,12 +315,12 @@ class EtcdClient:
             raise AttemptFailed(error, str(endpoint)) from error
 
     def abandon(self, session: Session) -> None:
-        """Use another connection, and the next endpoint, from now on."""
+        """Give up a failed connection, so that later calls use the next etcd endpoint."""
         session.abandoned = True
         self._channel.leave(session.subchannel)
 
     def saw_leader(self) -> None:
-        """Record that a leader exists, so that calls wait again during the next election."""
+        """Record that etcd has a leader, which resets the time that calls wait for an election."""
         self._leaderless_since_s = None
 
     def _session_of(self, subchannel: Subchannel) -> Session:
@@ -338,7 +338,7 @@ class EtcdClient:
 
 
 class AttemptFailed(Exception):
-    """One attempt failed with ``error`` at the endpoint ``server``."""
+    """Raised when a single attempt to call the etcd endpoint ``server`` failed with ``error``."""
 
     def __init__(self, error: GrpcError, server: str) -> None:
         super().__init__(error, server)

@@ -34,7 +34,7 @@ class ClientCertificates:
         other_authority: str | None = None,
         subjects: Iterable[str] = (),
     ) -> "ClientCertificates":
-        """Load the settings from PEM files.
+        """Build the server's TLS context and its rule for client certificates from PEM files.
 
         Args:
             certificate_chain: The server's certificate chain.

@@ -44,7 +44,7 @@ _CODES = {code.name.replace("_", ""): code for code in Code} | {"CANCELED": Code
 
 
 def is_about_server(error: GrpcError) -> bool:
-    """Check whether the error is specific to this member, so that another one may succeed."""
+    """Check whether a gRPC error is specific to one etcd member, so that another may succeed."""
     if error.code in _UNDECIDED or error.code is Code.DEADLINE_EXCEEDED:
         return True
     if error.code is Code.RESOURCE_EXHAUSTED:
@@ -64,7 +64,7 @@ def has_no_leader(error: GrpcError) -> bool:
 
 
 def is_stale_token(error: GrpcError) -> bool:
-    """Check whether the request was rejected for a stale token, and may be sent with a new one."""
+    """Check whether etcd rejected a request for an outdated auth token, so a new login may help."""
     return error.text in _STALE_TOKEN
 
 

@@ -34,7 +34,10 @@ Unary = Callable[[str, Any, Any], Awaitable[Any]]
 
 @attrs.frozen
 class _Witness:
-    """A past change used to test that etcd's history is intact; ``value`` None is a deletion."""
+    """A put or deletion that was seen in etcd, and is looked up later to detect a restore.
+
+    ``value`` is None for a deletion.
+    """
 
     revision: int = 0
     key: bytes = b""
@@ -44,7 +47,7 @@ class _Witness:
 
 @attrs.define
 class _Seen:
-    """The known state of one etcd history, in etcd's own revisions."""
+    """What has been observed of etcd since its last restore, in etcd's own revision numbers."""
 
     cluster_id: int
     offset: int

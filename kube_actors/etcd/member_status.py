@@ -18,7 +18,10 @@ STATUS_TIMEOUT_S = 1.0
 
 
 async def read_status(client: EtcdClient) -> MemberStatus:
-    """Try the endpoints until a voter with a leader responds; raises the store's errors."""
+    """Return the status of an etcd member, preferring a voting member that has a leader.
+
+    The endpoints are tried in turn. Failures are raised as the store's errors.
+    """
     best: MemberStatus | None = None
     for attempt in range(client.endpoints + 1):
         if attempt == client.endpoints and best is not None:

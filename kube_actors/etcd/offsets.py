@@ -1,7 +1,8 @@
-"""Translation between the cluster's revisions and etcd's, which differ by an offset.
+"""Translates between the revisions that the cluster sees and those of an external etcd.
 
-The offset is 0 until an etcd is restored (see ``history``). A revision of 0 means "none" on both
-sides. Revisions from 1 to the offset are "lost": they belong to the history before the restore.
+They differ by an offset, which is 0 until etcd is restored from a backup (see ``history``). A
+revision of 0 means "none" on both sides. Cluster revisions from 1 to the offset are called "lost",
+because they belong to the history before the restore.
 """
 
 from typing import Any

@@ -1,4 +1,4 @@
-"""One call: a stream of messages each way, ended by trailers or by a failure."""
+"""A single gRPC call: a stream of messages in each direction, ended by trailers or a failure."""
 
 from collections import deque
 from collections.abc import Callable
@@ -107,7 +107,7 @@ class Call:
             self.on_failure()
 
     def release(self) -> None:
-        """Return the unread bytes to the connection's flow-control window."""
+        """Give the flow-control window used by this call's unread data back to the connection."""
         held, self._held = self._held, 0
         self._connection.link.consumed(self.stream, held)
 
@@ -139,7 +139,10 @@ class Call:
         return message
 
     def send_nowait(self, *pieces: bytes, end: bool = False) -> None:
-        """Queue one message, given in one or more pieces, without waiting for flow control."""
+        """Queue one message for sending, without waiting for flow control.
+
+        The message is the concatenation of ``pieces``. If ``end`` is true, it is the call's last.
+        """
         first, *others = pieces
         link = self._connection.link
         more = sum(map(len, others))
@@ -178,7 +181,10 @@ class Call:
             )
 
     def finish(self, code: Code, text: str = "") -> None:
-        """End the call on the server with a status; trailers-only if no headers were sent."""
+        """End the call from the server's side by sending its gRPC status.
+
+        If no response headers were sent yet, this is gRPC's "Trailers-Only" response.
+        """
         if self.finished:
             return
         self.finished = True

@@ -38,7 +38,7 @@ class Endpoint:
 
     @property
     def authority(self) -> str:
-        """``host:port`` as in a URL, with an IPv6 address in brackets."""
+        """The server's ``host:port`` as written in a URL, with an IPv6 address in brackets."""
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
     def __str__(self) -> str:
@@ -76,9 +76,10 @@ async def _abandon(stream: ByteStream) -> None:
 
 @frozen
 class Subchannel:
-    """One connection of a channel. Its calls never move to another connection.
+    """A gRPC connection to one specific server of a channel.
 
-    That lets a caller check a server first and then be sure that it still talks to that server.
+    Calls made through it never fail over to another server. So a caller can check a server first,
+    and then be sure that later calls reach the same one.
     """
 
     endpoint: Endpoint
@@ -221,7 +222,7 @@ class Channel:
             call.cancel()
 
     async def connect(self) -> Subchannel:
-        """Return a connection with room for another call, dialling if necessary.
+        """Return a connection that can start another call, connecting first if necessary.
 
         Raises GrpcError, marked to show that no request was sent, if every endpoint is unreachable.
         """

@@ -108,7 +108,7 @@ class Connection:
         return call
 
     async def wait_for_room(self) -> None:
-        """Wait until the peer lets another stream be opened."""
+        """Wait until the peer's limit on concurrent streams allows another call."""
         while self.usable and not self.link.streams_left:
             await self._room.wait()
 

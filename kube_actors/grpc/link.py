@@ -102,7 +102,7 @@ class GoAwayReceived:
 
 @frozen
 class PingAcknowledged:
-    """A ping was answered."""
+    """Event: the peer acknowledged an HTTP/2 PING."""
 
 
 Happening = (
@@ -112,7 +112,10 @@ Happening = (
 
 @define(eq=False)
 class _Outbox:
-    """Data waiting for the peer's window, followed by ``trailers`` or END_STREAM (``end``)."""
+    """The data of one stream that cannot be sent until the peer's flow-control window opens.
+
+    It is followed by ``trailers`` if they are set, or by END_STREAM if ``end`` is true.
+    """
 
     chunks: deque[bytes]
     waiting: int = 0
@@ -145,7 +148,10 @@ class _Draining(H2Connection):
 
 
 class Link:
-    """One side of an HTTP/2 connection; ``window`` is each stream's receive window in bytes."""
+    """The state machine of one end of an HTTP/2 connection, which does no I/O itself.
+
+    ``window`` is each stream's receive window in bytes.
+    """
 
     def __init__(
         self, *, client: bool, streams_max: int = 1000, window: int = STREAM_WINDOW
@@ -227,7 +233,10 @@ class Link:
     # -- sending
 
     def open(self, headers: Headers) -> int:
-        """Begin a request; raises LinkBroken when no further stream can be opened."""
+        """Open a new HTTP/2 stream by sending request headers, and return the stream's ID.
+
+        Raises LinkBroken if no further stream can be opened.
+        """
         try:
             stream = self._h2.get_next_available_stream_id()
             self._h2.send_headers(stream, headers)
@@ -236,14 +245,14 @@ class Link:
         return stream
 
     def headers(self, stream: int, headers: Headers, *, end: bool = False) -> None:
-        """Send headers at once; nothing happens on a stream that is gone."""
+        """Send a HEADERS frame on a stream; do nothing if the stream is already closed."""
         try:
             self._h2.send_headers(stream, headers, end_stream=end)
         except H2Error:
             self._outboxes.pop(stream, None)
 
     def data(self, stream: int, data: bytes, *, end: bool = False) -> None:
-        """Send data as the peer's window allows."""
+        """Send data on a stream, queueing whatever exceeds the peer's flow-control window."""
         box = self._outboxes.get(stream)
         if box is None:
             try:
@@ -280,7 +289,7 @@ class Link:
             return
 
     def leave(self, stream: int) -> None:
-        """Reset a half-closed stream, which would otherwise count as open forever."""
+        """Reset a stream that the peer has not closed, so that it no longer counts as open."""
         known = self._h2.streams.get(stream)
         if known is not None and not known.closed:
             self.reset(stream, ErrorCodes.NO_ERROR)
@@ -294,7 +303,7 @@ class Link:
             return
 
     def close(self, code: ErrorCodes = ErrorCodes.NO_ERROR) -> None:
-        """Send GOAWAY."""
+        """Begin closing the connection by sending a GOAWAY frame."""
         try:
             self._h2.close_connection(code)
         except H2Error:

@@ -48,7 +48,7 @@ class Parser(Protocol):
 
 @frozen
 class Peer:
-    """The caller: its request headers, and the common name of its client certificate, if any."""
+    """The client of a gRPC call: its request headers and its certificate's common name, if any."""
 
     headers: Headers = field(default=(), repr=False)
     certified: str = ""
@@ -56,7 +56,7 @@ class Peer:
 
 @frozen
 class Unary:
-    """A unary method: its request parser and its handler."""
+    """A unary gRPC method, defined by the parser of its request and its handler function."""
 
     request: Parser
     handler: Callable[[Any, Peer], Awaitable[Parsed]]
@@ -64,7 +64,10 @@ class Unary:
 
 @frozen
 class Streaming:
-    """A streaming method: its request parser and its handler, whose return ends the call."""
+    """A streaming gRPC method, defined by the parser of its requests and its handler function.
+
+    The call ends when the handler returns.
+    """
 
     request: Parser
     handler: "Callable[[AsyncIterator[Any], ResponseWriter, Peer], Awaitable[None]]"
@@ -88,7 +91,10 @@ Translate = Callable[[Exception], GrpcError | None]
 
 
 class Guard(Protocol):
-    """Interceptor that runs a call's handler or rejects it; ``lasting`` is True for streams."""
+    """A gRPC server interceptor, which either runs a call's handler or rejects the call.
+
+    Its argument ``lasting`` is true for a streaming call.
+    """
 
     async def __call__(
         self, headers: Headers, handler: Callable[[], Awaitable[None]], *, lasting: bool

@@ -1,4 +1,4 @@
-"""Protobuf messages built from a table: no generated code.
+"""Builds protobuf message classes at run time from a text table, instead of generated code.
 
 A line is ``package NAME``, ``enum NAME VALUE…`` (numbered from 0), ``message NAME``, or a field of
 the message above it: ``name number type [repeated | oneof's name]``.
@@ -89,7 +89,7 @@ def _build(table: str) -> dict[str, Any]:
 
 
 class _Messages:
-    """Every message of the table as an attribute, e.g. ``pb.RangeRequest``."""
+    """A namespace with one attribute per protobuf message class, such as ``pb.RangeRequest``."""
 
     def __init__(self, built: dict[str, Any]) -> None:
         self.__dict__.update(built)

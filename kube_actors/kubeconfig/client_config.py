@@ -53,7 +53,10 @@ class ClientConfig:
 def resolve(
     context: str, namespace: str, cluster: Section, user: Section, environ: Mapping[str, str]
 ) -> ClientConfig:
-    """Validate a context's cluster and user as client-go does. Raises BadKubeconfig."""
+    """Validate a kubeconfig context's cluster and user, and return the connection settings.
+
+    The rules are client-go's. Raises BadKubeconfig.
+    """
     if not cluster.text("server"):
         raise cluster.error("no server is defined")
     url = _url(cluster, "server", ("https", "http"))

@@ -15,10 +15,11 @@ _BAD_PAIR = "not a matching client certificate and unencrypted key in PEM format
 
 
 class Credentials:
-    """A user's current credentials. Raises BadKubeconfig if they cannot be loaded.
+    """The current TLS context and authentication headers of a kubeconfig user.
 
-    Before a request, run the plugin that ``plugin_due`` returns and hand its result to ``accept``;
-    then send ``headers()``. Report a 401 to ``rejected``.
+    Before each request, call ``plugin_due``. If it returns an exec plugin, run that and pass its
+    result to ``accept``. Then send ``headers()`` with the request, and call ``rejected`` if the
+    response is a 401. The constructor raises BadKubeconfig if the credentials cannot be loaded.
     """
 
     def __init__(self, config: ClientConfig) -> None:
@@ -30,7 +31,11 @@ class Credentials:
         self.headers()
 
     def plugin_due(self, now_s: float) -> ExecPlugin | None:
-        """Return the exec plugin if its last credential has expired or was rejected."""
+        """Return the exec credential plugin if it must run before the next request, else None.
+
+        It must run when there is no credential from it yet, or the last one has expired or was
+        rejected.
+        """
         return self._config.plugin if now_s >= self._issued.expires_s else None
 
     def accept(self, plugin: ExecPlugin, exit_code: int, output: bytes) -> None:

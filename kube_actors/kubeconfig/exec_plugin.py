@@ -48,11 +48,15 @@ class ExecPlugin:
         return self.error(f"cannot be run: {getattr(error, 'strerror', error)}. {hint}".strip())
 
     def error(self, problem: str) -> BadKubeconfig:
-        """Make an error that names the program and the place where it is configured."""
+        """Build a BadKubeconfig that names the plugin's program and its line in the kubeconfig."""
         return self.section.error(f"exec plugin {self.argv[0]} {problem}", "command")
 
     def parse(self, exit_code: int, output: bytes) -> ExecCredential:
-        """Read the result of a run. Raises BadKubeconfig, which never quotes the output."""
+        """Parse the ``ExecCredential`` that the plugin printed.
+
+        Raises BadKubeconfig if the plugin failed or its output is invalid. The message never quotes
+        the output, which may hold secrets.
+        """
         if exit_code:
             raise self.error(f"failed with exit code {exit_code}")
         expected = self.section.text("apiVersion")
@@ -80,7 +84,10 @@ class ExecPlugin:
 
 
 def parse_exec(user: Section, cluster_info: Mapping[str, object]) -> ExecPlugin:
-    """Validate a user's ``exec``. Raises BadKubeconfig."""
+    """Validate the ``exec`` section of a kubeconfig user, and return its credential plugin.
+
+    Raises BadKubeconfig.
+    """
     section = Section(user.document, (*user.keys, "exec"), user.fields["exec"], user.label)
     command, version = section.text("command"), section.text("apiVersion")
     mode = section.text("interactiveMode") or "IfAvailable"

@@ -58,7 +58,10 @@ class MissingKubeconfig(BadKubeconfig):
 
 @frozen
 class Section:
-    """A mapping in a kubeconfig, such as one cluster, with its position for errors and paths."""
+    """One entry of a kubeconfig, such as a cluster or a user, together with where it was defined.
+
+    The location is used in error messages and to resolve relative file paths.
+    """
 
     document: Document
     keys: _Keys
@@ -100,7 +103,10 @@ class Merged:
 
 
 def merge_files(paths: Iterable[Path]) -> Merged:
-    """Read the files that exist. The first to define a name wins, with its whole entry.
+    """Read the kubeconfig files that exist among ``paths``, and merge them.
+
+    If several files define a cluster, user or context of the same name, the first file's entry is
+    used as a whole.
 
     Raises:
         BadKubeconfig: a file cannot be read or is malformed, even if nothing in it is needed.

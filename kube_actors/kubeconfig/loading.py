@@ -1,4 +1,4 @@
-"""The choice of kubeconfig files and of the context in them."""
+"""Chooses the kubeconfig files to load, and the context to use from them."""
 
 import os
 from collections.abc import Mapping
@@ -24,7 +24,10 @@ def load_config(
     default: str | Path = "~/.kube/config",
     in_cluster: bool = True,
 ) -> ClientConfig:
-    """Load ``path``, else the merged files of $KUBECONFIG, else ``default``.
+    """Load a kubeconfig, and return the connection settings of one of its contexts.
+
+    The file is ``path`` if given. Otherwise the files in $KUBECONFIG are merged or, if that is
+    unset, ``default`` is read.
 
     Args:
         path: the only file to read; it must exist.

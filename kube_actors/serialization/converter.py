@@ -69,7 +69,7 @@ class StrictConverter:
         return self.read(kind, parse_json(text))
 
     def write(self, value: object) -> Any:
-        """Return a value as plain data, its fields in the order of its class."""
+        """Encode an attrs instance as plain JSON data, with the fields in declaration order."""
         return self._quick.unstructure(value)
 
     def _converter(self, *, detailed: bool) -> Converter:

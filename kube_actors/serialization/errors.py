@@ -33,7 +33,7 @@ class Malformed(ValueError):
 
 
 def unexpected(expected: str, value: object) -> Malformed:
-    """Make an "expected ..., got ..." error for a value."""
+    """Build the decoding error "expected ..., got ..." for a value of the wrong type."""
     return Malformed("", f"expected {expected}, got {shown(value)}")
 
 

@@ -124,7 +124,7 @@ def _key_text(value: Any, event: "yaml.Event") -> str:
 
 
 class _Sequence:
-    """A list being filled."""
+    """A YAML sequence whose items are still being parsed."""
 
     def __init__(self, anchor: str | None) -> None:
         self.anchor = anchor
@@ -139,7 +139,10 @@ class _Sequence:
 
 
 class _Mapping:
-    """A mapping being filled: keys and values alternate, and merge keys are applied at the end."""
+    """A YAML mapping whose entries are still being parsed.
+
+    Keys and values are added alternately. Merge keys (``<<``) are applied at the end.
+    """
 
     def __init__(self, anchor: str | None) -> None:
         self.anchor = anchor
@@ -263,7 +266,10 @@ class _Builder:
 
 
 class _Chunks:
-    """File-like view of bytes. ``read`` is Python code, so other threads can run between chunks."""
+    """A file-like object that feeds bytes to the YAML parser in chunks.
+
+    Its ``read`` is Python code, so other threads can take the GIL between chunks.
+    """
 
     def __init__(self, data: bytes) -> None:
         self._data = data

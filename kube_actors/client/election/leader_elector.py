@@ -27,7 +27,8 @@ _log = logging.getLogger(__name__)
 class ElectionTimes:
     """Leader election timings in seconds, with Kubernetes' defaults.
 
-    A leader must give up well before the others may take over.
+    ``renew_deadline_s`` must be shorter than ``lease_duration_s``, so that a leader stops before
+    another candidate may take over.
     """
 
     lease_duration_s: float = 15.0

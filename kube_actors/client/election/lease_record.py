@@ -24,7 +24,7 @@ class LeaseRecord:
 
     @classmethod
     def of(cls, lease: Object) -> "LeaseRecord":
-        """Read a Lease (coordination.k8s.io/v1); a member that is absent reads as empty or 0."""
+        """Extract the election fields from a Lease; a missing field becomes "" or 0."""
         spec = lease.get("spec") or {}
         return cls(
             spec.get("holderIdentity") or "",
@@ -55,7 +55,10 @@ class Observation:
     since_s: float = -math.inf
 
     def seen(self, record: LeaseRecord, now_s: float) -> "Observation":
-        """Return the observation after seeing ``record``; an unchanged record keeps its time."""
+        """Return the observation that results from reading the Lease's ``record`` at ``now_s``.
+
+        If the record is unchanged, the time at which it was first seen is kept.
+        """
         return self if record == self.record else Observation(record, now_s)
 
     def held_by_other(self, identity: str, now_s: float) -> bool:
@@ -66,7 +69,7 @@ class Observation:
 
 
 def claimed(before: LeaseRecord, identity: str, duration_s: float, timestamp: str) -> LeaseRecord:
-    """Return the record with which ``identity`` acquires or renews the Lease."""
+    """Return the Lease fields that the candidate ``identity`` writes to acquire or renew it."""
     mine = before.holder == identity
     return LeaseRecord(
         identity,

@@ -55,7 +55,10 @@ class InformerStatistics:
 
 
 class _IdleTimeout:
-    """Idle timeout for a watch. A server that sends not even bookmarks has lost the store."""
+    """Ends an informer's watch if nothing arrives on it for too long.
+
+    An API server that does not even send bookmarks has lost its connection to the store.
+    """
 
     __slots__ = ("_timer", "_timers", "_watch", "heard_s", "lost")
 
@@ -135,7 +138,7 @@ class Informer(Generic[T]):
 
     @property
     def resource_version(self) -> int:
-        """The revision up to which the view has seen all changes."""
+        """The resourceVersion up to which the informer's cache has applied all changes."""
         return self._revision
 
     async def wait_synced(self) -> None:

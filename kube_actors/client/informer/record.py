@@ -12,7 +12,10 @@ from kube_actors.api import Object, shared_labels
 
 @frozen
 class Record:
-    """A cached object. ``blob`` is its JSON, shared with the store within one process."""
+    """An informer's default cache entry: an object's identity, labels and undecoded JSON.
+
+    ``blob`` is the JSON. Within one process, its bytes are shared with the store.
+    """
 
     namespace: str
     name: str
@@ -22,7 +25,7 @@ class Record:
     blob: Blob = field(repr=False)
 
     def object(self) -> Object:
-        """Decode the object, without its ``managedFields``; a new tree each time."""
+        """Decode the cached JSON into a new dictionary, leaving out ``managedFields``."""
         decoded: Object = orjson.loads(self.blob)
         decoded["metadata"].pop("managedFields", None)
         decoded["metadata"].setdefault("resourceVersion", str(self.resource_version))

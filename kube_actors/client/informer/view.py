@@ -1,4 +1,4 @@
-"""An informer's indexed store (client-go's Indexer). No I/O.
+"""The indexed in-memory store behind an informer, like client-go's Indexer; it does no I/O.
 
 An index maps strings to objects and is updated incrementally, so a lookup costs time proportional
 to its result. Everything is in insertion order, so the same events give the same order.
@@ -41,7 +41,7 @@ class Indexer(Generic[T]):
         return [self._objects[key] for key in keys] if keys else []
 
     def count(self, index: str, value: str) -> int:
-        """Return the length of ``indexed(index, value)``."""
+        """Return how many objects have ``value`` in the named index."""
         return len(self._indexes[index].get(value) or ())
 
     def put(self, key: Key, new: T) -> T | None:

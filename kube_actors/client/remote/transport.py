@@ -35,7 +35,7 @@ def is_proxied(request: ApiRequest) -> bool:
 
 
 def refusal(error: StatusError) -> ApiRefused:
-    """Encode an error as an API server would send it."""
+    """Convert a ``StatusError`` to the actor error with which an API server rejects a stream."""
     return ApiRefused(error.code, Blob(orjson.dumps(error.status())))
 
 
@@ -68,10 +68,11 @@ class Transport:
 
     @asynccontextmanager
     async def open(self, request: ApiRequest, caller: Delivery) -> AsyncIterator[httpx.Response]:
-        """Yield a successful response whose body has not been read.
+        """Send an API request, and yield the successful HTTP response with its body still unread.
 
-        A 429 or 5xx with Retry-After, and a read whose connection broke, are sent again after that
-        delay: at most ``RETRIES_MAX`` times, and only if it ends before the caller's deadline.
+        The request is retried after a 429 or 5xx with Retry-After, and so is a read whose
+        connection broke. It is retried at most ``RETRIES_MAX`` times, and only if the delay ends
+        before the caller's deadline.
 
         Raises:
             ApiRefused: the server's response is a failure.

@@ -49,10 +49,11 @@ def _members(source: Path, name: str) -> Iterator[bytes]:
 
 
 def unpack(archive: IO[bytes], name: str, target: Path) -> None:
-    """Extract the archive's entry ``name`` as ``target``, or into it if it is a directory.
+    """Extract the file or directory ``name`` from a tar archive to the local path ``target``.
 
-    Before writing anything, raises ValueError if the archive contains anything else, and
-    FileExistsError if a device or a link to a directory is in the way. Raises OSError.
+    If ``target`` is an existing directory, the entry is extracted into it. Before writing anything,
+    raises ValueError if the archive contains anything else, and FileExistsError if a device or a
+    link to a directory is in the way. Raises OSError.
     """
     archive.seek(0)
     # Regardless of the entry's type, or the pod could overwrite the file's siblings.

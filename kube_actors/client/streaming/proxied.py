@@ -40,7 +40,7 @@ class ProxyResponse:
         return self._pieces
 
     async def read(self) -> bytes:
-        """Wait for the rest of the body."""
+        """Read the rest of the response body and return it."""
         return b"".join([piece async for piece in self._pieces])
 
 

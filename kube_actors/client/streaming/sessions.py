@@ -1,8 +1,9 @@
 """Messages between API server and kubelet for exec, attach and port-forward sessions.
 
-Output is a stream with backpressure. Input goes the other way in chunks, each sent as an empty
-stream that ends once the program has consumed it. So neither side runs ahead, and each chunk is
-delivered once even if the network loses messages, which a plain call does not guarantee.
+Output flows from the kubelet as an actor stream with backpressure. Each chunk of input is sent as a
+request for a stream of its own, which carries no items and ends once the program has consumed the
+chunk. That gives input backpressure too. It also delivers each chunk exactly once even if the
+network loses messages, which a plain actor call does not guarantee.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -39,14 +40,20 @@ class OpenSession:
 
 @message("kubelet.session_opened")
 class SessionOpened:
-    """The session is open; ``number`` identifies it in later messages from the same API server."""
+    """The first message of an exec, attach or port-forward session, confirming that it is open.
+
+    ``number`` is the session's ID in later messages from the same API server.
+    """
 
     number: int
 
 
 @message("kubelet.session_output")
 class SessionOutput:
-    """A chunk of output; ``stream`` is ``stdout`` or ``stderr``."""
+    """A chunk of output from a pod's exec, attach or port-forward session.
+
+    ``stream`` is ``stdout`` or ``stderr``.
+    """
 
     stream: str
     data: Blob

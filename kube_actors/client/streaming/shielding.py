@@ -12,9 +12,10 @@ T = TypeVar("T")
 
 
 async def run_shielded(step: Callable[[], Awaitable[T]], patience_s: float = math.inf) -> T:
-    """Run ``step``, delaying a cancellation by up to ``patience_s`` to let it finish.
+    """Await the function ``step``; if the caller is cancelled, give it ``patience_s`` to finish.
 
-    It runs in its own task, because no shield stops asyncio's ``Task.cancel`` and ``timeout``.
+    The function runs in a task of its own, because a shielded cancel scope does not stop asyncio's
+    ``Task.cancel`` and ``timeout``.
     """
     shield, done, results = anyio.CancelScope(shield=True), anyio.Event(), []
 

@@ -149,12 +149,17 @@ class Framer:
         return {name.lower(): value for name, value in zip(texts[::2], texts[1::2], strict=True)}
 
     def reply(self, stream: int) -> bytes:
-        """Accept a stream; replies must be sent in the order in which they were made."""
+        """Encode the SYN_REPLY frame that accepts a stream.
+
+        Frames must be sent in the order in which they were encoded, because they share the state of
+        header compression.
+        """
         return _control_frame(_SYN_REPLY, stream.to_bytes(4) + self._packed({}))
 
     def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
-        """Encode a SYN_STREAM. Client stream ids are odd; send frames in the order they
-        were made.
+        """Encode the SYN_STREAM frame that opens a stream; a client's stream IDs are odd.
+
+        Frames must be sent in the order in which they were encoded.
         """
         return _control_frame(_SYN_STREAM, stream.to_bytes(4) + bytes(6) + self._packed(headers))
 
@@ -165,7 +170,7 @@ class Framer:
 
 
 def data_frame(stream: int, data: bytes, *, last: bool = False) -> bytes:
-    """Encode a data frame of less than 16 MB; ``last`` closes our side."""
+    """Encode a SPDY data frame of less than 16 MB; ``last`` half-closes the stream (FIN)."""
     return _HEAD.pack(stream, len(data) | (_FIN if last else 0)) + data
 
 

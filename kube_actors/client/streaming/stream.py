@@ -1,4 +1,4 @@
-"""A program or a port in a pod as a byte stream, through an API server and the pod's kubelet."""
+"""The client's byte stream for exec, attach and port-forward, through API server and kubelet."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -42,10 +42,10 @@ class PodStream(ByteStream):
         self.exit_code: int | None = None
 
     async def receive(self, max_bytes: int = 65536) -> bytes:
-        """Return the next bytes of output.
+        """Return the next bytes of output from the process or port.
 
-        Raises ``EndOfStream`` at the end, ``StatusError`` if it could not start or its node is
-        lost.
+        Raises ``EndOfStream`` when the output has ended, and ``StatusError`` if the command could
+        not start or the pod's node is lost.
         """
         while not self._rest:
             item = await anext(self._items, None)
@@ -102,7 +102,11 @@ def _exit_code(status: dict[str, Any]) -> int:
 async def open_api_stream(
     transport: FailoverTransport, request: ApiRequest
 ) -> AsyncIterator[StreamReader]:
-    """Open a stream on one server, without retries. Raises ``StatusError``, ``ActorError``."""
+    """Send a streaming request, such as for logs or exec, to one API server; yield its messages.
+
+    The request is not retried. Raises ``StatusError`` if it is rejected, and ``ActorError`` if no
+    server responds.
+    """
     # Find a live server with a read, which is safe to retry and needs no permission.
     await transport.request(ApiRequest("GET", "/version"))
     try:
@@ -116,6 +120,9 @@ async def open_api_stream(
 async def open_stream(
     transport: FailoverTransport, request: ApiRequest
 ) -> AsyncIterator[PodStream]:
-    """Open an exec, attach or port-forward session; raises like ``open_api_stream``."""
+    """Open an exec, attach or port-forward session, and yield it as a ``PodStream``.
+
+    Raises ``StatusError`` if the request is rejected, and ``ActorError`` if no server responds.
+    """
     async with open_api_stream(transport, request) as items:
         yield PodStream(items, transport, (await anext(items)).number)

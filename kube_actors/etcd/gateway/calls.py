@@ -95,7 +95,7 @@ class _Requests:
 
 
 class _Call:
-    """A running method; also the sink of its streamed responses."""
+    """One gRPC method call made through the JSON gateway; it also writes the streamed responses."""
 
     def __init__(
         self, server: GrpcServer, transport: HttpTransport, requests: _Requests, bidirectional: bool
@@ -181,7 +181,7 @@ class _Call:
 
 
 class _QueuedRequests:
-    """Iterator over queued requests, which raises a queued error when it reaches one."""
+    """An async iterator over a streaming call's parsed requests; a queued error is raised."""
 
     def __init__(self, queued: AsyncIterator[Any]) -> None:
         self._queued = queued

@@ -172,7 +172,7 @@ class ObjectSplitter:
 
     @property
     def pending(self) -> int:
-        """How many bytes were fed and not yet taken."""
+        """The number of buffered bytes that ``take`` has not returned yet."""
         return len(self._buffer)
 
     def feed(self, data: bytes) -> None:

@@ -63,13 +63,13 @@ class HttpTransport:
         await self._send({"type": "http.response.body", "body": body})
 
     async def write(self, line: bytes, status: int = 200) -> None:
-        """Send one message of a stream; the first one decides the status."""
+        """Send one line of a streamed response; the first call also sends the HTTP ``status``."""
         if not self.streaming:
             await self._start(status, JSON)
         await self._send({"type": "http.response.body", "body": line + b"\n", "more_body": True})
 
     async def finish(self) -> None:
-        """End a stream."""
+        """End a streamed HTTP response."""
         if not self.streaming:
             await self._start(200, JSON)
         await self._send({"type": "http.response.body"})

@@ -69,7 +69,7 @@ class AuthService:
         self._passwords = Passwords(entropy)
 
     def methods(self) -> Methods:
-        """Every method of etcdserverpb.Auth."""
+        """Return the gRPC methods of ``etcdserverpb.Auth``, keyed by path."""
         handlers: dict[str, Callable[[Any, Peer], Awaitable[Any]]] = {
             **{name: partial(self._change, name) for name in CHANGES},
             "AuthEnable": self.enable,

@@ -41,7 +41,7 @@ class ClusterService:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """Every method of etcdserverpb.Cluster."""
+        """Return the gRPC methods of ``etcdserverpb.Cluster``, keyed by path."""
         service = "/etcdserverpb.Cluster"
         return {
             f"{service}/MemberList": Unary(Parser(pb.MemberListRequest), self.list),
@@ -76,7 +76,10 @@ class ClusterService:
         return await self._answer(pb.MemberUpdateResponse(), members)
 
     async def promote(self, request: Any, peer: Peer) -> Any:
-        """MemberPromote. Raises GrpcError as long as the learner is not in sync with the leader."""
+        """Handle MemberPromote: make a learner a voting member.
+
+        Raises GrpcError while the learner is not in sync with the leader.
+        """
         members = await self._change(peer, PromoteMember(_number(request.ID)))
         return await self._answer(pb.MemberPromoteResponse(), members)
 

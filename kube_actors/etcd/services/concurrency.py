@@ -73,7 +73,7 @@ class ConcurrencyService:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """Every method of v3lockpb.Lock and v3electionpb.Election."""
+        """Return the gRPC methods of ``v3lockpb.Lock`` and ``v3electionpb.Election``, by path."""
         lock, election = "/v3lockpb.Lock", "/v3electionpb.Election"
         return {
             f"{lock}/Lock": Unary(Parser(pb.LockRequest), self.lock),
@@ -86,7 +86,10 @@ class ConcurrencyService:
         }
 
     async def lock(self, request: Any, peer: Peer) -> Any:
-        """Wait for the lock; a lease that already holds it gets the same key again."""
+        """Handle Lock: wait until the caller holds the lock, and return the lock's key.
+
+        A lease that already holds the lock gets the same key again.
+        """
         with _client_errors():
             own, _ = await self._enqueue(peer, request.name, request.lease, b"")
             revision = await self._wait_first(peer, request.name, own, SESSION_EXPIRED)
@@ -99,7 +102,10 @@ class ConcurrencyService:
         return await self._origin.fill(pb.UnlockResponse(), done.revision)
 
     async def campaign(self, request: Any, peer: Peer) -> Any:
-        """Wait for leadership; a lease that campaigns again keeps its position."""
+        """Handle Campaign: wait until the caller is the leader of the election.
+
+        A candidate that campaigns again with the same lease keeps its position in the queue.
+        """
         with _client_errors():
             own, revision = await self._enqueue(peer, request.name, request.lease, request.value)
             if own.value != request.value:
@@ -112,7 +118,7 @@ class ConcurrencyService:
         return await self._origin.fill(pb.CampaignResponse(leader=leader), revision)
 
     async def proclaim(self, request: Any, peer: Peer) -> Any:
-        """Change the leader's value without a new election."""
+        """Handle Proclaim: change the value that the leader publishes, without a new election."""
         leader = _leader_key(request)
         with _client_errors():
             lease = await self._session(peer, leader.lease)
@@ -120,7 +126,10 @@ class ConcurrencyService:
         return await self._origin.fill(pb.ProclaimResponse(), revision)
 
     async def resign(self, request: Any, peer: Peer) -> Any:
-        """Give up leadership; a stale leader key changes nothing."""
+        """Handle Resign: give up leadership.
+
+        Nothing changes if the caller's leader key is stale.
+        """
         leader = _leader_key(request)
         with _client_errors():
             done = await self._visitors.ask(peer, _removal(leader.key, leader.rev))

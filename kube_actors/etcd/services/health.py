@@ -15,13 +15,13 @@ POLL_S = 1.0
 
 
 class HealthService:
-    """Health service that reports SERVING while the member has a leader and a quorum."""
+    """The gRPC health service: it reports SERVING while the member has a leader and a quorum."""
 
     def __init__(self, origin: Origin) -> None:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """Both methods of grpc.health.v1.Health."""
+        """Return the gRPC methods of ``grpc.health.v1.Health``, keyed by path."""
         service, parser = "/grpc.health.v1.Health", Parser(pb.HealthCheckRequest)
         return {
             f"{service}/Check": Unary(parser, self.check),
@@ -29,7 +29,7 @@ class HealthService:
         }
 
     async def check(self, request: Any, peer: Peer) -> Any:
-        """Check: SERVING unless this member is read-only or does not answer."""
+        """Handle Check: report SERVING unless the store member is read-only or does not respond."""
         return pb.HealthCheckResponse(status=await self._state())
 
     async def watch(

@@ -1,4 +1,4 @@
-"""etcd's KV service: every write is one transaction of the store."""
+"""etcd's KV service on the built-in store; each write runs as one store transaction."""
 
 from typing import Any
 
@@ -36,7 +36,7 @@ class KvService:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """Every method of etcdserverpb.KV."""
+        """Return the gRPC methods of ``etcdserverpb.KV``, keyed by path."""
         return {
             "/etcdserverpb.KV/Range": Unary(Parser(pb.RangeRequest), self.range),
             "/etcdserverpb.KV/Put": Unary(Parser(pb.PutRequest), self.put),

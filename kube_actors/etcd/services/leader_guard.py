@@ -21,7 +21,10 @@ MISSES_MAX = 3
 
 
 class LeaderGuard:
-    """Rejects require-leader calls, and ends such streams, when there is no leader."""
+    """A gRPC interceptor that implements etcd's require-leader option.
+
+    While the member has no leader, it rejects calls that set the option, and ends such streams.
+    """
 
     def __init__(self, origin: Origin) -> None:
         self._origin = origin

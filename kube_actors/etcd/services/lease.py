@@ -30,7 +30,7 @@ class LeaseService:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """Every method of etcdserverpb.Lease."""
+        """Return the gRPC methods of ``etcdserverpb.Lease``, keyed by path."""
         service = "/etcdserverpb.Lease"
         return {
             f"{service}/LeaseGrant": Unary(Parser(pb.LeaseGrantRequest), self.grant),

@@ -51,7 +51,7 @@ class MaintenanceService:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """Every method of etcdserverpb.Maintenance."""
+        """Return the gRPC methods of ``etcdserverpb.Maintenance``, keyed by path."""
         service = "/etcdserverpb.Maintenance"
         return {
             f"{service}/Alarm": Unary(Parser(pb.AlarmRequest), self.alarm),
@@ -119,7 +119,10 @@ class MaintenanceService:
         return await self._origin.fill(pb.HashResponse(hash=found.hash & 0xFFFFFFFF))
 
     async def hash_kv(self, request: Any, peer: Peer) -> Any:
-        """Handle HashKV: a 32-bit hash at a revision; members differ only if one is corrupt."""
+        """Handle HashKV: return a 32-bit hash of the member's keys and values at a revision.
+
+        The hashes of two members differ only if one of them is corrupt.
+        """
         await self._visitors.check_administrator(peer)
         found = await self._administration.home(GetHash(request.revision))
         answer = pb.HashKVResponse(
@@ -132,7 +135,10 @@ class MaintenanceService:
     async def snapshot(
         self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
     ) -> None:
-        """Stream the member's state, padded to whole pages, then its digest, as etcd does."""
+        """Handle Snapshot: stream a backup of the member's data.
+
+        As in etcd, the data is padded to whole pages and followed by its SHA-256 digest.
+        """
         await self._visitors.check_administrator(peer)
         async for _ in requests:
             break

@@ -49,7 +49,7 @@ class Origin:
         return answer
 
     def stamp(self, header: Any, status: MemberStatus, revision: int) -> None:
-        """Fill a header: cluster and member ids, ``revision``, and the Raft term."""
+        """Set the cluster ID, member ID, revision and Raft term in an etcd response header."""
         header.cluster_id = self._cluster_id ^ status.group
         header.member_id = status.member
         header.revision = revision

@@ -1,7 +1,7 @@
-"""etcd's Watch service: each RPC is one watch session of the store.
+"""etcd's Watch service; each gRPC stream maps to one multiplexed watch stream of the store.
 
-If the member that serves the session fails, the RPC ends with UNAVAILABLE. etcd's clients then open
-a new one and resume after the last revision they saw.
+If the store member that serves it fails, the RPC ends with UNAVAILABLE. etcd's clients then open a
+new stream and resume after the last revision they saw.
 """
 
 from collections.abc import AsyncIterator
@@ -40,13 +40,16 @@ class WatchService:
         self._origin = origin
 
     def methods(self) -> Methods:
-        """The one method of etcdserverpb.Watch."""
+        """Return the gRPC method of ``etcdserverpb.Watch``, keyed by path."""
         return {"/etcdserverpb.Watch/Watch": Streaming(Parser(pb.WatchRequest), self.watch)}
 
     async def watch(
         self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
     ) -> None:
-        """Serve until the client cancels the call; watches outlive its last request, as in etcd."""
+        """Serve one Watch stream until the client cancels it.
+
+        As in etcd, the watches continue after the client has finished sending requests.
+        """
         await self._origin.status()
         failures: list[ActorError | GrpcError] = []
         async with self._store.watch_session() as session, anyio.create_task_group() as tasks:
