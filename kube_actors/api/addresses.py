@@ -42,5 +42,5 @@ def with_port(host: str, port: int | str) -> str:
 
 
 def stacked(address: str, dual_stack: bool) -> tuple[str, ...]:
-    """Return an address or CIDR, followed by its IPv6 counterpart if ``dual_stack``."""
+    """Return an IPv4 address or CIDR in a tuple, with its IPv6 counterpart if ``dual_stack``."""
     return (address, ipv6_counterpart(address)) if dual_stack and address else (address,)

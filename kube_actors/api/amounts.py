@@ -20,12 +20,12 @@ def read_amounts(tree: Mapping[str, Any] | None) -> Amounts:
 
 
 def added(some: Amounts, more: Amounts) -> Amounts:
-    """Return the sum for each resource; a resource in only one list keeps its amount."""
+    """Add two resource lists, resource by resource; a missing resource counts as zero."""
     return {**some, **{name: some[name] + n if name in some else n for name, n in more.items()}}
 
 
 def greatest(some: Amounts, others: Amounts) -> Amounts:
-    """Return the maximum for each resource."""
+    """Return a resource list with the larger amount of each resource in two resource lists."""
     return {**some, **{name: max(some.get(name, n), n) for name, n in others.items()}}
 
 
@@ -69,15 +69,19 @@ def pod_requests(spec: Object) -> Amounts:
 
 
 def in_units(given: Amounts) -> dict[str, int]:
-    """Convert amounts to integers, rounded up: millicores for cpu, otherwise bytes or counts."""
+    """Convert a resource list to integers: millicores for cpu, otherwise bytes or counts.
+
+    Fractions are rounded up.
+    """
     return {name: n.milli() if name == "cpu" else n.value() for name, n in given.items()}
 
 
 def quality_of_service(pod: Object) -> str:
-    """Return a pod's QoS class, from pod-level cpu and memory or else from each container's.
+    """Return a pod's QoS class: Guaranteed, Burstable or BestEffort.
 
-    Guaranteed has limits equal to requests for both, BestEffort sets neither, and everything else
-    is Burstable.
+    It follows from the cpu and memory in the pod-level resources if those are set, and otherwise in
+    each container's. Guaranteed has limits equal to requests for both, BestEffort sets neither, and
+    everything else is Burstable.
     """
     spec = pod.get("spec") or {}
     asked, guaranteed = False, True

@@ -15,7 +15,7 @@ _ESCAPES |= {"\b": "\\b", "\f": "\\f", "\v": "\\v"}
 
 
 def quote(text: str) -> str:
-    """Quote as Go's ``%q`` does: printable characters stay, others are escaped."""
+    """Quote a string as Go's ``%q`` does, escaping the characters that are not printable."""
     if text.isascii() and text.isprintable() and '"' not in text and "\\" not in text:
         return f'"{text}"'
     parts = []
@@ -58,12 +58,12 @@ _GO_TYPES: dict[type, str] = {
 
 
 def go_type(value: Any) -> str:
-    """Name the type that Go decodes a JSON value to."""
+    """Return the name of the Go type to which a JSON value decodes, for error messages."""
     return _GO_TYPES.get(type(value), "nil")
 
 
 def printed(value: Any) -> str:
-    """Write a JSON value as Go's ``%v`` does."""
+    """Format a JSON value as Go's ``%v`` does, for error messages."""
     if isinstance(value, dict):
         return f"map[{' '.join(f'{key}:{printed(value[key])}' for key in sorted(value))}]"
     if isinstance(value, list):
@@ -161,7 +161,10 @@ class Cause:
 
 
 def aggregate(messages: Iterable[str]) -> str:
-    """Join as Go's aggregate error does: ``a`` alone, ``[a, b]`` for several, no repetitions."""
+    """Join error messages as Kubernetes' aggregate errors do, leaving out duplicates.
+
+    A single message is returned as it is, and several become ``[a, b]``.
+    """
     unique = list(dict.fromkeys(messages))
     return unique[0] if len(unique) == 1 else f"[{', '.join(unique)}]"
 

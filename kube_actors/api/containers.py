@@ -52,7 +52,10 @@ def with_resources(spec: Tree, resources: Mapping[str, Tree]) -> Tree:
 
 
 def allocated_spec(pod: Tree) -> Tree:
-    """Return a pod's spec with the resources reported in its status instead of the desired ones."""
+    """Return a pod's spec with the resources that its status reports as currently in effect.
+
+    During an in-place resize, these differ from the desired resources in the spec.
+    """
     reported = {"": pod.get("status") or {}, **container_statuses(pod)}
     return with_resources(
         pod["spec"],

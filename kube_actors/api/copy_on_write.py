@@ -63,7 +63,7 @@ def replaced(tree: Tree, key: str, value: Any) -> Tree:
 
 
 def dropped(tree: Tree, *keys: str) -> Tree:
-    """Return the tree without the given fields."""
+    """Return a JSON object without the given fields; the original is not modified."""
     if tree.keys().isdisjoint(keys):
         return tree
     return {key: value for key, value in tree.items() if key not in keys}
@@ -98,5 +98,5 @@ def edited_at(tree: Tree, path: Iterable[str], edit: Edit) -> Tree:
 
 
 def only(tree: Tree, *keys: str) -> Tree:
-    """Return only the given fields."""
+    """Return a copy of a JSON object that has only the given fields."""
     return {key: tree[key] for key in keys if key in tree}

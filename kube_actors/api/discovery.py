@@ -173,7 +173,7 @@ def _resource_discovery(kind: Kind) -> Document:
 
 
 def paths(kinds: Kinds) -> list[str]:
-    """Return the paths of the API groups, as ``/`` lists them."""
+    """Return the URL paths of all API groups and versions, for the index served at ``/``."""
     found = ["/api", "/api/v1", "/apis"]
     for group in kinds.groups():
         if group.name:

@@ -30,7 +30,7 @@ class Named(Protocol):
 
     @property
     def plural(self) -> str:
-        """The resource's name in paths."""
+        """The resource's plural name as used in URL paths, such as ``pods``."""
 
     @property
     def kind(self) -> str:
@@ -133,7 +133,7 @@ _GENERIC: dict[int, tuple[str, str]] = {
 
 
 def generic(code: int, server_message: str = "") -> StatusError:
-    """Make the error that a client reports for a response without a ``Status``."""
+    """Build client-go's generic error for an HTTP error response that has no ``Status`` body."""
     if code in _GENERIC:
         reason, message = _GENERIC[code]
         return StatusError(code, reason, message or server_message, {})
@@ -188,15 +188,16 @@ def no_name_left(kind: Named, name: str) -> StatusError:
 
 
 def conflict(kind: Named, name: str, detail: str = MODIFIED) -> StatusError:
-    """Make the 409 for an update whose precondition (resourceVersion, uid) fails."""
+    """Build the 409 Conflict for a write whose resourceVersion or UID precondition fails."""
     message = f"Operation cannot be fulfilled on {_resource(kind)} {quote(name)}: {detail}"
     return StatusError(409, "Conflict", message, _details(kind, name))
 
 
 def invalid(kind: Named, name: str, causes: Sequence[Cause]) -> StatusError:
-    """Make the 422 that lists ``causes``; its details name the kind, not the resource.
+    """Build the 422 Invalid error for an object that failed validation with the given ``causes``.
 
-    At most 100 causes are reported: no one reads more, and formatting each twice is slow.
+    As in Kubernetes, its details name the kind, not the resource. At most 100 causes are reported,
+    because a longer list is of no use and is slow to format.
     """
     if len(causes) > CAUSES_MAX:
         more = f"{len(causes) - CAUSES_MAX} more errors are not shown"
@@ -223,7 +224,7 @@ def unprocessable(why: str) -> StatusError:
 
 
 def unexpected(message: str) -> StatusError:
-    """Make the 500 for client errors that Kubernetes has no specific status for."""
+    """Build a 500 without a reason, which Kubernetes returns for some mistakes by the client."""
     return StatusError(500, "", message)
 
 
@@ -252,7 +253,7 @@ def forbidden(kind: Named | None, name: str, detail: str) -> StatusError:
 
 
 def gone(message: str) -> StatusError:
-    """Make the 410 for something that no longer exists; a watch gets ``expired`` instead."""
+    """Build a 410 with the reason Gone; for a compacted resourceVersion, use ``expired``."""
     return StatusError(410, "Gone", message)
 
 
@@ -270,7 +271,7 @@ def too_old(requested: int, oldest: int) -> StatusError:
 
 
 def too_new(requested: int, current: int) -> StatusError:
-    """Make the 504 for a requested resourceVersion that was not reached in time."""
+    """Build the 504 for a resourceVersion that is newer than the server reached in time."""
     message = f"Timeout: Too large resource version: {requested}, current: {current}"
     cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
     return StatusError(504, "Timeout", message, {"causes": [cause], "retryAfterSeconds": 1})
@@ -315,7 +316,7 @@ def internal(message: str) -> StatusError:
 
 
 def timeout(message: str, retry_after_s: int = 0) -> StatusError:
-    """Make the 504. The outcome is unknown: the request may still complete."""
+    """Build a 504 Timeout. The outcome is unknown, because the request may still complete."""
     details = _details(None, retryAfterSeconds=retry_after_s)
     return StatusError(504, "Timeout", f"Timeout: {message}", details)
 
@@ -331,7 +332,7 @@ def server_timeout(kind: Named, operation: str, retry_after_s: int = 1) -> Statu
 
 
 def service_unavailable(message: str, retry_after_s: int = 0) -> StatusError:
-    """Make the 503 for a request that had no effect, for example because there is no quorum."""
+    """Build a 503 for a request that had no effect, for example because there is no quorum."""
     details = _details(None, retryAfterSeconds=retry_after_s) or None
     return StatusError(503, "ServiceUnavailable", message, details)
 

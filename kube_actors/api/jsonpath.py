@@ -72,7 +72,9 @@ class JsonPath:
     branches: tuple[int, ...]
 
     def find(self, data: Any, limit: int | None = None) -> list[Any]:
-        """Return the values that the expression selects; no step keeps more than ``limit``.
+        """Return the values that this JSONPath selects in ``data``.
+
+        ``limit`` caps the number of results after each segment of the path.
 
         Raises:
             JsonPathError: a step does not apply to the type of a value.

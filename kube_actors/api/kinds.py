@@ -24,7 +24,7 @@ _PACKAGES = {
 
 
 class UnknownKind(LookupError):
-    """No kind has the requested name, which is kept in ``text``."""
+    """Raised when no API kind has the requested name; the attribute ``text`` holds that name."""
 
     def __init__(self, text: str) -> None:
         super().__init__(f"the server doesn't have a resource type {text!r}")
@@ -33,7 +33,7 @@ class UnknownKind(LookupError):
 
 @attrs.frozen(kw_only=True)
 class Subresource:
-    """A subresource: the ``group``, ``version`` and ``kind`` of its body, and its verbs."""
+    """Describes a subresource such as ``scale``: its verbs, and the API kind of its body."""
 
     name: str
     group: str
@@ -43,12 +43,12 @@ class Subresource:
 
     @property
     def api_version(self) -> str:
-        """``group/version`` of the body, which may differ from the parent resource's."""
+        """The ``apiVersion`` of the subresource's body, which may differ from its parent's."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
 
 class Definition(Mapping[str, Any]):
-    """A custom kind's schema at one version, loaded on first access.
+    """The OpenAPI schema of one version of a custom resource, loaded on first access.
 
     ``derived`` is a cache for anything compiled from the schema, and lives as long as this object.
     """
@@ -59,7 +59,7 @@ class Definition(Mapping[str, Any]):
 
     @cached_property
     def tree(self) -> Mapping[str, Any]:
-        """The schema itself."""
+        """The OpenAPI schema as a JSON object, loaded on first access."""
         return self._load()
 
     def __getitem__(self, key: str) -> Any:
@@ -114,7 +114,7 @@ class Custom:
 
 @attrs.frozen(kw_only=True, cache_hash=True)
 class Kind:
-    """One kind at one API version.
+    """Describes one API kind at one version: its names, scope, verbs, subresources and schema.
 
     ``schema`` names its definition in the schema data. A custom kind carries its own schema in
     ``definition``, and its ``schema`` name is unique to that definition. ``storage`` is the API
@@ -140,7 +140,7 @@ class Kind:
 
     @cached_property
     def api_version(self) -> str:
-        """``group/version`` as objects spell it, ``v1`` for the core group."""
+        """The kind's ``apiVersion``: ``group/version``, or just ``v1`` for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @property
@@ -157,7 +157,7 @@ class Kind:
 
     @cached_property
     def group_resource(self) -> str:
-        """``plural.group``, as errors and commands name it."""
+        """The resource's name qualified by its API group, such as ``deployments.apps``."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
     @cached_property
@@ -212,7 +212,7 @@ class Group:
         return self.versions[0]
 
     def api_version(self, version: str) -> str:
-        """Return ``group/version``, or the version alone for core."""
+        """Return the ``apiVersion`` string for a version of this group, such as ``apps/v1``."""
         return f"{self.name}/{version}" if self.name else version
 
 
@@ -305,14 +305,14 @@ class Kinds:
         return {place: tuple(members) for place, members in found.items()}
 
     def preferred(self, kind: Kind) -> Kind:
-        """Return the same resource at its group's preferred version."""
+        """Return the ``Kind`` that serves the same resource at the group's preferred version."""
         for other in self._kinds:
             if (other.group, other.plural) == (kind.group, kind.plural):
                 return other
         return kind
 
     def storage(self, kind: Kind) -> Kind:
-        """Return the kind in which this kind's objects are stored, which may be itself.
+        """Return the ``Kind`` at the storage version of ``kind``, which may be ``kind`` itself.
 
         A custom kind may be stored at a version that is not served.
         """
@@ -348,7 +348,10 @@ class Kinds:
         return self._groups
 
     def with_kind(self, kind: Kind) -> "Kinds":
-        """Return a registry with ``kind``, replacing one of the same group, version and plural."""
+        """Return a new registry with ``kind`` added.
+
+        It replaces any existing kind of the same group, version and plural.
+        """
         return self.with_kinds((kind,))
 
     def with_kinds(self, kinds: Iterable[Kind]) -> "Kinds":

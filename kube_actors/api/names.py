@@ -115,7 +115,10 @@ def dns1123_label(text: str) -> list[str]:
 
 
 def qualified_name(text: str) -> list[str]:
-    """Check a label key, an annotation key (lowercased first) or a finalizer."""
+    """Validate a Kubernetes qualified name (``prefix/name``), and return the error messages.
+
+    This is the format of label keys, finalizers and, once lowercased, annotation keys.
+    """
     prefix, slash, name = text.rpartition("/")
     faults: list[str] = []
     if "/" in prefix:
@@ -149,7 +152,10 @@ def _no_parent(text: str) -> list[str]:
 
 
 def environment_name(text: str) -> list[str]:
-    """Check the name of an environment variable (the relaxed rule of v1.34 and later)."""
+    """Validate an environment variable's name, and return the error messages.
+
+    As in Kubernetes 1.34 and later, any printable ASCII character but ``=`` is allowed.
+    """
     if not text:
         return ["environment variable name must be non-empty"]
     good = text.isascii() and text.isprintable() and "=" not in text
@@ -188,7 +194,7 @@ def port_number(number: int) -> list[str]:
 
 
 def port_name(text: str) -> list[str]:
-    """Check a port's name: a service name of RFC 6335."""
+    """Validate a port name as an IANA service name (RFC 6335); return the error messages."""
     faults = []
     if len(text) > 15:
         faults.append(too_long(15))
@@ -234,7 +240,7 @@ def ip_address(text: str) -> list[str]:
 
 
 def cidr(text: str) -> list[str]:
-    """Check a CIDR: it needs a prefix length, and no bits set beyond it."""
+    """Validate a CIDR, which needs a prefix length and no host bits; return the error messages."""
     try:
         ipaddress.ip_interface(_zoneless(text))
     except ValueError:

@@ -51,7 +51,10 @@ def _divide_away(amount: int, divisor: int) -> int:
 
 @frozen(order=True)
 class Quantity:
-    """An exact amount; two are equal when their amounts are, whatever their notation."""
+    """A Kubernetes resource quantity, such as ``100m`` or ``1.5Gi``, held exactly.
+
+    Two quantities are equal if their amounts are, whatever their notation.
+    """
 
     nano: int
     format: Format = field(default=Format.DECIMAL_SI, eq=False, order=False)
@@ -89,7 +92,10 @@ class Quantity:
         return self.written or self.canonical()
 
     def canonical(self) -> str:
-        """Format with the largest suffix that leaves an integer, in the quantity's own notation."""
+        """Return the quantity in Kubernetes' canonical form, such as ``1536Mi`` for ``1.5Gi``.
+
+        It keeps its notation, and gets the largest suffix that leaves an integer.
+        """
         if self.nano == 0:
             return "0"
         if self.format is Format.BINARY_SI and abs(self.nano) >= 1024 * _NANO:

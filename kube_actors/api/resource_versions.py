@@ -1,6 +1,6 @@
-"""Detection of store restores from resourceVersions.
+"""Detects from two resourceVersions whether the store was restored from a backup in between.
 
-After a restore revisions continue above the next multiple of ``RESTORE_STEP``, which is also the
+After a restore, revisions continue above the next multiple of ``RESTORE_STEP``. That is also the
 bump that Kubernetes' documentation recommends for ``etcdutl snapshot restore --bump-revision``.
 """
 

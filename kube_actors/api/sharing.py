@@ -1,8 +1,8 @@
-"""Interning and size-bounded memoization: thousands of pods repeat the data of a few templates.
+"""Interning and size-bounded memoization, which save memory when many objects repeat data.
 
-Every view and cache in a process keeps the labels of its objects; interning reduces that to one
-reference. The same goes for conditions, which healthy nodes have in common. Results are shared and
-must not be mutated.
+Thousands of pods have the labels of a few templates, and every cache in a process keeps those
+labels. Interning makes them all refer to one dictionary. The same goes for conditions, which
+healthy nodes have in common. The results are shared and must not be mutated.
 
 Caches keyed by client input are bounded by size. With a bound on the count alone, as in
 ``lru_cache``, rejected requests could retain thousands of keys of megabytes each.

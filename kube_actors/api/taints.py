@@ -91,7 +91,7 @@ def taints_of(node: Mapping[str, Any]) -> tuple[Taint, ...]:
 
 
 def repelled(tolerations: Collection[Toleration], taints: Iterable[Taint]) -> bool:
-    """Check whether there is a NoSchedule or NoExecute taint that is not tolerated."""
+    """Check whether any NoSchedule or NoExecute taint is not tolerated by the tolerations."""
     return any(
         taint.effect != "PreferNoSchedule"
         and not any(each.tolerates(taint) for each in tolerations)

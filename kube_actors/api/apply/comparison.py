@@ -13,7 +13,10 @@ from kube_actors.api.patches import same
 
 
 class Comparison(NamedTuple):
-    """A diff: ``changed`` holds the added and modified fields, ``removed`` the deleted ones."""
+    """The difference between two versions of an object, as two ``fieldsV1`` field sets.
+
+    ``changed`` holds the added and modified fields, and ``removed`` the deleted ones.
+    """
 
     removed: Fields
     changed: Fields

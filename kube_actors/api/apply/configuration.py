@@ -20,7 +20,7 @@ _MISTAKES_MAX = 100
 
 
 class _Unusual(Exception):
-    """The fast path cannot confirm that the configuration is valid."""
+    """Raised when the fast check of an apply configuration cannot confirm that it is valid."""
 
 
 def plainly_stated(shape: Shape, applied: Any) -> Fields | None:
@@ -117,7 +117,7 @@ def _look_into(shape: Shape, value: Any) -> None:
 
 
 def mistakes(shape: Shape, applied: Any) -> str:
-    """Return the configuration's errors as one string, or "" if it is valid."""
+    """Validate an apply configuration against its merge schema; return the errors, or ""."""
     found: list[str] = []
     for path, what in _mistakes(shape, applied):
         found.append(shortened(f"{path}: {what}" if path else what))

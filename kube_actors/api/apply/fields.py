@@ -110,7 +110,7 @@ def has(fields: Fields, path: Path) -> bool:
 
 
 def only(path: Path) -> Fields:
-    """Return the set of one field."""
+    """Return a ``fieldsV1`` field set that contains only the field at ``path``."""
     made = LEAF
     for step in reversed(path):
         made = {step: made}
@@ -118,7 +118,10 @@ def only(path: Path) -> Fields:
 
 
 def paths(fields: Fields, above: Path = ()) -> Iterator[Path]:
-    """Yield every field of a set: the members of one level in order, then what lies below."""
+    """Yield the path of every field in a ``fieldsV1`` field set.
+
+    The fields of one level come in sorted order, before the fields nested below them.
+    """
     steps = sorted(step for step in fields if step != SELF)
     for step in steps:
         if not fields[step] or SELF in fields[step]:
@@ -133,7 +136,7 @@ def shown(path: Path) -> str:
 
 
 def shown_step(step: str) -> str:
-    """Format one path element."""
+    """Format one ``fieldsV1`` path element for a message, such as ``.spec`` or ``[port=80]``."""
     sort, text = step[:2], step[2:]
     if sort == "f:":
         return f".{text}"

@@ -66,7 +66,7 @@ class Entry:
 
 
 def stored_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
-    """Parse stored entries without validating them."""
+    """Parse a stored object's ``managedFields`` entries, without validating them."""
     return tuple(
         Entry(
             manager=each.get("manager", ""),
@@ -81,7 +81,10 @@ def stored_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
 
 
 def given_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
-    """Parse and validate entries that a client sent. Raises ``MalformedFields``."""
+    """Parse and validate the ``managedFields`` entries that a client sent.
+
+    Raises ``MalformedFields``.
+    """
     found: dict[tuple[str, str, str, str], Entry] = {}
     for index, each in enumerate(managed):
         if each.get("operation") not in (APPLY, UPDATE):
@@ -109,7 +112,10 @@ def to_objects(entries: Iterable[Entry]) -> list[dict[str, Any]]:
 
 
 def capped(entries: Sequence[Entry]) -> Sequence[Entry]:
-    """Merge the oldest Update entries of each version until at most ``UPDATERS_MAX`` remain."""
+    """Limit the number of ``managedFields`` entries with the operation Update.
+
+    The oldest entries of each API version are merged until at most ``UPDATERS_MAX`` remain.
+    """
     updaters = [entry for entry in entries if entry.operation == UPDATE]
     surplus = len(updaters) - UPDATERS_MAX
     if surplus <= 0:

@@ -83,7 +83,7 @@ class Writer:
 
 @attrs.frozen
 class Conflict:
-    """A conflicting field and the entry that owns it."""
+    """A server-side apply conflict: a field, and the entry of the other manager that owns it."""
 
     holder: Entry
     path: Path

@@ -32,7 +32,10 @@ _SCALARS = {"string": "string", "boolean": "boolean", "integer": "numeric", "num
 
 
 class Form(Enum):
-    """How a value merges: atomically, by field, by list item, or according to its actual type."""
+    """How server-side apply merges a value: as a whole, field by field, or item by item.
+
+    ``ANY`` is for a value without a declared type, whose actual type decides.
+    """
 
     LEAF = "leaf"
     MAP = "map"
@@ -41,7 +44,9 @@ class Form(Enum):
 
 
 class Outline(NamedTuple):
-    """Cached schema lookups that speed up walking JSON maps with the same field names.
+    """Precomputed schema lookups for JSON objects that have the same field names.
+
+    Server-side apply caches them, because it walks many objects of the same structure.
 
     - ``atoms`` is the field set of the map's atomic fields; ``whole`` adds the map itself.
     - ``deeper`` has, for each other field, its name, path element and merge schema, and whether
@@ -59,7 +64,7 @@ class Outline(NamedTuple):
     fitting: set[tuple[type, ...]]
 
     def fits(self, given: tuple[type, ...]) -> bool:
-        """Check whether the fields may have these Python types."""
+        """Check whether the schema allows the fields to have these Python types, one per field."""
         if given in self.fitting:
             return True
         if not all(one in sorts for one, sorts in zip(given, self.sorts, strict=True)):
@@ -84,7 +89,7 @@ class Shape:
 
     @cached_property
     def fields(self) -> dict[str, "Shape"]:
-        """The declared fields of a map."""
+        """The merge schema of each field that this object's schema declares, by name."""
         found = self._schema.get("properties") or {}
         made = {name: _shape(child) for name, child in found.items()}
         if self._schema.get("x-kubernetes-embedded-resource"):
@@ -124,7 +129,10 @@ class Shape:
 
     @cached_property
     def item(self) -> "Shape | None":
-        """The shape of list items or of a map's undeclared fields; None if there can be none."""
+        """The merge schema of a list's items, or of a map's undeclared fields.
+
+        It is None if the value can have neither.
+        """
         if self.type == "list":
             return _shape(self._schema.get("items") or {})
         if self.type != "map":
@@ -137,14 +145,17 @@ class Shape:
 
     @cached_property
     def holds_scalars(self) -> tuple[type, ...]:
-        """The Python types of the values in a free-form map of scalars, such as labels; else ()."""
+        """The Python types that the values may have if this is a map of scalars, such as labels.
+
+        It is empty for any other schema.
+        """
         item = self.item
         free = self.type == "map" and not self.fields and item is not None
         return item.sorts if free and item is not None and item.type not in _CONTAINERS else ()
 
     @cached_property
     def key_defaults(self) -> dict[str, Any]:
-        """The defaults for key fields that a list item omits."""
+        """The default values of a list's key fields, which apply to an item that omits them."""
         item = self.item
         found = {key: item._default(key) for key in self.keys} if item is not None else {}
         return {key: value for key, value in found.items() if value is not None}
@@ -171,7 +182,7 @@ class Shape:
         return self.form is Form.ANY or any(each.loose for each in (*below, self.item) if each)
 
     def born(self) -> Object:
-        """Return the zero value of the Go struct, as JSON."""
+        """Return the JSON that Go would serialize for an empty struct of this schema."""
         made: Object = {}
         required = self._schema.get("required", ())
         always = zeros().get(self._name, Zeros()).always

@@ -57,7 +57,10 @@ class Changes:
         self._known: dict[str, Comparison | None] = {kind.api_version: self.here}
 
     def at(self, api_version: str) -> Comparison | None:
-        """Return the changes in another version; None if it is not served any more."""
+        """Return the fields that the write changed, as seen in the API version ``api_version``.
+
+        The result is None if that version is no longer served.
+        """
         if api_version not in self._known:
             old, new = self._convert(self._old, api_version), self._convert(self._new, api_version)
             found = None

@@ -168,7 +168,7 @@ def _unusable(kind: Kind, obj: Object, what: str, why: str) -> StatusError:
 
 
 def is_same(kind: Kind, old: Object, new: Object) -> bool:
-    """Check whether a write is a no-op: it changes at most the timestamps of entries."""
+    """Check whether a write is a no-op, ignoring the timestamps in ``managedFields``."""
     before, after = old["metadata"].get(MANAGED) or [], new["metadata"].get(MANAGED) or []
     if len(before) != len(after):
         return False

@@ -46,7 +46,7 @@ class Span(NamedTuple):
         return Span(_scaled(self.least, factor), _scaled(self.most, factor))
 
     def joined(self, other: "Span") -> "Span":
-        """Return the smallest range that contains both."""
+        """Return the smallest range that contains both this range and ``other``."""
         return Span(min(self.least, other.least), max(self.most, other.most))
 
 
@@ -59,7 +59,10 @@ NOTHING, ONE, ANY_SIZE = exactly(0), exactly(1), Span(0, MOST)
 
 
 class Argument(NamedTuple):
-    """Static knowledge of an argument: its size, the size of its items, and its literal value."""
+    """The facts about a CEL call's argument that cost estimation knows at compile time.
+
+    These are its size, the size of its items, and its value if it is a literal.
+    """
 
     size: Span
     item_size: Span | None = None
@@ -67,7 +70,7 @@ class Argument(NamedTuple):
 
 
 class Estimate(NamedTuple):
-    """A call's estimated cost, and the size of its result if that is known."""
+    """The estimated cost of a CEL function call, and the size of its result if that is known."""
 
     cost: Span
     result_size: Span | None = None

@@ -49,7 +49,10 @@ _ESCAPES = {"__": "__underscores__", "-": "__dash__", ".": "__dot__", "/": "__sl
 
 
 def escaped(name: str) -> str | None:
-    """Return the identifier by which an expression names a field; None if there is none."""
+    """Escape a schema field's name into a CEL identifier, such as ``x-y`` to ``x__dash__y``.
+
+    Returns None for a name that CEL expressions cannot refer to.
+    """
     if not name or name[0].isdecimal():
         return None
     if name in _LITERALS or RESERVED.fullmatch(name):

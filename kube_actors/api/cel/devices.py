@@ -24,7 +24,10 @@ _ENVIRONMENT = Environment({"device": Variable(_DEVICE)}, binds=True)
 
 
 class _Domains(dict[str, dict[str, Any]]):
-    """Attributes or capacities by domain; an unknown domain gives an empty map, not an error."""
+    """A device's attributes or capacities as a CEL map, keyed by their domain.
+
+    Looking up an unknown domain gives an empty map, not an error.
+    """
 
     cel_type = "map"
 

@@ -16,7 +16,7 @@ class CelError(Exception):
 
 
 class EvaluationError(CelError):
-    """The expression is well-formed, but its data makes it fail: ``no such key: a``."""
+    """A valid CEL expression failed at run time, for example with ``no such key: a``."""
 
 
 class CostExceeded(CelError):
@@ -30,7 +30,7 @@ class CostExceeded(CelError):
 
 
 def no_such_overload() -> EvaluationError:
-    """Make the error for run-time values that match no overload."""
+    """Build the CEL error for a call whose argument types match none of the overloads."""
     return EvaluationError("no such overload")
 
 
@@ -70,7 +70,7 @@ def _placed(text: str, offset: int) -> tuple[int, int, str]:
 
 
 class Refused(CelError):
-    """The expression does not compile; the message lists all ``issues`` by position."""
+    """A CEL expression does not compile; ``issues`` holds the errors, ordered by position."""
 
     def __init__(self, text: str, issues: Sequence[Issue]) -> None:
         self.issues = tuple(sorted(issues[:ISSUES_MAX], key=lambda issue: issue.offset))

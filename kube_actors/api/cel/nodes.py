@@ -30,7 +30,10 @@ class Node:
 
 @define(eq=False)
 class Literal(Node):
-    """A constant; ``kind`` is its CEL type, which the Python value does not always determine."""
+    """A constant in a CEL syntax tree.
+
+    ``kind`` is its CEL type, which the Python value alone does not always determine.
+    """
 
     value: Any
     kind: Type
@@ -67,13 +70,16 @@ class Call(Node):
 
     @property
     def all_arguments(self) -> list[Node]:
-        """The target, if there is one, and the arguments."""
+        """The call's arguments, preceded by the receiver if it is a method call."""
         return self.arguments if self.target is None else [self.target, *self.arguments]
 
 
 @define(eq=False)
 class ListLiteral(Node):
-    """``[a, ?b]``; ``optionals`` are the indexes of items that may be absent."""
+    """A list literal in a CEL syntax tree, such as ``[a, ?b]``.
+
+    ``optionals`` holds the indexes of the items that are marked with ``?`` and so may be absent.
+    """
 
     items: list[Node]
     optionals: frozenset[int]
@@ -91,7 +97,7 @@ class Entry:
 
 @define(eq=False)
 class MapLiteral(Node):
-    """``{key: value}``."""
+    """A map literal in a CEL syntax tree, such as ``{key: value}``."""
 
     entries: list[Entry]
 
@@ -133,7 +139,7 @@ class OptionalMap(Node):
 
 
 def dotted_name(node: Node) -> str | None:
-    """Return ``a.b.c`` for a chain of names, None for anything else."""
+    """Return the string ``a.b.c`` if a CEL node is such a chain of names, otherwise None."""
     names: list[str] = []
     while isinstance(node, Select) and not node.tested and not node.optional:
         names.append(node.name)

@@ -20,13 +20,13 @@ def matches(text: str, pattern: str) -> bool:
 
 
 def find(text: str, pattern: str) -> str:
-    """Return the first match, or "" if there is none."""
+    """Return the first match of a regular expression in ``text``, or "" if there is none."""
     found = find_all(text, pattern, 1)
     return found[0] if found else ""
 
 
 def find_all(text: str, pattern: str, most: int = -1) -> list[str]:
-    """Return the matches, up to ``most`` if that is not negative."""
+    """Return the matches of a regular expression in ``text``; at most ``most``, if not negative."""
     compiled = _compiled(pattern, "Illegal regex: ")
     try:
         return compiled.find_all(text, most)

@@ -12,7 +12,7 @@ from attrs import field, frozen
 
 @frozen
 class Type:
-    """A type by name; two are equal when their names and parameters are."""
+    """A CEL type, such as ``int`` or ``list(string)``; equal if name and parameters are equal."""
 
     name: str
     parameters: "tuple[Type, ...]" = ()
@@ -25,7 +25,7 @@ class Type:
 
 @frozen
 class Parameter(Type):
-    """A type variable."""
+    """A type variable in a CEL function signature, such as the ``T`` in ``list(T)``."""
 
 
 @frozen
@@ -64,17 +64,17 @@ def list_of(item: Type) -> Type:
 
 
 def map_of(key: Type, value: Type) -> Type:
-    """Return the type of maps."""
+    """Return the CEL type ``map(key, value)``."""
     return Type("map", (key, value))
 
 
 def optional_of(value: Type) -> Type:
-    """Return the type of an optional ``value``."""
+    """Return the CEL type of an optional that holds a value of the type ``value``."""
     return Type("optional_type", (value,))
 
 
 def type_of(value: Type) -> Type:
-    """Return the type of a type."""
+    """Return the CEL type ``type(value)``, which a type name such as ``int`` has as a value."""
     return Type("type", (value,))
 
 

@@ -11,7 +11,7 @@ Schema = dict[str, Any]
 
 
 class Zeros(NamedTuple):
-    """How Go serializes the unset fields of one struct.
+    """Records how Go serializes the unset fields of one Kubernetes struct to JSON.
 
     ``omitted`` fields are left out when zero, ``always`` fields are structs that are always
     present, and ``written`` fields appear with their zero value. Any other field is a pointer,
@@ -25,7 +25,7 @@ class Zeros(NamedTuple):
 
 @cache
 def definitions() -> dict[str, Schema]:
-    """Return every definition by its full name, e.g. ``io.k8s.api.core.v1.Pod``.
+    """Return the schemas of all built-in types, by names such as ``io.k8s.api.core.v1.Pod``.
 
     The same mapping is returned each time and must not be changed.
     """
@@ -34,7 +34,7 @@ def definitions() -> dict[str, Schema]:
 
 @cache
 def zeros() -> dict[str, Zeros]:
-    """Return how Go serializes unset fields, by definition; most definitions have an entry."""
+    """Return, for most built-in types by name, how Go serializes their unset fields."""
     return {
         name: Zeros(**{kind: frozenset(fields) for kind, fields in found.items()})
         for name, found in _read("zeros.json.gz").items()

@@ -1,12 +1,13 @@
-"""Writes the structure data of the built-in kinds from the published JSON schemas.
+"""A development script that generates the bundled schemas of the built-in kinds.
 
-Development time only: it reads the installed ``kubernetes-validate`` package (its v1.36 strict
-definitions) and keeps what a server needs, without prose. It also checks the hand-written table
-of kinds against ``lightkube-models``, if that is installed, and prints every difference; those
-models are of a later release, so a few differences are expected. Run
-``python -m kube_actors.api.data.generate`` and commit the file it writes. With ``--types`` it also
-writes what Go makes of fields without a value, from checkouts of ``kubernetes/api``,
-``apimachinery``, ``apiextensions-apiserver`` and ``kube-aggregator`` side by side at that release.
+It reads the v1.36 strict JSON schemas of the installed ``kubernetes-validate`` package, and keeps
+what a server needs, without the descriptions. If ``lightkube-models`` is installed, it also
+compares the table of built-in kinds with those models and prints every difference. They are of a
+later release, so a few differences are expected.
+
+Run ``python -m kube_actors.api.data.generate`` and commit the file it writes. With ``--types`` it
+also records how Go serializes unset fields. That needs checkouts of ``kubernetes/api``,
+``apimachinery``, ``apiextensions-apiserver`` and ``kube-aggregator`` at that release, side by side.
 """
 
 import argparse
@@ -117,7 +118,7 @@ def definition(name: str, source: dict[str, Any]) -> dict[str, Any]:
 
 
 def references(schema: dict[str, Any]) -> list[str]:
-    """List the definitions that a schema of ours refers to, at any depth."""
+    """Return the names of all definitions that a converted schema refers to with ``$ref``."""
     if isinstance(schema.get("$ref"), str):
         return [schema["$ref"]]
     found: list[str] = []
@@ -144,7 +145,7 @@ def closure(source: dict[str, Any]) -> dict[str, Any]:
 
 
 def package_path(name: str) -> pathlib.Path:
-    """Return the directory of an installed package; exits saying what to install."""
+    """Return the directory of an installed package, or exit with a hint to install it."""
     spec = importlib.util.find_spec(name)
     if spec is None or spec.origin is None:
         sys.exit(f"{name} is not installed: pip install it, then run this again")

@@ -31,7 +31,7 @@ def _with_phase(tree: Tree, phase: str) -> Tree:
 
 
 def secret(tree: Tree) -> Tree:
-    """Default a Secret; the write-only ``stringData`` is merged into ``data``."""
+    """Apply a Secret's defaults: merge ``stringData`` into ``data``, and use the type Opaque."""
     texts = tree.get("stringData")
     if texts is not None:
         encoded = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
@@ -52,7 +52,7 @@ def namespace(tree: Tree) -> Tree:
 
 
 def node(tree: Tree) -> Tree:
-    """Default a Node's ``allocatable`` to its capacity, and sync its pod CIDR fields."""
+    """Apply a Node's defaults: ``allocatable`` is its capacity, and the pod CIDR fields agree."""
 
     def status(each: Tree) -> Tree:
         capacity = each.get("capacity")
@@ -75,12 +75,18 @@ def _volume_spec(spec: Tree) -> Tree:
 
 
 def persistent_volume(tree: Tree) -> Tree:
-    """Default a PersistentVolume: Retain, Filesystem, Pending."""
+    """Apply a PersistentVolume's defaults.
+
+    These are the reclaim policy Retain, the volume mode Filesystem and the phase Pending.
+    """
     return _with_phase(edited(tree, "spec", _volume_spec), "Pending")
 
 
 def persistent_volume_claim(tree: Tree) -> Tree:
-    """Default a PersistentVolumeClaim: Filesystem, Pending. Admission sets its storage class."""
+    """Apply a PersistentVolumeClaim's defaults: volume mode Filesystem and phase Pending.
+
+    The default storage class is set later, by admission.
+    """
     return _with_phase(edited(tree, "spec", claim_spec), "Pending")
 
 
@@ -90,7 +96,7 @@ def storage_class(tree: Tree) -> Tree:
 
 
 def csi_driver(tree: Tree) -> Tree:
-    """Default a CSIDriver, so that validation can require every field."""
+    """Fill in the unset fields of a CSIDriver's spec, so that validation can require them."""
     fill = _filling(
         attachRequired=True,
         podInfoOnMount=False,
@@ -104,7 +110,7 @@ def csi_driver(tree: Tree) -> Tree:
 
 
 def priority_class(tree: Tree) -> Tree:
-    """Default a PriorityClass to PreemptLowerPriority."""
+    """Default a PriorityClass's ``preemptionPolicy`` to PreemptLowerPriority."""
     return filled(tree, {"preemptionPolicy": "PreemptLowerPriority"})
 
 
@@ -163,7 +169,10 @@ def mutating_webhooks(tree: Tree) -> Tree:
 
 
 def validating_webhooks(tree: Tree) -> Tree:
-    """Default each validating webhook: it fails closed and times out after ten seconds."""
+    """Apply the defaults of a ValidatingWebhookConfiguration's webhooks.
+
+    They include ``failurePolicy: Fail`` and a timeout of ten seconds.
+    """
     return edited_each(tree, "webhooks", _webhook)
 
 
@@ -177,7 +186,7 @@ def _constraints(tree: Tree) -> Tree:
 
 
 def admission_policy(tree: Tree) -> Tree:
-    """Default an admission policy: it fails closed and matches equivalent versions."""
+    """Apply an admission policy's defaults: ``failurePolicy`` Fail, ``matchPolicy`` Equivalent."""
     tree = edited(tree, "spec", _filling(failurePolicy="Fail"))
     return edited_at(tree, ("spec", "matchConstraints"), _constraints)
 
@@ -243,7 +252,7 @@ def _claim_devices(spec: Tree) -> Tree:
 
 
 def resource_claim(tree: Tree) -> Tree:
-    """Default a ResourceClaim: each request asks for exactly one device."""
+    """Apply a ResourceClaim's defaults: a device request without a count asks for one device."""
     return edited(tree, "spec", _claim_devices)
 
 

@@ -31,7 +31,7 @@ _QUEUE_LENGTH = 50
 
 
 def flow_control_objects() -> Iterator[Object]:
-    """Yield the objects to create, priority levels first."""
+    """Yield the default PriorityLevelConfigurations, and then the default FlowSchemas."""
     exempt = {"nominalConcurrencyShares": 0, "lendablePercent": 0}
     yield _object("PriorityLevelConfiguration", EXEMPT, {"type": "Exempt", "exempt": exempt})
     yield _level(CATCH_ALL, 5, 0, {"type": "Reject"})

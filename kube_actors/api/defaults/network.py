@@ -96,7 +96,10 @@ def _network_policy_spec(spec: Tree) -> Tree:
 
 
 def network_policy(tree: Tree) -> Tree:
-    """Default ``policyTypes``: Ingress, and Egress only if the policy has egress rules."""
+    """Apply a NetworkPolicy's defaults.
+
+    ``policyTypes`` defaults to Ingress, plus Egress if the policy has egress rules.
+    """
     return edited(tree, "spec", _network_policy_spec)
 
 

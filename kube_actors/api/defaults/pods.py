@@ -49,7 +49,10 @@ _VOLUME_FIELDS: dict[str, Mapping[str, Any]] = {
 
 
 def pull_policy(image: str) -> str:
-    """Return Always for ``:latest`` or no tag, IfNotPresent otherwise."""
+    """Return the default ``imagePullPolicy`` of a container image.
+
+    It is Always for the tag ``latest`` or an image without tag and digest, otherwise IfNotPresent.
+    """
     if not is_image(image) or ("@" in image and ":latest@" not in image):
         return "IfNotPresent"
     tag = image.partition("@")[0].rsplit("/", 1)[-1].partition(":")[2]
@@ -84,7 +87,10 @@ def _variable(tree: Tree) -> Tree:
 
 
 def container(tree: Tree) -> Tree:
-    """Default any kind of container, with its ports, probes, hooks and pull policy."""
+    """Apply the defaults of a regular, init or ephemeral container.
+
+    This includes its ports, probes, lifecycle hooks and image pull policy.
+    """
     tree = filled(tree, _CONTAINER)
     if not tree.get("imagePullPolicy"):
         tree = {**tree, "imagePullPolicy": pull_policy(tree.get("image", ""))}

@@ -57,7 +57,7 @@ _RULES: dict[tuple[str, str], Callable[[Object], Object]] = {
 
 
 def apply_defaults(kind: Kind, obj: Object) -> Object:
-    """Return ``obj`` with its defaults; ``obj`` itself if there is nothing to fill in.
+    """Return an object with its kind's defaults applied; the same object if nothing is missing.
 
     ``obj`` must have the structure of its kind (``schema.validate_structure``).
     """
@@ -67,6 +67,6 @@ def apply_defaults(kind: Kind, obj: Object) -> Object:
 
 
 def default_status(kind: Kind, status: Object) -> Object:
-    """Return a built-in kind's status with its defaults, without looking at the rest."""
+    """Apply a built-in kind's defaults to a status alone, without the rest of the object."""
     found: Object = apply_defaults(kind, {"status": status})["status"]
     return found

@@ -38,12 +38,16 @@ def _deployment_spec(spec: Tree) -> Tree:
 
 
 def deployment(tree: Tree) -> Tree:
-    """Default a Deployment: one replica, rolling updates of 25%, a 600 s progress deadline."""
+    """Apply a Deployment's defaults.
+
+    They include one replica, a rolling update with 25% ``maxSurge`` and ``maxUnavailable``, and a
+    progress deadline of 600 seconds.
+    """
     return edited(tree, "spec", _deployment_spec)
 
 
 def replica_set(tree: Tree) -> Tree:
-    """Default a ReplicaSet: one replica."""
+    """Apply a ReplicaSet's defaults: one replica, and the defaults of its pod template."""
     return edited(tree, "spec", lambda spec: _with_template(filled(spec, {"replicas": 1})))
 
 
@@ -55,7 +59,7 @@ def _daemon_set_spec(spec: Tree) -> Tree:
 
 
 def daemon_set(tree: Tree) -> Tree:
-    """Default a DaemonSet: rolling updates, one pod at a time."""
+    """Apply a DaemonSet's defaults, which include rolling updates of one pod at a time."""
     return edited(tree, "spec", _daemon_set_spec)
 
 
@@ -86,7 +90,11 @@ def _stateful_set_spec(spec: Tree) -> Tree:
 
 
 def stateful_set(tree: Tree) -> Tree:
-    """Default a StatefulSet: OrderedReady, rolling updates, claims retained."""
+    """Apply a StatefulSet's defaults.
+
+    They include OrderedReady pod management, rolling updates, and retaining its
+    PersistentVolumeClaims.
+    """
     return edited(tree, "spec", _stateful_set_spec)
 
 
@@ -144,7 +152,10 @@ def _within_job(spec: Tree) -> Tree:
 
 
 def job(tree: Tree) -> Tree:
-    """Default a Job: one pod and six retries, or no overall limit with ``backoffLimitPerIndex``."""
+    """Apply a Job's defaults, which include one completion and a ``backoffLimit`` of six.
+
+    With ``backoffLimitPerIndex``, the overall number of retries is unlimited by default.
+    """
     return edited(_labels_from_template(tree), "spec", _job_spec)
 
 
@@ -162,7 +173,10 @@ def _cron_job_spec(spec: Tree) -> Tree:
 
 
 def cron_job(tree: Tree) -> Tree:
-    """Default a CronJob: runs may overlap; three successful Jobs and one failed Job are kept."""
+    """Apply a CronJob's defaults.
+
+    Concurrent runs are allowed, and the history keeps three successful Jobs and one failed Job.
+    """
     return edited(tree, "spec", _cron_job_spec)
 
 
@@ -205,13 +219,14 @@ def _autoscaler_spec(spec: Tree) -> Tree:
 
 
 def autoscaler(tree: Tree) -> Tree:
-    """Default a v2 HorizontalPodAutoscaler, which targets 80% CPU utilization if it has no metrics.
+    """Apply the defaults of an autoscaling/v2 HorizontalPodAutoscaler.
 
-    Scaling policies are filled in only if it has a ``behavior``.
+    Without metrics, it targets 80% CPU utilization. Scaling policies are filled in only if it has a
+    ``behavior``.
     """
     return edited(tree, "spec", _autoscaler_spec)
 
 
 def autoscaler_v1(tree: Tree) -> Tree:
-    """Default a v1 HorizontalPodAutoscaler: at least one replica."""
+    """Default the ``minReplicas`` of an autoscaling/v1 HorizontalPodAutoscaler to 1."""
     return edited(tree, "spec", lambda spec: filled(spec, {"minReplicas": 1}))

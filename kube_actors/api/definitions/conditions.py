@@ -25,7 +25,10 @@ def with_condition(
     message: str,
     now: str,
 ) -> dict[str, Any]:
-    """Set a condition in ``status``; ``lastTransitionTime`` changes only with its status."""
+    """Return a CRD's status with the condition ``type_`` set to True or False, by ``holds``.
+
+    Its ``lastTransitionTime`` becomes ``now`` only if the condition is new or its status changes.
+    """
     state = "True" if holds else "False"
     before = condition(status, type_)
     since = now if before is None or before.get("status") != state else before["lastTransitionTime"]

@@ -22,7 +22,10 @@ _PROTECTED = ("k8s.io", "kubernetes.io")
 
 
 def accept_names(definitions: Sequence[Object], now: str) -> list[Object]:
-    """Compute the status (accepted names, conditions) of each CRD of a group, in input order."""
+    """Decide which names the CRDs of one API group get, resolving conflicts between them.
+
+    Returns the new status (``acceptedNames`` and conditions) of each CRD, in the order given.
+    """
     order = sorted(
         range(len(definitions)),
         key=lambda at: (

@@ -31,7 +31,10 @@ def served_kinds(stored: bytes) -> tuple[Kind, ...]:
 
 
 def kinds_without_schemas(definition: Object) -> tuple[Kind, ...]:
-    """Return the served kinds without schemas, so that a schema change leaves them equal."""
+    """Return the kinds that a CRD serves, leaving out their schemas.
+
+    The results for two revisions of a CRD are therefore equal if only its schemas changed.
+    """
     return tuple(attrs.evolve(kind, schema="") for kind in _kinds(definition, _no_schema))
 
 

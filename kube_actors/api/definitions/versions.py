@@ -1,4 +1,4 @@
-"""The order of API versions: ``v10``, ``v2``, ``v1``, ``v11beta2``, ``v1alpha1``, then the rest."""
+"""Orders API versions by priority, as in ``v10``, ``v2``, ``v1``, ``v11beta2``, ``v1alpha1``."""
 
 import re
 

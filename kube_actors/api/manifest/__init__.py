@@ -1,8 +1,9 @@
-"""Manifest parsing: JSON and YAML into plain JSON values.
+"""Parsing of JSON and YAML manifests and API request bodies into plain JSON values.
 
-The API server decodes one object and gets its duplicate fields; a manifest of many documents, Lists
-included, becomes one flat list of objects. Unparsable input raises ``MalformedManifest``, a 400
-with line and column. Input with too many values gets a 413 before it is parsed.
+A request body is decoded to one object, together with a list of its duplicate fields. A manifest
+may hold many documents and Lists, and becomes one flat list of objects. Input that cannot be parsed
+raises ``MalformedManifest``, a 400 with line and column. Input with too many values gets a 413
+before it is parsed.
 """
 
 from kube_actors.api.manifest.configuration import (

@@ -14,7 +14,10 @@ class InvalidConfiguration(ValueError):
 
 
 def load_configuration(path: Path, made: Callable[[Any], T]) -> T:
-    """Read a file as ``read_configuration`` does; errors name the file and the line as well."""
+    """Read a YAML or JSON configuration file, and convert its data with the function ``made``.
+
+    Raises InvalidConfiguration, which names the file and the line.
+    """
     try:
         return read_document(path).convert(made)
     except InputError as error:
@@ -22,9 +25,10 @@ def load_configuration(path: Path, made: Callable[[Any], T]) -> T:
 
 
 def read_configuration(text: bytes, made: Callable[[Any], T]) -> T:
-    """Parse YAML or JSON and convert it with ``made``; raises InvalidConfiguration.
+    """Parse a YAML or JSON configuration, and convert its data with the function ``made``.
 
-    ``made`` rejects a value with a ValueError that names its path, as a ``StrictConverter`` does.
+    That function must reject an invalid value with a ValueError that names its field path, as a
+    ``StrictConverter`` does. Raises InvalidConfiguration.
     """
     try:
         return made(parse_document(text).value)

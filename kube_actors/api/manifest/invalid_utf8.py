@@ -16,7 +16,10 @@ _UNPAIRED = re.compile(rb"\\u(?:%b(?!\\u%b)|(?<!\\u%b\\u)%b)" % (_HIGH, _LOW, _H
 
 
 def valid_utf8(data: bytes) -> str:
-    """Decode UTF-8 with one U+FFFD per invalid byte; Python's ``replace`` has one per sequence."""
+    """Decode UTF-8 as Go does, replacing each invalid byte with U+FFFD.
+
+    Python's ``errors="replace"`` would insert only one U+FFFD for a whole invalid sequence.
+    """
     # Each invalid byte becomes ED B2 xx or ED B3 xx, and then the lone continuation byte xx.
     # Unlike an error handler or a regular expression, this needs no call per invalid byte.
     marked = data.decode(errors="surrogateescape").encode(errors="surrogatepass")
@@ -30,7 +33,10 @@ def _valid_json(data: bytes) -> bytes:
 
 
 def decode_json_body(data: bytes, *, find_duplicates: bool = True) -> Decoded:
-    """Decode a request or webhook response like ``decode_json``, replacing invalid Unicode."""
+    """Decode the JSON body of a request or webhook response, and find its duplicate fields.
+
+    Invalid Unicode is replaced with U+FFFD. The errors are those of ``decode_json``.
+    """
     try:
         return decode_json(data, find_duplicates=find_duplicates)
     except MalformedManifest:
@@ -40,7 +46,7 @@ def decode_json_body(data: bytes, *, find_duplicates: bool = True) -> Decoded:
 
 
 def load_json(data: bytes) -> Any:
-    """Parse like ``orjson.loads``, replacing invalid Unicode. Raises ``JSONDecodeError``."""
+    """Parse JSON, replacing invalid Unicode with U+FFFD. Raises ``JSONDecodeError``."""
     try:
         return orjson.loads(data)
     except orjson.JSONDecodeError:
@@ -48,7 +54,7 @@ def load_json(data: bytes) -> Any:
 
 
 def dump_json(value: Any) -> bytes:
-    """Serialize like ``orjson.dumps``, replacing unpaired surrogates. Raises ``TypeError``."""
+    """Serialize a value to JSON, replacing unpaired surrogates. Raises ``TypeError``."""
     try:
         return orjson.dumps(value)
     except TypeError as error:

@@ -23,7 +23,10 @@ DEPTH_MAX = 200
 
 @frozen(slots=False)
 class MalformedManifest(StatusError):
-    """The input cannot be parsed; ``line`` and ``column`` count from 1, and are 0 if unknown."""
+    """A manifest or request body is not valid JSON or YAML.
+
+    ``line`` and ``column`` count from 1, and are 0 if unknown.
+    """
 
     line: int = 0
     column: int = 0
@@ -36,9 +39,10 @@ def malformed(message: str, line: int = 0, column: int = 0) -> MalformedManifest
 
 @readonly
 class Decoded:
-    """A value and the paths of duplicate fields, such as ``spec.containers[0].name``.
+    """A parsed JSON or YAML value, and the paths of the fields that occurred more than once.
 
-    Paths longer than a thousand characters are truncated.
+    A path looks like ``spec.containers[0].name``. Paths longer than a thousand characters are
+    truncated.
     """
 
     value: Any
@@ -120,7 +124,7 @@ def _duplicates(data: bytes) -> tuple[str, ...]:
 
 
 def nested_deeper(value: Any, depth_max: int = DEPTH_MAX) -> bool:
-    """Check whether nesting exceeds ``depth_max``; safe at any depth."""
+    """Check whether a JSON value is nested more than ``depth_max`` deep, without recursion."""
     depth, level = 0, [value] if isinstance(value, dict | list) else []
     while level:
         depth += 1

@@ -18,7 +18,7 @@ _FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb":(?<=\":
 
 
 def decode_yaml(data: bytes | str) -> Decoded:
-    """Decode the first document, as the API does with a YAML body; empty input is None.
+    """Decode a YAML request body; only its first document is read, and empty input gives None.
 
     Clients often send JSON for server-side apply. It is parsed as JSON, at a twentieth of the cost.
     """

@@ -21,7 +21,7 @@ VERSION = "v1.36.0"
 
 
 def root_path(group: str, version: str) -> str:
-    """Return ``api/v1`` or ``apis/<group>/<version>``: a document's name in the index."""
+    """Return the key of a group version in the OpenAPI v3 index, such as ``apis/apps/v1``."""
     return f"apis/{group}/{version}" if group else f"api/{version}"
 
 

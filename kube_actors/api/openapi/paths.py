@@ -119,7 +119,7 @@ _NO_TYPE = "io.k8s.apimachinery.pkg.runtime.RawExtension"
 
 
 def of_kind(kind: Kind) -> Document:
-    """Return the paths of one resource and its subresources."""
+    """Return the OpenAPI ``paths`` entries of one resource and its subresources."""
     root = f"/apis/{kind.group}/{kind.version}" if kind.group else f"/api/{kind.version}"
     scope = "/namespaces/{namespace}" if kind.namespaced else ""
     base = f"{root}{scope}/{kind.plural}"
@@ -142,7 +142,10 @@ def of_kind(kind: Kind) -> Document:
 
 
 def watches_of(kind: Kind) -> Document:
-    """Return the deprecated ``/watch`` paths, which clients generated from v2 use."""
+    """Return the OpenAPI ``paths`` entries of a resource's deprecated ``/watch`` URLs.
+
+    Clients that were generated from the OpenAPI v2 document use them.
+    """
     found: Document = {}
     for path in of_kind(kind) if "watch" in kind.verbs else ():
         if "/{name}/" in path:

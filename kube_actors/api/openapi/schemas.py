@@ -33,7 +33,10 @@ def component_name(kind: Kind) -> str:
 
 
 def components(members: Iterable[Kind], also: Iterable[str] = ()) -> Schema:
-    """Return, by name, all schemas needed by these kinds and by the schemas named in ``also``."""
+    """Return the ``components.schemas`` of an OpenAPI document for the kinds in ``members``.
+
+    It includes the schemas named in ``also``, and every schema that the others refer to.
+    """
     found: Schema = {}
     pending = [*_ALWAYS, *also]
     known = definitions()

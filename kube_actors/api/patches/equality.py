@@ -24,7 +24,7 @@ def same(left: Any, right: Any) -> bool:
 
 
 def same_type(left: Any, right: Any) -> bool:
-    """Check whether both have the same type; integers and floats are different types."""
+    """Check whether two JSON values have the same type; integers and floats count as different."""
     return type(left) is type(right)
 
 

@@ -66,7 +66,7 @@ def _get(doc: Any, path: Path) -> Any:
 
 
 class _Document:
-    """A document under edit: a container is copied when it is first changed, and never again.
+    """A JSON document that is being patched; each list or object is copied on its first change.
 
     Copying per operation would make ten thousand small operations cost ten thousand document
     copies.

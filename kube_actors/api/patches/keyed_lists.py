@@ -19,7 +19,10 @@ def no_merge_key(element: Any, merge_key: str) -> StatusError:
 
 
 def element_key(element: Any, merge_key: str) -> Any:
-    """Return an element's merge key value, or the element itself if ``merge_key`` is empty."""
+    """Return the value that identifies a list element in a strategic merge patch.
+
+    That is its field ``merge_key``, or the element itself if ``merge_key`` is empty.
+    """
     if not merge_key:
         return element
     if not isinstance(element, dict):
@@ -30,7 +33,7 @@ def element_key(element: Any, merge_key: str) -> Any:
 
 
 def position(elements: list[Any], key: Any, merge_key: str) -> int:
-    """Return the index of the element with this key, or -1."""
+    """Return the index of the list element whose merge key has the value ``key``, or -1."""
     for index, element in enumerate(elements):
         if not merge_key:
             if same(element, key):
@@ -56,14 +59,17 @@ class Positions:
             self.add(element, index)
 
     def add(self, element: Any, index: int) -> None:
-        """Index an element appended to the list."""
+        """Record the position of an element that was appended to the list."""
         if not self._merge_key:
             self._first.setdefault(identity(element), index)
         elif self._merge_key in element:
             self._first.setdefault(identity(element[self._merge_key]), index)
 
     def of(self, key: Any) -> int:
-        """Look up a key, with the same result and errors as ``position``."""
+        """Return the index of the first element whose merge key has the value ``key``, or -1.
+
+        Raises the same errors as the function ``position``.
+        """
         found = self._first.get(identity(key), -1)
         if found < 0 and self._no_map >= 0:
             raise unexpected(f"value for key {self._no_map} is not a map")
@@ -71,7 +77,10 @@ class Positions:
 
 
 def check_elements(*lists: list[Any]) -> type | None:
-    """Return the common type of all elements; raises on mixed types and on lists of lists."""
+    """Check that all elements of the given lists have the same type, and return that type.
+
+    Raises ``StatusError`` for mixed types and for lists of lists.
+    """
     kind: type | None = None
     for elements in lists:
         for element in elements:
@@ -111,13 +120,20 @@ def _deletions_last(elements: list[Any]) -> tuple[list[Any], list[Any]]:
 
 
 def normalize(elements: list[Any], order: list[Any], merge_key: str) -> list[Any]:
-    """Sort elements by their position in ``order``; ``$patch: delete`` elements come last."""
+    """Sort a list's elements into the order that they have in the list ``order``.
+
+    Elements are matched by merge key, and ``$patch: delete`` directives come last.
+    """
     kept, deletions = _deletions_last(elements)
     return _sorted_by(kept, order, merge_key) + deletions
 
 
 def in_order(merged: list[Any], wanted: list[Any], live: list[Any], merge_key: str) -> list[Any]:
-    """Sort ``merged``: elements in ``wanted`` follow its order, the others follow ``live``."""
+    """Order the elements of a list that results from a strategic merge patch.
+
+    Elements that are in the patch's list, ``wanted``, follow its order. The others follow that of
+    the live object's list, ``live``.
+    """
     from_patch: list[Any] = []
     from_server: list[Any] = []
     positions = Positions(wanted, merge_key)

@@ -19,7 +19,10 @@ _KEY = "x-kubernetes-patch-merge-key"
 
 @frozen
 class FieldRule:
-    """The merge rule of one field; ``strategy`` is "merge", "replace" or "" (the default)."""
+    """The ``patchStrategy`` and ``patchMergeKey`` of one field, for strategic merge patch.
+
+    ``strategy`` is "merge", "replace", or "" for the default.
+    """
 
     strategy: str = ""
     merge_key: str = ""
@@ -31,7 +34,7 @@ _DEFAULT = FieldRule()
 
 @frozen(eq=False)
 class MergeRules:
-    """The merge rules of an object's fields; built by ``merge_rules`` or from a test schema."""
+    """Looks up the strategic merge patch rules of an object's fields in its schema."""
 
     definitions: Mapping[str, Mapping[str, Any]]
     schema: Mapping[str, Any]
@@ -47,7 +50,7 @@ class MergeRules:
         return found if isinstance(found, Mapping) else {}
 
     def rule(self, field: str) -> FieldRule:
-        """Return the merge rule of ``field`` itself."""
+        """Return the patch strategy and merge key that the schema declares for ``field``."""
         found = self._property(field)
         strategies = [each for each in str(found.get(_STRATEGY, "")).split(",") if each]
         if not strategies:
@@ -70,5 +73,5 @@ def _rules(schema: str) -> MergeRules:
 
 
 def merge_rules(kind: Kind) -> MergeRules | None:
-    """Return the rules of a built-in kind, None for a custom one."""
+    """Return the strategic merge patch rules of a built-in kind, or None for a custom kind."""
     return None if kind.definition is not None else _rules(kind.schema)

@@ -1,4 +1,4 @@
-"""Strategic merge patch: a merge patch that knows which lists are sets or maps by key.
+"""Strategic merge patch, which merges lists by their merge keys instead of replacing them.
 
 The directives are ``$patch`` (replace, delete), ``$setElementOrder/<list>``,
 ``$deleteFromPrimitiveList/<list>`` and ``$retainKeys``. Their meaning and the errors follow

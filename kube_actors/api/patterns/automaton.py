@@ -33,7 +33,7 @@ class _NfaState(NamedTuple):
 
 
 class _State(dict[str, "_State"]):
-    """A DFA state, with transitions computed on first use.
+    """A state of a regular expression's DFA; its transitions are computed on first use.
 
     ``places`` are NFA states by priority. ``before`` is the class of the previous character, for
     assertions. ``complete`` means that a match ended before that character. ``met_in`` is the
@@ -61,9 +61,10 @@ _MATCH = 0
 
 
 class Automaton:
-    """A compiled pattern. With ``searches`` it is unanchored and prefers the leftmost match.
+    """The automaton that matches one regular expression.
 
-    ``reverse`` scans the input backwards for the longest match.
+    If ``searches`` is true, a match may start anywhere and the leftmost one is preferred. If
+    ``reverse`` is true, the input is scanned backwards for the longest match.
     """
 
     def __init__(self, tree: Node, *, searches: bool = False, reverse: bool = False) -> None:
@@ -202,7 +203,7 @@ class Automaton:
         return state[""].complete
 
     def run(self, text: Iterable[str], before: str, after: str) -> int:
-        """Return the number of characters consumed when the last match ends, or -1 if none.
+        """Scan ``text``, and return the offset at which the last match ends, or -1 if none.
 
         ``before`` and ``after`` are the characters around ``text``, if any. Raises
         ``RegexTooExpensive``.

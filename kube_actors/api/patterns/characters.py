@@ -35,7 +35,7 @@ def _folds(char: str) -> str:
 
 
 def one(char: str, *, folded: bool = False) -> Characters:
-    """Return the set of one character, in both cases if ``folded``."""
+    """Return the character class of a single character; ``folded`` makes it case-insensitive."""
     return Characters(((char, char),), folded=folded)
 
 
@@ -83,7 +83,7 @@ def named(name: str) -> Characters | None:
 
 
 def category(name: str, *, negated: bool) -> Characters | None:
-    """Return the characters of a Unicode category, such as ``Lu``; None if there is none."""
+    """Return the character class of a Unicode category such as ``Lu``, or None if unknown."""
     if name.startswith("^"):
         name, negated = name[1:], not negated
     if name == "Any":

@@ -36,14 +36,18 @@ class Node:
 
 @frozen
 class Take(Node):
-    """Matches one character from a set."""
+    """A regular expression node that matches one character of a character class."""
 
     characters: Characters
 
 
 @frozen
 class Assert(Node):
-    """A zero-width assertion: ``^ $ A z b B``; the first two match at line boundaries."""
+    """A regular expression node that matches a position instead of a character.
+
+    ``kind`` is ``^`` or ``$`` for the start or end of a line, ``A`` or ``z`` for those of the text,
+    and ``b`` or ``B`` for a word boundary or its absence.
+    """
 
     kind: str
 

@@ -13,7 +13,10 @@ from kube_actors.api.quotas.scopes import scopes_of
 
 @frozen
 class _Account:
-    """A quota that matches an object; ``names`` are the limits that apply to it."""
+    """A ResourceQuota that matches an object, with its parsed limits and usage.
+
+    ``names`` are the resource names in the quota that apply to the object.
+    """
 
     quota: Object
     hard: Amounts
@@ -30,10 +33,11 @@ def charged(
     subresource: str = "",
     now_s: float = 0.0,
 ) -> list[Object]:
-    """Return the quotas, with updated usage, to write in the transaction that stores ``new``.
+    """Check a write against ResourceQuotas, and return the quotas with its usage added.
 
-    A quota whose usage is not computed yet is returned unchanged: writing it restarts any recount
-    in progress. ``old`` is None for a new object. Raises ``StatusError`` 403.
+    The caller must write them in the transaction that stores the object ``new``. ``old`` is None
+    for a creation. A quota whose usage is not computed yet is returned unchanged, because writing
+    it restarts any recount in progress. Raises ``StatusError`` 403 if a quota rejects the write.
     """
     measure = meter(kind.group_resource)
     if old is not None and not measure.raised(new, old, subresource):

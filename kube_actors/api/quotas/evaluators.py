@@ -1,4 +1,7 @@
-"""Quota evaluators: most resources use an object count, some also what they request."""
+"""ResourceQuota evaluators, which measure how much quota an object of each resource uses.
+
+Most resources are only counted. Some, such as pods and claims, also use what they request.
+"""
 
 from collections.abc import Callable, Iterable
 from functools import lru_cache
@@ -24,12 +27,13 @@ _ALL_DEVICES = Quantity.of(32)
 
 @frozen
 class QuotaEvaluator:
-    """The quota evaluator of one resource.
+    """The functions that measure how much ResourceQuota the objects of one resource use.
 
-    ``covers`` checks whether a limit name applies, ``usage`` measures an object (at a unix time in
-    seconds), ``in_scope`` matches it against a scope. ``missing`` names required values that it
-    omits, and ``raised`` checks whether an update (new, old, subresource) may increase usage. With
-    ``plain``, every object uses one of each name, whatever its content.
+    ``covers`` checks whether a name in a quota, such as ``requests.cpu``, applies to the resource.
+    ``usage`` measures an object at a Unix time. ``in_scope`` matches an object against a quota
+    scope. ``missing`` names the values that a quota requires and the object omits. ``raised``
+    checks whether an update (new, old, subresource) may increase usage. If ``plain`` is true,
+    objects are only counted, whatever their content.
     """
 
     covers: Callable[[str], bool]
@@ -42,7 +46,7 @@ class QuotaEvaluator:
 
 @lru_cache(maxsize=4096)
 def is_counted(kind: Kind) -> bool:
-    """Check whether quotas track a kind: it is namespaced and is not Event."""
+    """Check whether ResourceQuotas can limit a kind; they cover namespaced kinds but not Events."""
     listed = all(verb in kind.verbs for verb in _NEEDED_VERBS)
     return kind.namespaced and listed and kind.plural != _EVENTS
 

@@ -27,13 +27,13 @@ _ENDED = ("Succeeded", "Failed")
 
 
 def covers(name: str) -> bool:
-    """Check whether a limit of this name applies to pods."""
+    """Check whether a resource name in a ResourceQuota, such as ``limits.cpu``, applies to pods."""
     vendors = name.startswith("requests.") and not is_native(name)
     return name in _NAMES or name.startswith(("hugepages-", "requests.hugepages-")) or vendors
 
 
 def usage(pod: Object, now_s: float) -> Amounts:
-    """Return a pod's quota usage: only ``count/pods`` once it has terminated."""
+    """Return how much quota a pod uses. A terminated pod counts only towards ``count/pods``."""
     counted = {"count/pods": ONE}
     if _is_over(pod, now_s):
         return counted
@@ -67,7 +67,10 @@ def _is_over(pod: Object, now_s: float) -> bool:
 
 
 def missing(pod: Object, names: Iterable[str]) -> str:
-    """Name the requests and limits that a quota requires and the pod omits; "" if none."""
+    """Describe the requests and limits that a ResourceQuota requires but a pod does not set.
+
+    The result is "" if there are none.
+    """
     spec = pod.get("spec") or {}
     whole = spec.get("resources") or {}
     if any(of_pod(name) for side in ("requests", "limits") for name in whole.get(side) or ()):

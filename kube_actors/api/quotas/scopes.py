@@ -1,4 +1,4 @@
-"""The scopes of a quota: it counts only objects that are in all of them."""
+"""ResourceQuota scopes; a quota counts only the objects that match all of its scopes."""
 
 from collections.abc import Collection
 
@@ -9,7 +9,10 @@ from kube_actors.api.kinds import Object
 
 @frozen
 class Term:
-    """One quota scope; ``operator`` and ``values`` select class names, e.g. of PriorityClasses."""
+    """One scope of a ResourceQuota, such as BestEffort or PriorityClass.
+
+    For a scope that selects by class, ``operator`` and ``values`` say which class names match.
+    """
 
     scope: str
     operator: str = "Exists"
@@ -30,7 +33,10 @@ def scopes_of(quota: Object) -> tuple[Term, ...]:
 
 
 def selects(term: Term, names: Collection[str]) -> bool:
-    """Check whether a term matches an object with these class names, possibly none."""
+    """Check whether a quota scope matches an object that has the given class names.
+
+    ``names`` may hold a pod's PriorityClass, for example, and may be empty.
+    """
     if term.operator == "Exists":
         return bool(names)
     if term.operator == "DoesNotExist":

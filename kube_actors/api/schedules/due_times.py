@@ -19,11 +19,11 @@ class Every:
     delay_s: int
 
     def next_after(self, since_s: float, zone: tzinfo) -> float | None:
-        """Return the first due time later than ``since_s``, in unix seconds."""
+        """Return the schedule's first run time after ``since_s``, in Unix seconds."""
         return float(int(since_s) + self.delay_s)
 
     def latest_between(self, since_s: float, until_s: float, zone: tzinfo) -> float | None:
-        """Return the last due time in (since, until], or None if there is none."""
+        """Return the last run time after ``since_s`` and up to ``until_s``, or None."""
         times = int((until_s - int(since_s)) // self.delay_s)
         return float(int(since_s) + times * self.delay_s) if times > 0 else None
 
@@ -49,7 +49,7 @@ class Schedule:
         return (in_month or in_week) if self.either_day else (in_month and in_week)
 
     def next_after(self, since_s: float, zone: tzinfo) -> float | None:
-        """Return the first due time later than ``since_s``; None if there is none in five years."""
+        """Return the first run time after ``since_s``, or None if there is none in five years."""
         day = datetime.fromtimestamp(since_s, zone).date()
         for _ in range(366 * _YEARS_MAX):
             if self._on(day):
@@ -76,7 +76,10 @@ class Schedule:
                 last = unix_s
 
     def latest_between(self, since_s: float, until_s: float, zone: tzinfo) -> float | None:
-        """Return the last due time in (since, until], however many were missed."""
+        """Return the last run time after ``since_s`` and up to ``until_s``, or None.
+
+        It uses bisection, so it stays fast however many runs were missed.
+        """
         first_s = self.next_after(since_s, zone)
         if first_s is None or first_s > until_s:
             return None

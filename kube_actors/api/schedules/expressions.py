@@ -36,7 +36,7 @@ class BadSchedule(ValueError):
 
 
 def zone_of(name: str | None) -> tzinfo:
-    """Return the time zone of an IANA name, UTC for none; raises BadSchedule."""
+    """Return the time zone with an IANA name, or UTC for an empty name; raises BadSchedule."""
     if not name:
         return UTC
     try:

@@ -30,7 +30,7 @@ OBJECT_META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 
 
 def go_name(definition: str) -> str:
-    """Return Go's name for a definition: ``io.k8s.api.core.v1.Pod`` is ``v1.Pod``."""
+    """Return the Go type name of a schema, such as ``v1.Pod`` for ``io.k8s.api.core.v1.Pod``."""
     return ".".join(definition.rsplit(".", 2)[1:])
 
 
@@ -45,7 +45,7 @@ class Compiler:
         self._lock = threading.RLock()
 
     def named(self, name: str) -> Node:
-        """Return the compiled node of a definition, which may be recursive."""
+        """Return the compiled schema of the built-in type ``name``, compiling it on first use."""
         found = self._nodes.get(name)
         if found is not None:
             return found

@@ -22,7 +22,10 @@ _COMPOUND = (dict, list)
 
 
 class Shape(NamedTuple):
-    """A compiled CRD schema node; ``leaf`` marks a scalar, and ``default`` is None if unset."""
+    """One node of a CRD's schema, compiled to functions that prune and default a value.
+
+    ``leaf`` is true for a scalar. ``default`` is None if the schema has no default.
+    """
 
     clean: Clean
     walk: Walk
@@ -73,7 +76,7 @@ def compiled(definition: Definition, builtin: Compiler) -> Node:
 
 
 def prunes(schema: Schema, value: Any) -> bool:
-    """Check whether a value has fields that a structural schema would prune."""
+    """Check whether a value has unknown fields, which pruning by a CRD's schema would remove."""
     report, shape = Report(), _shape(schema, _METADATA)
     if not shape.clean(value):
         shape.walk(value, FieldPath(), report)
@@ -203,7 +206,7 @@ def _walk_object(
 
 
 def without_defaults(definition: Definition) -> Definition:
-    """Return a definition that prunes like this one but applies no defaults."""
+    """Return a copy of a custom resource's schema without its defaults, for pruning only."""
     found: Definition | None = definition.derived.get("undefaulted")
     if found is None:
         found = Definition(partial(undefaulted, definition.tree))

@@ -53,7 +53,7 @@ class FieldPath:
 
     @property
     def fields(self) -> str:
-        """Go's field path, without indexes and keys."""
+        """The path as Go's decoding errors show it, without list indexes and map keys."""
         return ".".join(place._field for place in self._trail() if place._field)
 
     @property
@@ -63,7 +63,7 @@ class FieldPath:
 
 
 class Report:
-    """Unknown field paths and decoding errors, in document order.
+    """Collects the unknown fields and the errors found while an object is decoded.
 
     Only the first ``STRICT_ERRORS_MAX`` paths and the first error are kept.
     """
@@ -103,7 +103,10 @@ Walk = Callable[[Any, FieldPath, Report], Any]
 
 
 class Node(NamedTuple):
-    """A compiled schema. ``zero`` returns the value that replaces null in a list or map."""
+    """A schema compiled to the functions that check (``clean``) and normalize (``walk``) a value.
+
+    ``zero`` returns the value that replaces null in a list or map.
+    """
 
     clean: Clean
     walk: Walk

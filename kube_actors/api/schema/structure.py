@@ -21,7 +21,11 @@ _ROOT = FieldPath()
 
 
 class Structure(NamedTuple):
-    """A decoded object, its first 100 ``unknown`` field paths and the first decoding error."""
+    """The result of decoding an object against its schema.
+
+    ``obj`` is the pruned and defaulted object. ``unknown`` holds the paths of its first 100 unknown
+    fields, and ``errors`` the first decoding error, if any.
+    """
 
     obj: Object
     unknown: list[str]
@@ -49,7 +53,11 @@ def validate_structure(kind: Kind, obj: Any, *, strict: bool | str = "Warn") -> 
 
 
 def validate_definition(name: str, obj: Any, *, strict: bool | str = "Warn") -> Structure:
-    """Like ``validate_structure`` for a type that is not a kind, e.g. ``DeleteOptions``."""
+    """Check, prune and default an object of a built-in type that is not a resource.
+
+    ``name`` is the name of its schema, such as that of ``DeleteOptions``. Otherwise this is like
+    ``validate_structure``.
+    """
     return _checked(_builtin().named(name), obj, strict)
 
 
@@ -74,7 +82,10 @@ def decoding_error(kind: Kind, found: Structure) -> errors.StatusError | None:
 
 
 def field_warnings(unknown: Iterable[str], duplicates: Iterable[str] = ()) -> list[str]:
-    """Return the 299 warning texts of fieldValidation=Warn, a hundred at most."""
+    """Return the warnings about unknown and duplicate fields for ``fieldValidation=Warn``.
+
+    At most 100 are returned.
+    """
     texts = [f'duplicate field "{path}"' for path in duplicates]
     return (texts + [f'unknown field "{path}"' for path in unknown])[:STRICT_ERRORS_MAX]
 
@@ -82,6 +93,9 @@ def field_warnings(unknown: Iterable[str], duplicates: Iterable[str] = ()) -> li
 def strict_error(
     kind: Kind, unknown: Iterable[str], duplicates: Iterable[str] = ()
 ) -> errors.StatusError | None:
-    """Return the 400 of fieldValidation=Strict, None if nothing is unknown or duplicate."""
+    """Return the 400 error for unknown or duplicate fields under ``fieldValidation=Strict``.
+
+    The result is None if there are no such fields.
+    """
     texts = field_warnings(unknown, duplicates)
     return _unhandled(kind, "strict decoding error: " + ", ".join(texts)) if texts else None

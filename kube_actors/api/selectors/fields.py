@@ -1,8 +1,8 @@
-"""Field selectors: ``spec.nodeName=a,status.phase!=Running``, over the few fields each kind allows.
+"""Parsing and matching of field selectors, such as ``spec.nodeName=a,status.phase!=Running``.
 
 A selector is parsed first and then checked against its kind, because what is selectable depends on
 the kind (apimachinery's ``fields`` and each group's field label conversions). Fields are compared
-as text; an absent field is the empty text.
+as strings, and an absent field counts as "".
 """
 
 import re

@@ -44,14 +44,20 @@ _INTEGER = re.compile(r"[+-]?[0-9]+\Z")
 
 @frozen
 class Requirement:
-    """One label requirement, with sorted ``values``. Use ``requirement`` to build and validate."""
+    """One requirement of a label selector: a key, an operator and sorted values.
+
+    Build it with the function ``requirement``, which validates it.
+    """
 
     key: str
     operator: Operator
     values: tuple[str, ...] = ()
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        """Check whether labels match; a missing label satisfies NotIn but no comparison."""
+        """Check whether a set of labels meets this requirement.
+
+        A missing label satisfies ``NotIn`` and ``!=``, but never ``>`` or ``<``.
+        """
         value = labels.get(self.key)
         operator = self.operator
         if operator in _POSITIVE:
@@ -80,7 +86,10 @@ class Requirement:
 
 @frozen
 class LabelSelector:
-    """A label selector: ANDed requirements. ``nothing`` marks a nil selector, matching nothing."""
+    """A parsed label selector, which matches labels that meet all of its requirements.
+
+    If ``nothing`` is true, it stands for a nil selector and matches no object.
+    """
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False

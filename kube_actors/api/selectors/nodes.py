@@ -38,7 +38,7 @@ class NodeTerm:
     weight: int = 0
 
     def matches(self, labels: Mapping[str, str], name: str) -> bool:
-        """Check whether a node with these labels and this name matches."""
+        """Check whether a node with the given labels and name matches this node selector term."""
         if not self.expressions.matches(labels):
             return False
         return all(field.matches({NAME_FIELD: name}) for field in self.fields)

@@ -1,7 +1,8 @@
-"""Matching of claims to volumes, shared by the scheduler and the volume controller.
+"""Matches PersistentVolumeClaims to volumes, for the scheduler and the volume controller.
 
-Holds frozen projections of PersistentVolumeClaim, PersistentVolume and StorageClass. A volume that
-``suits`` a claim may still be on the wrong node.
+Immutable records hold the fields that matching needs from a PersistentVolumeClaim, PersistentVolume
+or StorageClass. Node affinity is checked separately, so a volume that fits a claim
+(``Volume.suits``) may still be on the wrong node.
 """
 
 from kube_actors.api.storage.claims import (

@@ -1,4 +1,4 @@
-"""Projection of a PersistentVolumeClaim: its request and its binding."""
+"""The fields of a PersistentVolumeClaim that volume binding and scheduling need."""
 
 from collections.abc import Mapping
 
@@ -13,10 +13,10 @@ SELECTED_NODE = "volume.kubernetes.io/selected-node"
 
 @frozen
 class Claim:
-    """A PersistentVolumeClaim; ``volume`` names the volume that it is bound to or requests.
+    """The fields of a PersistentVolumeClaim that volume binding and scheduling need.
 
-    ``owner`` is the uid of its controlling owner (the pod it was created for). ``size`` is in
-    bytes.
+    ``volume`` names the PersistentVolume that the claim is bound to or requests. ``owner`` is the
+    uid of its controlling owner (the pod it was created for). ``size`` is in bytes.
     """
 
     namespace: str

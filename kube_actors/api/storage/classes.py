@@ -1,4 +1,4 @@
-"""Projection of a StorageClass: provisioner, allowed topologies and binding mode."""
+"""The fields of a StorageClass that volume binding and scheduling need."""
 
 from attrs import frozen
 
@@ -13,7 +13,10 @@ PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 @frozen
 class StorageClass:
-    """A StorageClass; ``waits`` means WaitForFirstConsumer, no ``topologies`` means anywhere."""
+    """A StorageClass's provisioner, volume binding mode and allowed topologies.
+
+    ``waits`` is true for WaitForFirstConsumer. ``topologies`` is None if any node is allowed.
+    """
 
     name: str
     provisioner: str

@@ -1,4 +1,4 @@
-"""Projection of a PersistentVolume, and matching against claims and nodes."""
+"""The fields of a PersistentVolume that binding needs, and its matching to claims and nodes."""
 
 from collections.abc import Iterable, Mapping
 
@@ -11,10 +11,11 @@ from kube_actors.api.storage.claims import Claim, size_of
 
 @frozen
 class Volume:
-    """A PersistentVolume at one ``revision``; ``terms`` is its node affinity, None for any node.
+    """The fields of a PersistentVolume that volume binding and scheduling need.
 
-    ``driver`` and ``handle`` identify a CSI volume. ``claimed`` is the namespace, name and uid from
-    its ``claimRef``.
+    ``revision`` is its resourceVersion. ``terms`` is its node affinity, or None if any node can use
+    it. ``driver`` and ``handle`` identify a CSI volume. ``claimed`` is the namespace, name and uid
+    from its ``claimRef``.
     """
 
     name: str

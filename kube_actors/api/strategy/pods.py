@@ -77,7 +77,10 @@ def only_ephemeral_containers(new: Object, old: Object) -> Object:
 
 
 def only_resources(new: Object, old: Object) -> Object:
-    """Return ``old`` with the metadata and resources of ``new``, for an in-place resize."""
+    """Apply an update of a pod's ``resize`` subresource.
+
+    Returns the stored pod ``old`` with only the metadata and resources taken from ``new``.
+    """
     spec, asked = old.get("spec") or {}, new.get("spec") or {}
     for name in ("containers", "initContainers"):
         before, after = spec.get(name) or [], asked.get(name) or []

@@ -6,7 +6,10 @@ from kube_actors.api.validation import is_exposed
 
 
 def with_families(new: Object) -> Object:
-    """Fill in a Service's IP families. Not part of defaulting: an update keeps the old ones."""
+    """Fill in a Service's ``ipFamilies`` and ``ipFamilyPolicy``.
+
+    This is separate from defaulting, because an update that omits them keeps the old values.
+    """
     spec = new.get("spec") or {}
     if spec.get("type") == "ExternalName":
         # The policy is unused here; an invalid value is left for validation to reject.
@@ -29,7 +32,10 @@ def _ip_families(spec: Tree) -> Tree:
 
 
 def kept_allocations(new: Object, old: Object) -> Object:
-    """Carry over allocated IPs and ports that an update omits, and drop those no longer needed."""
+    """Copy a Service's allocated IPs and node ports from ``old`` if the update omits them.
+
+    Those that the updated Service no longer needs are dropped.
+    """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     spec = _without_fields_of_old_type(spec, before)
     new = replaced(new, "spec", spec)

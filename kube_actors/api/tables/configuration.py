@@ -1,4 +1,4 @@
-"""Columns of configuration, permissions and storage."""
+"""The ``kubectl get`` table columns of configuration, RBAC and storage kinds."""
 
 from typing import Any
 

@@ -13,19 +13,19 @@ Object = dict[str, Any]
 
 
 def meta(obj: Object) -> Object:
-    """Return the metadata, empty if there is none."""
+    """Return an object's ``metadata``, or an empty dictionary if it has none."""
     found: Object = obj.get("metadata") or {}
     return found
 
 
 def spec(obj: Object) -> Object:
-    """Return the spec, empty if there is none."""
+    """Return an object's ``spec``, or an empty dictionary if it has none."""
     found: Object = obj.get("spec") or {}
     return found
 
 
 def status(obj: Object) -> Object:
-    """Return the status, empty if there is none."""
+    """Return an object's ``status``, or an empty dictionary if it has none."""
     found: Object = obj.get("status") or {}
     return found
 

@@ -9,7 +9,7 @@ _FOUND_MAX, _UNION_MAX = 1000, 8
 
 
 class BadPath(ValueError):
-    """The path does not parse, or would take too much work."""
+    """A printer column's JSONPath is invalid, or would be too expensive to evaluate."""
 
 
 def compile_path(text: str) -> Callable[[Any], list[Any]]:

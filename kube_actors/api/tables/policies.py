@@ -1,4 +1,4 @@
-"""Columns of admission policies, flow control and dynamic resources."""
+"""The ``kubectl get`` table columns of admission policies, flow control and DRA kinds."""
 
 from typing import Any
 

@@ -32,7 +32,10 @@ class Column:
 
 
 def columns(*specs: str) -> tuple[Column, ...]:
-    """Build columns from specs such as ``Ready``, ``Current:integer`` or ``+Node`` (wide only)."""
+    """Build table columns from strings such as ``Ready``, ``Current:integer`` or ``+Node``.
+
+    The type follows the colon. A leading ``+`` marks a column that is shown only with ``-o wide``.
+    """
     made = []
     for spec in specs:
         name, _, type_ = spec.removeprefix("+").partition(":")
@@ -47,7 +50,10 @@ def _no_conditions(_obj: Object) -> list[Object]:
 
 @frozen
 class Printer:
-    """The table printer of a kind; ``conditions`` returns row conditions such as Completed."""
+    """Describes how ``kubectl get`` shows one kind: its columns and how to compute their cells.
+
+    The function ``conditions`` returns a row's conditions, such as Completed.
+    """
 
     columns: Sequence[Column]
     cells: Cells

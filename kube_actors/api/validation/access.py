@@ -110,7 +110,10 @@ def binding_update(new: Tree, old: Tree) -> Causes:
 
 
 def access_review(obj: Tree, *, local: bool) -> Causes:
-    """Validate an access review's metadata and selectors; a ``local`` one has a namespace."""
+    """Validate the metadata and selectors of a SubjectAccessReview or one of its variants.
+
+    The metadata must be empty, except for the namespace of a LocalSubjectAccessReview (``local``).
+    """
     allowed = ("managedFields", "namespace") if local else ("managedFields",)
     if any(value for key, value in obj["metadata"].items() if key not in allowed):
         detail = "must be empty except for namespace" if local else "must be empty"

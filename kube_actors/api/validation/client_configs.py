@@ -1,6 +1,7 @@
-"""Validation of a webhook ``clientConfig``, used by three kinds: exactly one URL or Service.
+"""Validation of a webhook's ``clientConfig``, which must name either a URL or a Service.
 
-Source: apiserver's ``pkg/util/webhook/validation.go``.
+Mutating webhooks, validating webhooks and CRD conversion webhooks all have one. Source: apiserver's
+``pkg/util/webhook/validation.go``.
 """
 
 import base64
@@ -16,7 +17,7 @@ _FORM = "; desired format: https://host[/path]"
 
 
 def client_config(config: Tree, path: str, *, checked_bundle: bool = True) -> Causes:
-    """Check a ``clientConfig`` at ``path``."""
+    """Validate a webhook's ``clientConfig``; ``checked_bundle`` also checks its ``caBundle``."""
     url, service = config.get("url"), config.get("service")
     if (url is None) == (service is None):
         yield Cause.required(path, "exactly one of url or service is required")

@@ -157,7 +157,7 @@ def runtime_class_update(new: Tree, old: Tree) -> Causes:
 
 
 def binding(obj: Tree) -> Causes:
-    """Check a Binding's target."""
+    """Validate a Binding, whose target must be a Node with a name."""
     target = obj.get("target") or {}
     yield from one_of(target, "kind", "target", ("Node", "<empty>"))
     if not target.get("name"):

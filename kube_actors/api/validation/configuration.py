@@ -1,4 +1,4 @@
-"""Validation of ConfigMaps and Secrets: keys, size, what each type must hold, immutability."""
+"""Validation of ConfigMaps and Secrets: keys, total size, required keys and immutability."""
 
 import base64
 

@@ -227,7 +227,10 @@ def is_empty_selector(selector: Tree) -> bool:
 
 
 def selects(selector: Tree, found: dict[str, str]) -> bool:
-    """Check whether a label selector matches the labels; an invalid selector matches all."""
+    """Check whether a LabelSelector matches the labels ``found``.
+
+    An invalid selector counts as matching.
+    """
     try:
         return from_label_selector(selector).matches(found)
     except StatusError:

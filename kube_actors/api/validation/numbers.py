@@ -32,7 +32,10 @@ def within(tree: Tree, key: str, path: str, low: int, high: int) -> Causes:
 
 
 def named(value: str | None, path: str, rule: names.NameRule, *, required: bool = False) -> Causes:
-    """Validate an optional name with ``rule``; if ``required``, report an empty one as missing."""
+    """Validate a name with the function ``rule``, which returns error messages.
+
+    A name that is None is skipped, unless ``required`` is true; then an empty name is an error too.
+    """
     if required and not value:
         yield Cause.required(path)
     elif value is not None:
@@ -101,7 +104,7 @@ def percent_of(value: Any) -> int | None:
 
 
 def no_more_than_all(value: Any, path: str) -> Causes:
-    """Check that a percentage is at most 100; plain counts pass."""
+    """Check that a value is not a percentage above 100%; a plain integer always passes."""
     percent = percent_of(value)
     if percent is not None and percent > 100:
         yield Cause.invalid(path, value, "must not be greater than 100%")
@@ -136,7 +139,7 @@ def driver_name(name: str, path: str) -> Causes:
 def one_of(
     tree: Tree, key: str, path: str, allowed: tuple[str, ...], *, required: bool = False
 ) -> Causes:
-    """Check that ``tree[key]`` is one of ``allowed``, which the error lists in order."""
+    """Check that the field ``tree[key]``, if set, has one of the values in ``allowed``."""
     value = tree.get(key)
     if required and not value:
         yield Cause.required(f"{path}.{key}")
@@ -145,7 +148,7 @@ def one_of(
 
 
 def required(tree: Tree, keys: tuple[str, ...], path: str, detail: str = "") -> Causes:
-    """Check that each of ``keys`` is there; an empty string or list counts as missing."""
+    """Report each of the fields ``keys`` that is missing or empty in the object ``tree``."""
     for key in keys:
         if not tree.get(key):
             yield Cause.required(f"{path}.{key}", detail)

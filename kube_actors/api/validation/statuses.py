@@ -37,7 +37,10 @@ def counts(new: Tree, old: Tree) -> Causes:
 
 
 def replicas(new: Tree, old: Tree) -> Causes:
-    """Check a workload's status: no count exceeds ``replicas``, nor available exceeds ready."""
+    """Validate the replica counts in a workload's status update.
+
+    No count may exceed ``replicas``, and ``availableReplicas`` may not exceed ``readyReplicas``.
+    """
     yield from counts(new, old)
     status = new["status"]
     for key in _OF_ALL_REPLICAS:

@@ -132,7 +132,10 @@ def same_selector(new: Tree, old: Tree) -> Causes:
 
 
 def replica_set(obj: Tree) -> Causes:
-    """Validate a ReplicaSet; as in ``ValidateReplicaSet``, one message says "deployment"."""
+    """Validate a ReplicaSet (``ValidateReplicaSet``).
+
+    As in Kubernetes, the error for an empty selector says "deployment".
+    """
     spec = obj.get("spec") or {}
     yield from none_negative(spec, ("replicas", "minReadySeconds"), "spec")
     yield from _selector(spec, "empty selector is invalid for deployment", "invalid label selector")
@@ -192,7 +195,10 @@ def _daemon_rolling(rolling: Tree, path: str) -> Causes:
 
 
 def stateful_set(obj: Tree) -> Causes:
-    """Validate a StatefulSet (``ValidateStatefulSet``); mounts may name volume claim templates."""
+    """Validate a StatefulSet (``ValidateStatefulSet``).
+
+    Its containers may mount its volume claim templates by name, like volumes.
+    """
     spec = obj.get("spec") or {}
     policies = ("OrderedReady", "Parallel")
     policy = spec.get("podManagementPolicy")

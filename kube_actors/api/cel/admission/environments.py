@@ -104,7 +104,7 @@ POLICY_WITH_PARAMS = evolve(WEBHOOK, variables={**WEBHOOK.variables, "params": _
 
 
 def without_authorizer(environment: Environment) -> Environment:
-    """Return the environment without ``authorizer``, for message expressions."""
+    """Return a CEL environment without the ``authorizer`` variable, for ``messageExpression``."""
     variables = {
         name: variable
         for name, variable in environment.variables.items()
@@ -117,7 +117,7 @@ _OBJECT, _PATCH = "Object", "JSONPatch"
 
 
 class _AnyField(Mapping[str, Type]):
-    """The fields of an object without a schema: every name exists and is dyn."""
+    """The field types of a CEL object without a schema: any name is accepted, with type dyn."""
 
     def __getitem__(self, name: str) -> Type:
         return DYN
@@ -133,7 +133,10 @@ class _AnyField(Mapping[str, Type]):
 
 
 class _Objects(Mapping[str, Struct]):
-    """The constructible types: ``Object``, ``Object.spec`` and so on, and ``JSONPatch``."""
+    """The types that a mutating admission policy's CEL expressions may construct.
+
+    These are ``Object``, its nested types such as ``Object.spec``, and ``JSONPatch``.
+    """
 
     _patch = Struct(_PATCH, fields={"op": STRING, "path": STRING, "from": STRING, "value": DYN})
 
@@ -159,6 +162,6 @@ OPERATIONS = list_of(_OBJECTS[_PATCH])
 
 
 def with_objects(environment: Environment) -> Environment:
-    """Return the environment for mutations, with the ``Object`` and ``JSONPatch`` types."""
+    """Extend a CEL environment with the ``Object`` and ``JSONPatch`` types, for mutations."""
     functions = joined((environment.functions, JSON_PATCH))
     return evolve(environment, functions=functions, structs=_OBJECTS)

@@ -20,7 +20,10 @@ _NESTED = frozenset(("list", "map"))
 def compile_expression(
     text: str, environment: Environment, types: Sequence[Type]
 ) -> tuple[Program | None, str]:
-    """Compile an expression that must have one of ``types``; return the program or the error."""
+    """Compile a CEL expression whose result must have one of the given ``types``.
+
+    Returns the program and "", or None and the error message.
+    """
     try:
         program = environment.compile(text)
     except Refused as refusal:
@@ -33,7 +36,10 @@ def compile_expression(
 
 @frozen
 class Expression:
-    """An admission expression. If it does not compile, ``program`` is None and ``error`` is set."""
+    """A CEL expression of an admission policy or webhook, with the result of compiling it.
+
+    If it does not compile, ``program`` is None and ``error`` holds the message.
+    """
 
     text: str
     program: Program | None
@@ -41,7 +47,10 @@ class Expression:
 
     @classmethod
     def of(cls, text: str, environment: Environment, types: Sequence[Type]) -> "Expression":
-        """Compile without raising, because a stored policy may contain any expression."""
+        """Compile a CEL expression; a compilation error is stored in the result, not raised.
+
+        A stored policy may contain any expression, including an invalid one.
+        """
         return cls(text, *compile_expression(text, environment, types))
 
 

@@ -76,10 +76,10 @@ def check(
     *,
     mixed: bool = False,
 ) -> tuple[Type, list[Issue]]:
-    """Annotate ``tree`` with types; return the type of the root and the errors.
+    """Type-check a CEL syntax tree; return the expression's type and the errors found.
 
-    ``structs`` holds the types that an expression may construct, by name; ``mixed`` allows list and
-    map literals with items of different types.
+    Every node is annotated with its type. ``structs`` holds the types that an expression may
+    construct, by name; ``mixed`` allows list and map literals with items of different types.
     """
     checker = _Checker(variables, functions, structs)
     checker.check(tree)
@@ -121,13 +121,13 @@ class _Checker:
         }
 
     def check(self, node: Node) -> Type:
-        """Check one node and all below it."""
+        """Type-check a node and its children, and return the node's type."""
         self._nodes.append(node)
         node.type = self._checks[type(node)](node)
         return node.type
 
     def finish(self) -> None:
-        """Resolve the type variables that later nodes determined."""
+        """Replace the type variables in every node's type with what was inferred for them."""
         for node in self._nodes:
             node.type = self._known.resolved(node.type, final=True)
 

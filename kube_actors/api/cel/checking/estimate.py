@@ -92,7 +92,7 @@ class _Estimator:
         }
 
     def cost(self, node: Node) -> Span:
-        """Return the cost of a node and its children, recording their sizes."""
+        """Return the estimated cost range of a CEL subexpression, and record its result size."""
         return self._costs[type(node)](node)
 
     def _local(self, name: str) -> _Local | None:

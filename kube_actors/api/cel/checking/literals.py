@@ -20,7 +20,10 @@ _READERS: dict[str, Callable[[str], object]] = {
 
 
 def check_literals(calls: Iterable[Call], issues: list[Issue]) -> None:
-    """Append an issue for each invalid literal argument of ``calls``."""
+    """Check the literal arguments of CEL calls, such as durations and regular expressions.
+
+    An error is appended to ``issues`` for each invalid one.
+    """
     for call in calls:
         if call.function == "format":
             _check_format(call, issues)
@@ -62,7 +65,10 @@ def _check_format(call: Call, issues: list[Issue]) -> None:
 
 
 def check_aggregates(literals: Iterable[ListLiteral | MapLiteral], issues: list[Issue]) -> None:
-    """Append issues for items whose type differs from that of the first item."""
+    """Check that all items of each CEL list or map literal have the same type.
+
+    Errors are appended to ``issues``.
+    """
     for literal in literals:
         if isinstance(literal, ListLiteral):
             items = [(each, index in literal.optionals) for index, each in enumerate(literal.items)]

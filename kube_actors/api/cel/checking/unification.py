@@ -40,7 +40,7 @@ def _vaguer(left: Type, right: Type) -> bool:
 
 
 class Substitutions:
-    """The current bindings of type variables."""
+    """Records which type each type variable stands for while a CEL expression is type-checked."""
 
     def __init__(self) -> None:
         self._known: dict[Type, Type] = {}
@@ -53,7 +53,10 @@ class Substitutions:
         return Parameter(f"_var{self._count - 1}")
 
     def fits(self, given: Type, wanted: Type) -> bool:
-        """Check whether ``given`` is assignable to ``wanted``, and keep the bindings if so."""
+        """Check whether the CEL type ``given`` is assignable to the type ``wanted``.
+
+        If it is, the type variables that were bound to make them match stay bound.
+        """
         return self.all_fit((given,), (wanted,))
 
     def all_fit(self, given: Sequence[Type], wanted: Sequence[Type]) -> bool:
@@ -123,7 +126,10 @@ class Substitutions:
         return left if _vaguer(left, right) else right
 
     def resolved(self, type_: Type, *, final: bool = False) -> Type:
-        """Substitute the bound type variables; with ``final``, unbound ones become dyn."""
+        """Return a CEL type with its type variables replaced by the types inferred for them.
+
+        If ``final`` is true, the variables that are still unknown become dyn.
+        """
         if isinstance(type_, Parameter):
             known = self._known.get(type_)
             if known is not None:

@@ -85,7 +85,7 @@ class Clause(NamedTuple):
     write: Callable[[Any, int], str]
 
     def refusal(self, kind: str) -> EvaluationError:
-        """Make the error for a value of type ``kind``, which this clause does not accept."""
+        """Build the error for a value of the CEL type ``kind`` that this placeholder rejects."""
         return EvaluationError(
             f"error during formatting: {self.name} clause can only be used on {self.takes}, "
             f"was given {kind}"
@@ -131,7 +131,10 @@ CLAUSES = {
 
 
 def pieces(template: str) -> Iterator[str | tuple[Clause, int]]:
-    """Split a template into literal strings and (clause, precision). Raises EvaluationError."""
+    """Split a CEL format string into literal text and (placeholder, precision) pairs.
+
+    Raises EvaluationError for an invalid placeholder.
+    """
     end = 0
     for match in _CLAUSE.finditer(template):
         yield template[end : match.start()]

@@ -39,14 +39,14 @@ Binary = Callable[[Any, Any], Any]
 
 
 def in_range(value: int) -> int:
-    """Return ``value``, or raise if it overflows an int64."""
+    """Return an integer unchanged; raise ``EvaluationError`` if it overflows CEL's int64."""
     if INT_MIN <= value <= INT_MAX:
         return value
     raise EvaluationError("integer overflow")
 
 
 def unsigned(value: int) -> Uint:
-    """Return ``value`` as a uint, or raise if it overflows a uint64."""
+    """Convert an integer to a CEL uint; raise ``EvaluationError`` if it overflows 64 bits."""
     if 0 <= value <= UINT_MAX:
         return Uint(value)
     raise EvaluationError("unsigned integer overflow")

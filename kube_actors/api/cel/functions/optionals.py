@@ -20,7 +20,10 @@ def _of_non_zero(value: Any) -> Optional:
 
 
 def optional_item(target: Any, index: Any) -> Optional:
-    """Return the item at ``index`` of a list, a map or an optional of either, as an optional."""
+    """Implement CEL's ``target[?index]``: return the item as an optional, empty if missing.
+
+    ``target`` is a list, a map, or an optional of either.
+    """
     if type(target) is Optional:
         return optional_item(target.value, index) if target.present else NONE
     if isinstance(target, list):

@@ -99,7 +99,10 @@ Functions = Mapping[str, Sequence[Overload]]
 
 
 def table(*rows: Row) -> Functions:
-    """Build a library from rows of signature, implementation and cost (one unit by default)."""
+    """Build a CEL function library from rows of (signature, implementation, cost).
+
+    The cost may be left out, and is then one unit.
+    """
     functions: dict[str, list[Overload]] = {}
     for signature, run, *cost in rows:
         name, parameters, result, member = _read(signature)
@@ -109,7 +112,7 @@ def table(*rows: Row) -> Functions:
 
 
 def joined(libraries: Iterable[Functions]) -> dict[str, tuple[Overload, ...]]:
-    """Merge libraries; a function in several of them gets all their overloads."""
+    """Merge CEL function libraries; a function that is in several gets all their overloads."""
     functions: dict[str, tuple[Overload, ...]] = {}
     for library in libraries:
         for name, overloads in library.items():

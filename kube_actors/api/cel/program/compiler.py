@@ -66,7 +66,7 @@ class Compiler:
         }
 
     def compile(self, node: Node) -> Part:
-        """Compile a node and all below it."""
+        """Compile a CEL syntax node and its children to a closure with its cost and type."""
         return self._compilers[type(node)](node)
 
     def _slot(self) -> int:

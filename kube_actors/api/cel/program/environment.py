@@ -24,7 +24,7 @@ RESULT_MAX = REQUEST_BYTES_MAX
 
 
 class Outcome(NamedTuple):
-    """The result of an evaluation: a value or an error, and the cost in either case."""
+    """The result of evaluating a CEL expression: a value or an error, and the cost spent."""
 
     value: Any
     cost: int
@@ -33,7 +33,7 @@ class Outcome(NamedTuple):
 
 @frozen(eq=False)
 class Program:
-    """A compiled expression. ``uses`` are the names of the variables in it."""
+    """A compiled CEL expression. ``uses`` holds the names of the variables that it refers to."""
 
     type: Type
     uses: frozenset[str]

@@ -34,7 +34,7 @@ def _counted(part: Part) -> Run:
 
 
 def logic(node: Call, parts: Sequence[Part]) -> Part:
-    """Compile ``a && b && c`` or ``a || b || c``."""
+    """Compile a chain of CEL ``&&`` or ``||`` operators; ``parts`` are the compiled operands."""
     decisive = node.function == "_||_"
     parts = [part.read() for part in parts]
     first, *rest = [truth(parts[0]), *map(_counted, parts[1:])]
@@ -84,7 +84,7 @@ def _decided_by(
 
 
 def choice(node: Call, parts: Sequence[Part]) -> Part:
-    """Compile ``condition ? yes : no``."""
+    """Compile CEL's conditional ``condition ? yes : no``; ``parts`` are the compiled operands."""
     condition, yes, no = (_chosen(part).read() for part in parts)
     asks, then, otherwise = truth(condition), entered(yes), entered(no)
 

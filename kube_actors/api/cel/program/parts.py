@@ -117,7 +117,10 @@ def entered(part: Part) -> Run:
 
 
 def spend(frame: Frame, cost: int) -> None:
-    """Charge ``cost`` in advance. Raises CostExceeded if it exceeds the limit."""
+    """Add ``cost`` to a CEL evaluation's running total, before the work is done.
+
+    Raises CostExceeded if the total then exceeds the limit.
+    """
     frame[SPENT] += cost
     if frame[SPENT] > frame[LIMIT]:
         raise CostExceeded

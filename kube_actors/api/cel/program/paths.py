@@ -58,7 +58,10 @@ def _declared(operand: Part, node: Select) -> tuple[str, Declaration] | None:
 
 
 def field_of(operand: Part, node: Select) -> Part:
-    """Compile ``operand.name``, which fails if it is absent or null, and ``operand.?name``."""
+    """Compile the CEL field access ``operand.name`` or ``operand.?name``.
+
+    The first form fails at run time if the field is absent or null.
+    """
     optional = node.optional or unwrapped(node.operand.type)[1]
     declared = _declared(operand, node)
     if declared is None and operand.declaration is not None:
@@ -131,7 +134,10 @@ def _optional_field(operand: Part, node: Select, declared: tuple[str, Declaratio
 
 
 def presence(operand: Part, node: Select) -> Part:
-    """Compile ``has(operand.name)``: a null field is absent, a null map entry is not."""
+    """Compile the CEL macro ``has(operand.name)``.
+
+    An object's field that is null counts as absent, but a map entry that is null counts as present.
+    """
     declared = _declared(operand, node)
     of, cost = operand.run, operand.cost
     if declared is not None:

@@ -33,7 +33,10 @@ _FOLDS = {
 
 
 def expand(call: Call, issues: list[Issue], *, binds: bool) -> Node:
-    """Return the macro node for ``call``, or the call itself; ``binds`` enables ``cel.bind``."""
+    """Convert a call that is a CEL macro, such as ``has`` or ``all``, to the macro's own node.
+
+    Any other call is returned unchanged. ``binds`` enables the macro ``cel.bind``.
+    """
     if call.target is None:
         if call.function == "has" and len(call.arguments) == 1:
             return _has(call, issues)

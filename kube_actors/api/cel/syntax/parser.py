@@ -73,7 +73,7 @@ def parse(text: str, *, binds: bool = False) -> Node:
 
 
 class _Stopped(Exception):
-    """Parsing cannot continue; the error is already in the list of issues."""
+    """Raised to stop the CEL parser after a syntax error, which has already been recorded."""
 
 
 class _Parser:
@@ -120,7 +120,7 @@ class _Parser:
         return node
 
     def whole(self) -> Node:
-        """Read everything up to the end."""
+        """Parse the whole input as one CEL expression."""
         tree = self._expression()
         if self._token.kind != END:
             self._unexpected(END, frozenset((END,)))

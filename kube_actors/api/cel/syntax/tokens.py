@@ -36,7 +36,10 @@ _WORDS = frozenset(("in", "true", "false", "null"))
 
 
 class Token(NamedTuple):
-    """A token. ``kind`` is the operator or keyword itself, or a class such as ``NUM_INT``."""
+    """A token of a CEL expression.
+
+    ``kind`` is the operator or keyword itself, or a token class such as ``NUM_INT``.
+    """
 
     kind: str
     text: str
@@ -44,7 +47,10 @@ class Token(NamedTuple):
 
 
 def tokenize(text: str) -> tuple[list[Token], list[Issue]]:
-    """Return the tokens, the last of kind ``END``, and the lexical errors."""
+    """Split a CEL expression into tokens; return them and the lexical errors.
+
+    The last token always has the kind ``END``.
+    """
     tokens: list[Token] = []
     issues: list[Issue] = []
     offset, match_at = 0, _TOKEN.match
@@ -83,7 +89,7 @@ _ESCAPED = re.compile(_ESCAPE)
 
 
 def string_value(token: str) -> Any:
-    """Read a string or bytes token; raises ``ValueError`` with the reason."""
+    """Decode a CEL string or bytes literal to its value; raises ``ValueError`` if it is invalid."""
     is_bytes = token[0] in "bB"
     body = token[1:] if is_bytes else token
     raw = body[0] in "rR"

@@ -28,7 +28,10 @@ def _known_by(item: Any, keys: Sequence[str]) -> tuple[Any, ...] | None:
 
 
 def correlated_items(schema: Schema, new: Sequence[Any], old: Any) -> list[Any]:
-    """Return the item of ``old`` that matches each item of ``new``, or None where none does."""
+    """Pair the items of an updated list with those of the old list, by their list map keys.
+
+    Returns the old item for each item of ``new``, or None where there is none.
+    """
     keys = _keys(schema)
     if not keys or not isinstance(old, list):
         return [None] * len(new)
@@ -49,7 +52,7 @@ class Correlation:
     old: Any
 
     def key(self, name: str) -> "Correlation | None":
-        """Return the correlation of a field or map entry, or None if it is new."""
+        """Return the new and old value of one field or map entry; None unless both exist."""
         if not isinstance(self.new, dict) or not isinstance(self.old, dict):
             return None
         schema = self.schema.get("properties", {}).get(
@@ -60,7 +63,7 @@ class Correlation:
         return Correlation(schema, self.new[name], self.old[name])
 
     def item(self, new: Any, old: Any) -> "Correlation | None":
-        """Return the correlation of a list item with its old value, or None if it is new."""
+        """Pair a list item with its old value; return None if the item has no old value."""
         return None if old is None else Correlation(self.schema["items"], new, old)
 
     @property

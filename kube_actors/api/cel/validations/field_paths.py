@@ -11,7 +11,10 @@ _ESCAPES |= {"'": "'", "\\": "\\"}
 
 
 def resolved(path: str, schema: Mapping[str, Any]) -> str | None:
-    """Return the path in the notation of field errors, or None if the schema has no such field."""
+    """Resolve a CEL rule's ``fieldPath`` against a schema, to the notation of field errors.
+
+    Returns None if the path is invalid or the schema has no such field.
+    """
     steps: list[str] = []
     at = 0
     while at < len(path):

@@ -33,7 +33,10 @@ ObserveCost = Callable[[str, int], None]
 
 @frozen
 class CompiledRule:
-    """A compiled rule. If it does not compile, ``program`` is None and ``error`` is set."""
+    """One ``x-kubernetes-validations`` rule, with its CEL expressions compiled.
+
+    If the rule does not compile, ``program`` is None and ``error`` holds the message.
+    """
 
     rule: Rule
     program: Program | None
@@ -48,18 +51,18 @@ class CompiledRule:
 
     @property
     def shown(self) -> str:
-        """The rule's name in messages: its ``message``, or else its expression."""
+        """The text that names this rule in errors: its ``message``, or else its expression."""
         return str(self.rule.get("message") or self.rule.get("rule", "")).strip()
 
 
 @frozen
 class Scope:
-    """The variables of the rules at one schema node: ``self`` and ``oldSelf``."""
+    """Declares the CEL variables ``self`` and ``oldSelf`` for the rules at one schema node."""
 
     declaration: Declaration
 
     def environment(self, *, optional: bool) -> Environment:
-        """Return the environment; with ``optional``, ``oldSelf`` has an optional type."""
+        """Return the CEL environment for a rule; ``optional`` is the rule's ``optionalOldSelf``."""
         own = Variable(self.declaration.type, self.declaration)
         old = Variable(optional_of(self.declaration.type)) if optional else own
         return Environment({"self": own, "oldSelf": old}, self.declaration)
@@ -92,7 +95,7 @@ def _compiled(
 
 
 def faults_of_form(rule: Rule, schema: Mapping[str, Any], path: str) -> Iterator[Cause]:
-    """Validate a rule's fields, before its expression is compiled."""
+    """Validate the fields of an ``x-kubernetes-validations`` rule, without compiling it."""
     text, message = str(rule.get("rule") or ""), str(rule.get("message") or "")
     if not text.strip():
         yield Cause.required(f"{path}.rule", "rule is not specified")

@@ -39,7 +39,7 @@ class Part:
 
 
 def has_rules(schema: Any) -> bool:
-    """Check whether a schema, or a list within one, contains rules at any depth."""
+    """Check whether a schema contains ``x-kubernetes-validations`` rules at any depth."""
     if isinstance(schema, Mapping):
         if schema.get(_RULES):
             return True
@@ -159,7 +159,7 @@ def _multiplied(times: int | None, most: int | None) -> int | None:
 def compiled_rules(
     rules: list[Mapping[str, Any]], schema: Schema, declaration: Declaration
 ) -> list[CompiledRule]:
-    """Compile the rules of one schema node."""
+    """Compile the CEL validation rules that are declared at one node of a CRD's schema."""
     scope = Scope(declaration)
     environments = {
         optional: scope.environment(optional=optional)

@@ -31,7 +31,10 @@ class Findings(NamedTuple):
 
 @frozen(eq=False)
 class Validations:
-    """The compiled rules of a schema; ``causes`` holds the errors that make the schema invalid."""
+    """The compiled CEL validation rules of a CRD's schema.
+
+    ``causes`` holds the errors in those rules, which make the CRD invalid.
+    """
 
     causes: tuple[Cause, ...]
     _root: Part | None = field(default=None, repr=False)
@@ -50,7 +53,7 @@ class Validations:
 
     @property
     def present(self) -> bool:
-        """True if there is any rule to check."""
+        """True if the schema has at least one CEL validation rule."""
         return self._root is not None
 
     def check(self, new: Any, old: Any = None) -> list[Cause]:
@@ -62,7 +65,10 @@ class Validations:
         return self.find(new, old).causes
 
     def find(self, new: Any, old: Any = None) -> Findings:
-        """Like ``check``, but also return the violations on unchanged values as warnings."""
+        """Evaluate the CEL rules on the object ``new``; return its violations and warnings.
+
+        In an update of ``old``, violations on unchanged values are only warnings (ratcheting).
+        """
         if self._root is None:
             return Findings([], [])
         walk = _Walk()

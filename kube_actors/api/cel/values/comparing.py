@@ -24,7 +24,10 @@ _TRUTHS = {True: _Truth(True), False: _Truth(False)}
 
 
 def key_of(value: Any) -> Any:
-    """Return the dictionary key that represents ``value``; raise if it cannot be a key."""
+    """Convert a CEL map key to a Python dictionary key.
+
+    Raises ``EvaluationError`` for a value whose type cannot be a key.
+    """
     kind = type(value)
     if kind is str:
         return value
@@ -110,7 +113,7 @@ def scalar_key(item: Any) -> Any:
 
 
 def item_key(item: Any, keys: tuple[str, ...]) -> tuple[Any, ...]:
-    """Return the key of an item of an associative list."""
+    """Return the values of an associative list item's key fields, as a hashable tuple."""
     if type(item) is not dict:
         raise no_such_overload()
     found = [item.get(key) for key in keys]
@@ -120,7 +123,10 @@ def item_key(item: Any, keys: tuple[str, ...]) -> tuple[Any, ...]:
 
 
 def compare(left: Any, right: Any) -> int:
-    """Return -1, 0 or 1; raises ``no such overload`` where there is no order."""
+    """Order two CEL values: return -1, 0 or 1 if ``left`` is less, equal or greater.
+
+    Raises ``EvaluationError`` for values that cannot be ordered.
+    """
     kind, other = type(left), type(right)
     if kind in _NUMBERS and other in _NUMBERS:
         if (kind is float and math.isnan(left)) or (other is float and math.isnan(right)):

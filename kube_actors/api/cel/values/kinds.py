@@ -10,21 +10,21 @@ INT_MIN, INT_MAX, UINT_MAX = -(2**63), 2**63 - 1, 2**64 - 1
 
 
 class Uint(int):
-    """An unsigned integer. Arithmetic returns plain ints, which the caller must wrap again."""
+    """A CEL unsigned integer. Arithmetic returns plain ints, which the caller must wrap again."""
 
     __slots__ = ()
 
 
 @frozen
 class TypeValue:
-    """A type as a value: ``type(1)``, or the name ``int`` itself."""
+    """A CEL type used as a run-time value, such as the result of ``type(1)``."""
 
     name: str
 
 
 @frozen(eq=False)
 class Optional:
-    """A value that may be absent; ``NONE`` is the absent one."""
+    """A CEL optional, which holds a value or is empty; the constant ``NONE`` is the empty one."""
 
     value: Any
     present: bool = True
@@ -92,10 +92,10 @@ PIECES_MAX = 100_000
 
 
 def weight(value: Any, most: int) -> int:
-    """Count a tree's nodes and string characters, stopping once the total exceeds ``most``.
+    """Measure a CEL value by counting its nodes and string characters, up to the limit ``most``.
 
-    A shared subtree counts each time it occurs, because it is traversed each time. A tree of more
-    than ``PIECES_MAX`` nodes exceeds any limit.
+    Counting stops once the total exceeds the limit. A shared subtree counts each time it occurs,
+    because it is traversed each time. A tree of more than ``PIECES_MAX`` nodes exceeds any limit.
     """
     total, pieces, rest = 0, 0, [value]
     while rest and total <= most:

@@ -66,7 +66,7 @@ _TEXT_CHARS_MAX = 100
 
 
 def duration(text: str) -> Duration:
-    """Read ``1h30m``, as Go's ``time.ParseDuration``; raises ``ValueError``."""
+    """Parse a duration such as ``1h30m`` like Go's ``time.ParseDuration``; raises ValueError."""
     if text in ("0", "+0", "-0"):
         return Duration(0)
     match = _DURATION.match(text) if len(text) <= _TEXT_CHARS_MAX else None
@@ -119,7 +119,10 @@ def _zone(name: str) -> tzinfo:
 
 
 def calendar(moment: Timestamp, zone: str = "UTC") -> datetime:
-    """Return the date and time of day in ``zone``, without the nanoseconds; raises if unknown."""
+    """Convert a CEL timestamp to a ``datetime`` in a time zone, dropping fractions of a second.
+
+    Raises ``EvaluationError`` for an unknown zone.
+    """
     try:
         return (_EPOCH + timedelta(seconds=moment.nanos // _SECOND)).astimezone(_zone(zone))
     except OverflowError:

@@ -1,4 +1,7 @@
-"""Validation of admission webhooks and policies. Expressions must compile and rules be complete."""
+"""Validation of admission webhook configurations, admission policies and their bindings.
+
+Their CEL expressions must compile, and their matching rules must be complete.
+"""
 
 from kube_actors.api.validation.admission.policies import (
     mutating_policy,

@@ -204,7 +204,10 @@ def _rule(rule: Tree, here: str) -> Causes:
 
 
 def policy_binding(obj: Tree) -> Causes:
-    """Validate the fields common to policy bindings; the named policy need not exist."""
+    """Validate the fields that validating and mutating admission policy bindings share.
+
+    The policy that a binding names need not exist.
+    """
     spec = obj.get("spec") or {}
     yield from required(spec, ("policyName",), "spec")
     for fault in names.dns1123_subdomain(spec.get("policyName") or "x"):

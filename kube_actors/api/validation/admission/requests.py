@@ -36,7 +36,7 @@ def conditions(found: Sequence[Tree], environment: Environment, path: str) -> Ca
 
 
 def request_rule(rule: Tree, here: str) -> Causes:
-    """Check a ``RuleWithOperations`` of a webhook or a policy."""
+    """Validate a ``RuleWithOperations`` of a webhook or policy; ``here`` is its field path."""
     operations = rule.get("operations") or []
     yield from _listed(operations, f"{here}.operations", "operations")
     for index, operation in enumerate(operations):

@@ -22,7 +22,7 @@ _ONE_OF = {
 
 
 def webhooks(obj: Tree) -> Causes:
-    """Apply the rules that mutating and validating webhook configurations share."""
+    """Validate the webhooks of a mutating or validating webhook configuration."""
     seen: set[str] = set()
     for index, hook in enumerate(obj.get("webhooks") or ()):
         here, name = f"webhooks[{index}]", hook.get("name") or ""

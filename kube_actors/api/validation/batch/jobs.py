@@ -55,7 +55,10 @@ def job(obj: Tree) -> Causes:
 
 
 def own_labels(metadata: Tree) -> dict[str, str]:
-    """Return the labels that select a Job's pods, unless it has a manual selector."""
+    """Return the ``controller-uid`` and ``job-name`` labels by which a Job selects its pods.
+
+    They are not used for a Job with ``manualSelector``.
+    """
     own = {"controller-uid": metadata["uid"], "job-name": metadata.get("name", "")}
     return {**{f"batch.kubernetes.io/{key}": value for key, value in own.items()}, **own}
 

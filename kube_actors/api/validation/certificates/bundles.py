@@ -19,7 +19,7 @@ _BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----((?>(?s:.*?)(?=--)))-----END \
 
 
 def anchors_of(bundle: Tree) -> list[bytes]:
-    """Return the certificates of a valid bundle as DER."""
+    """Return the CA certificates of a valid ClusterTrustBundle, each as DER bytes."""
     return [base64.b64decode(body) for _, body in _BLOCK.findall(bundle["spec"]["trustBundle"])]
 
 

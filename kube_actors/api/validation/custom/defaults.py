@@ -22,7 +22,10 @@ _OWN = ("metadata", "apiVersion", "kind")
 
 
 def default_faults(schema: Schema, path: str) -> Causes:
-    """Check every default of a structural schema; there are none in ``additionalProperties``."""
+    """Validate every ``default`` in a CRD's structural schema against the schema it is in.
+
+    ``additionalProperties`` is not searched, because it cannot contain defaults.
+    """
     default = schema.get("default")
     if default is not None:
         place = f"{path}.default"

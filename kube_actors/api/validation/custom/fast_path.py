@@ -1,4 +1,4 @@
-"""Fast path of custom resource validation: reports either valid or unknown.
+"""A fast check that a custom resource matches its schema, tried before the full validation.
 
 The schema is compiled once into closures that return true only if a value is certainly valid; the
 detailed checks are then skipped. Nearly every written object is valid.

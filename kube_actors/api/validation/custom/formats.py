@@ -170,7 +170,7 @@ def has_format(format_: str, text: str) -> bool:
 
 
 def in_range(format_: str, value: float) -> bool:
-    """Check whether a number fits its format."""
+    """Check whether a number is within the range of its OpenAPI format, such as ``int32``."""
     if format_ == "int32":
         return -_INT32 <= value < _INT32
     return abs(value) <= _FLOAT if format_ == "float" else True

@@ -20,9 +20,10 @@ _MAP, _EMBEDDED = "x-kubernetes-map-type", "x-kubernetes-embedded-resource"
 
 @frozen
 class _SchemaContext:
-    """A position in a schema; ``own`` means inside metadata, kind or apiVersion.
+    """The position in a CRD's schema that is being validated, and the rules that apply there.
 
-    ``no_defaults`` is the reason that defaults are forbidden here, or "".
+    ``own`` is true inside ``metadata``, ``kind`` or ``apiVersion``. ``no_defaults`` is the reason
+    why defaults are forbidden here, or "" if they are allowed.
     """
 
     path: str

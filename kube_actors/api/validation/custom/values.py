@@ -24,23 +24,31 @@ _NAMES = {dict: "object", list: "array", str: "string", int: "integer", float: "
 
 @define
 class Result:
-    """A value's errors; ``matches`` counts passed checks, to report the closest alternative."""
+    """The errors from validating one value against an OpenAPI schema.
+
+    ``matches`` counts the checks that passed. It picks the closest alternative of an ``anyOf`` or
+    ``oneOf``, whose errors are then reported.
+    """
 
     causes: list[Cause] = field(factory=list)
     matches: int = 0
 
     def add(self, *causes: Cause) -> None:
-        """Add causes, skipping duplicates."""
+        """Add field errors to the result, skipping those that it already has."""
         self.causes += [cause for cause in causes if cause not in self.causes]
 
     def merge(self, other: "Result") -> None:
-        """Merge the result of a child value or of an alternative."""
+        """Add the errors and passed checks of a nested value or of a schema alternative."""
         self.add(*other.causes)
         self.matches += other.matches
 
 
 def check(schema: Schema, value: Any, old: Any = NOTHING, *, prefix: str = "") -> list[Cause]:
-    """Validate a value against a schema; ``prefix`` is added to field paths, not to messages."""
+    """Validate a value against an OpenAPI schema, and return the field errors.
+
+    In an update, errors in parts that equal those of ``old`` are ignored (ratcheting). ``prefix``
+    is put before the errors' field paths, but not into their messages.
+    """
     found = _Checker(prefix).value(schema, value, "", old)
     return found.causes
 

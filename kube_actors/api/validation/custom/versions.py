@@ -26,7 +26,7 @@ _ROOT_KEYS = frozenset(
 
 
 def parts_of(versions: list[Tree]) -> frozenset[str]:
-    """Return the names of the parts (schema, columns, ...) that are equal in all versions."""
+    """Return the names of the fields, such as ``schema``, that all versions of a CRD share."""
     if not versions:
         return frozenset()
     first, *others = versions
@@ -55,7 +55,11 @@ def _all(schema: Schema) -> Iterator[Schema]:
 def version_faults(
     version: Tree, path: str, elsewhere: frozenset[str], *, only: frozenset[str] | None = None
 ) -> Causes:
-    """Validate one CRD version, skipping the parts in ``elsewhere`` or checking ``only`` some."""
+    """Validate one entry of a CRD's ``spec.versions``.
+
+    Fields that are equal in all versions are validated only once: ``elsewhere`` names the fields to
+    skip here, and ``only``, if given, names the only fields to validate.
+    """
     told = frozenset(_PARTS) - elsewhere if only is None else only
     if only is None:
         yield from _deprecation(version, f"{path}.deprecationWarning")

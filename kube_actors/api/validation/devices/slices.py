@@ -32,7 +32,10 @@ _FEATURES = {
 
 
 def unsupported_features(tree: Tree, path: str, *served: str) -> Causes:
-    """Reject the fields of unsupported DRA features, except those listed in ``served``."""
+    """Reject the fields of Dynamic Resource Allocation features that are not implemented.
+
+    The field names in ``served`` are allowed.
+    """
     for key, value in tree.items():
         if key in _FEATURES and key not in served and value is not False:
             yield Cause.forbidden(

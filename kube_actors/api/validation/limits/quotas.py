@@ -1,4 +1,4 @@
-"""Validation of a ResourceQuota: names and amounts, and which scopes go with which resources."""
+"""Validation of ResourceQuotas: resource names, amounts, and the resources each scope allows."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""Validation of a LimitRange: what is limited, and min ≤ default request ≤ default ≤ max."""
+"""Validation of LimitRanges, including that min ≤ default request ≤ default ≤ max."""
 
 from collections.abc import Iterator
 

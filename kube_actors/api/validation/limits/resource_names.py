@@ -35,7 +35,7 @@ _MEASURED = frozenset(
 
 
 def is_native(name: str) -> bool:
-    """Check whether a resource is native to Kubernetes."""
+    """Check whether a resource name is Kubernetes' own: no domain, or one in ``kubernetes.io``."""
     return "/" not in name or "kubernetes.io/" in name
 
 

@@ -11,7 +11,10 @@ def _spec(obj: Tree) -> Tree:
 
 
 def ip_address(obj: Tree) -> Causes:
-    """Validate an IPAddress's ``parentRef`` (``ValidateIPAddress``); metadata checks the name."""
+    """Validate an IPAddress's ``parentRef`` (``ValidateIPAddress``).
+
+    Its name is validated with the rest of its metadata.
+    """
     parent = _spec(obj).get("parentRef")
     if not parent:
         yield Cause.required("spec.parentRef")
@@ -38,5 +41,5 @@ def service_cidr(obj: Tree) -> Causes:
 
 
 def service_cidr_update(new: Tree, old: Tree) -> Causes:
-    """Reject changed CIDRs: addresses have been allocated from them."""
+    """Reject a change to a ServiceCIDR's ``cidrs``, since addresses were allocated from them."""
     yield from unchanged(_spec(new).get("cidrs"), _spec(old).get("cidrs"), "spec.cidrs")

@@ -1,7 +1,8 @@
-"""Validation of a Service's cluster IPs and IP families; the allocator checks availability.
+"""Validation of a Service's cluster IPs and IP families.
 
-The rules are those of ``ValidateServiceClusterIPsRelatedFields`` and the allocator's
-``initIPFamilyFields``; each rejects on its own, before any other check.
+Whether an IP is free is checked later, when it is allocated. The rules are those of Kubernetes'
+``ValidateServiceClusterIPsRelatedFields`` and ``initIPFamilyFields``. An error from either is
+reported alone, before the rest of the Service is validated.
 """
 
 from kube_actors.api import names

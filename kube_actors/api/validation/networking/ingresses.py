@@ -31,7 +31,7 @@ def ingress(obj: Tree) -> Causes:
 
 
 def new_ingress(obj: Tree) -> Causes:
-    """Check that the class annotation and ``ingressClassName`` agree; only on create."""
+    """Check that a new Ingress's class annotation, if any, equals its ``ingressClassName``."""
     noted = (obj["metadata"].get("annotations") or {}).get(_CLASS)
     if noted is not None and (obj.get("spec") or {}).get("ingressClassName", noted) != noted:
         detail = "must match `ingressClassName` when both are specified"

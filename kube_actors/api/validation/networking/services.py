@@ -203,7 +203,10 @@ def service_update(new: Tree, old: Tree) -> Causes:
 
 
 def endpoints(obj: Tree) -> Causes:
-    """Validate Endpoints; unlike ``ValidateEndpoints``, allow loopback, which pods here use."""
+    """Validate an Endpoints object (``ValidateEndpoints``).
+
+    Unlike Kubernetes, this allows loopback addresses, because pods in this cluster may have them.
+    """
     for index, subset in enumerate(obj.get("subsets") or ()):
         here = f"subsets[{index}]"
         ready, not_ready = subset.get("addresses") or [], subset.get("notReadyAddresses") or []
@@ -246,7 +249,10 @@ def _special_ip(address: str) -> list[str]:
 
 
 def endpoint_slice(obj: Tree) -> Causes:
-    """Validate an EndpointSlice (``ValidateEndpointSlice``); stop early at an oversized list."""
+    """Validate an EndpointSlice (``ValidateEndpointSlice``).
+
+    If it has too many endpoints or ports, those are not validated one by one.
+    """
     kind = obj.get("addressType")
     if not kind:
         yield Cause.required("addressType")

@@ -12,7 +12,10 @@ _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 
 
 def mounts(container: Tree, path: str, volumes: Volumes) -> Causes:
-    """Validate a container's volume mounts (``ValidateVolumeMounts``); ``path`` is the list's."""
+    """Validate a container's ``volumeMounts`` (``ValidateVolumeMounts``).
+
+    ``path`` is the field path of that list, and ``volumes`` holds the pod's volumes by name.
+    """
     privileged = (container.get("securityContext") or {}).get("privileged")
     paths: set[str] = set()
     for index, mount in enumerate(container["volumeMounts"]):

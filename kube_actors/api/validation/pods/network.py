@@ -70,7 +70,10 @@ def host_ports(found: list[Tree], path: str) -> Causes:
 
 
 def host_network(found: list[Tree], path: str, *, of_pod: bool) -> Causes:
-    """Check that hostPort equals containerPort under hostNetwork; templates may omit it."""
+    """Check that each ``hostPort`` equals its ``containerPort`` in a pod with ``hostNetwork``.
+
+    In a pod template, for which ``of_pod`` is false, ``hostPort`` may also be unset.
+    """
     for index, each in enumerate(found):
         for place, port in enumerate(each.get("ports") or ()):
             number = port.get("hostPort") or 0

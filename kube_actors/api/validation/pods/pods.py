@@ -61,7 +61,7 @@ def pod(obj: Tree) -> Causes:
 
 
 def template(tree: Tree | None, path: str) -> Causes:
-    """Check a PodTemplateSpec."""
+    """Validate a PodTemplateSpec: its labels, annotations and pod spec."""
     if tree is None:
         yield Cause.required(path)
         return
@@ -79,7 +79,7 @@ def template(tree: Tree | None, path: str) -> Causes:
 
 
 def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
-    """Check the spec of a pod or a template; it must be defaulted."""
+    """Validate a pod spec that already has its defaults; ``of_pod`` is false for a template's."""
     mountable: dict[str, Tree] = {}
     yield from volumes(spec, path, mountable, of_pod=of_pod)
     yield from _containers(spec, path, mountable)

@@ -137,7 +137,11 @@ def _key_ref(ref: Tree, path: str) -> Causes:
 
 
 def field_ref(ref: Tree, path: str, allowed: tuple[str, ...] = _VOLUME_FIELDS) -> Causes:
-    """Validate a downward API ``fieldRef``; ``allowed`` lists the paths without a subscript."""
+    """Validate a downward API ``fieldRef``.
+
+    ``allowed`` lists the field paths that it may select as a whole, as opposed to by a key like
+    ``metadata.labels['a']``.
+    """
     field = ref.get("fieldPath")
     if not ref.get("apiVersion"):
         yield Cause.required(f"{path}.apiVersion")

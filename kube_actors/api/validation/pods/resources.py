@@ -16,7 +16,7 @@ _CLAIMED_BY = ("resourceClaimName", "resourceClaimTemplateName")
 
 
 def resources(tree: Tree, path: str) -> Causes:
-    """Check requests and limits, and that no request is above its limit."""
+    """Validate a container's resource requests and limits; no request may exceed its limit."""
     limits, requests = tree.get("limits") or {}, tree.get("requests") or {}
     for side, amounts in (("limits", limits), ("requests", requests)):
         for name, amount in amounts.items():
@@ -55,7 +55,10 @@ def _within_limit(name: str, amount: str, limit: str, path: str) -> Causes:
 
 
 def whole_resources(spec: Tree, path: str) -> Causes:
-    """Validate pod-level resources (``validatePodResources``): they must cover the containers'."""
+    """Validate pod-level resources (``validatePodResources``).
+
+    They must be large enough for the resources of the pod's containers.
+    """
     whole, here = spec["resources"], f"{path}.resources"
     if "claims" in whole:
         yield Cause.forbidden(f"{here}.claims", "claims may not be set for Resources at pod-level")
@@ -82,8 +85,9 @@ def whole_resources(spec: Tree, path: str) -> Causes:
 
 
 def resize_policies(policies: list[Tree], path: str, pod_policy: str) -> Causes:
-    """Validate ``resizePolicy``; a pod that never restarts cannot restart to resize.
+    """Validate a container's ``resizePolicy``.
 
+    If the pod's ``restartPolicy`` (``pod_policy``) is Never, a resize may not require a restart.
     Source: Kubernetes' ``validateResizePolicy``.
     """
     yield from once([each["resourceName"] for each in policies], path)
@@ -99,7 +103,7 @@ def resize_policies(policies: list[Tree], path: str, pod_policy: str) -> Causes:
 
 
 def device_claims(spec: Tree, path: str) -> Causes:
-    """Check the pod's ResourceClaims, and that its containers use no others."""
+    """Validate a pod's ``resourceClaims``, and check that its containers refer only to those."""
     yield from once(spec.get("resourceClaims"), f"{path}.resourceClaims", "name")
     for claim, here in each_at(spec, "resourceClaims", path):
         yield from named(claim["name"], f"{here}.name", names.dns1123_label, required=True)
@@ -130,7 +134,10 @@ def device_claims(spec: Tree, path: str) -> Causes:
 
 
 def resized(new: Tree, old: Tree) -> Causes:
-    """Validate a pod resize (``ValidatePodResize``): only CPU and memory change, not QoS class."""
+    """Validate an in-place pod resize (``ValidatePodResize``).
+
+    Only CPU and memory may change, and the pod's QoS class must stay the same.
+    """
     if MIRROR in (old["metadata"].get("annotations") or {}):
         yield Cause.forbidden("[]", "static pods cannot be resized")
         return

@@ -1,4 +1,7 @@
-"""Validation of pod updates: images, deadlines, added tolerations and little else may change."""
+"""Validation of pod updates, which may change only a few fields of the spec.
+
+The main ones are container images, ``activeDeadlineSeconds`` and additional tolerations.
+"""
 
 import json
 from typing import Any
@@ -196,7 +199,7 @@ def resize_update(new: Tree, old: Tree) -> Causes:
 
 
 def ephemeral_containers_update(new: Tree, old: Tree) -> Causes:
-    """Check an update that may only add ephemeral containers."""
+    """Validate an update of a pod's ``ephemeralcontainers`` subresource, which may only add."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     if MIRROR in (old["metadata"].get("annotations") or {}):
         yield Cause.forbidden("[]", "static pods do not support ephemeral containers")

@@ -1,4 +1,4 @@
-"""Validation of a pod's volumes: one source each, complete and with sane modes and paths."""
+"""Validation of a pod's volumes: their sources, required fields, file modes and paths."""
 
 from collections.abc import Iterable
 
@@ -66,7 +66,10 @@ def volumes(spec: Tree, path: str, valid: dict[str, Tree], *, of_pod: bool) -> C
 
 
 def one_source(volume: Tree, kinds: Iterable[str], path: str) -> Causes:
-    """Check that ``kinds`` names exactly one volume source, and validate that source."""
+    """Check that a volume has exactly one source, and validate that source.
+
+    ``kinds`` names the source fields that are set in the volume, such as ``hostPath``.
+    """
     ranked = sorted(kinds, key=lambda kind: (_RANKS.get(kind, len(_RANKS)), kind))
     if not ranked:
         yield Cause.required(path, "must specify a volume type")

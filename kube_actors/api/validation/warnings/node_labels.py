@@ -19,7 +19,10 @@ _ADVICE = {
 
 
 def label(key: str, path: str, *, named: bool = False) -> Iterator[str]:
-    """Warn if ``key`` is a deprecated node label; ``named`` puts the key in the message."""
+    """Yield a warning if ``key`` is a deprecated node label.
+
+    If ``named`` is true, the warning repeats the key after the field path.
+    """
     if key in _ADVICE:
         yield f"{path}: {key} is {_ADVICE[key]}" if named else f"{path}: {_ADVICE[key]}"
 

@@ -21,7 +21,7 @@ _MOUNTABLE = "kubernetes.io/enforce-mountable-secrets"
 
 
 def warnings_on_write(kind: Kind, new: Object, old: Object | None = None) -> list[str]:
-    """Return the warnings for a valid object, which replaces ``old`` if that is given."""
+    """Return the API warnings for a valid create or update; ``old`` is None for a create."""
     if kind.custom is not None or kind.group == "apiextensions.k8s.io":
         return custom_warnings(kind, new, old)
     return list(islice(_built_in(kind.kind, new, old), _WARNINGS_MAX))

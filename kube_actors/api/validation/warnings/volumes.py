@@ -17,7 +17,11 @@ _COMPARED_MAX = 64
 
 
 def volume(tree: Tree, path: str) -> Iterator[str]:
-    """Warn about a pod volume's overlapping paths, empty projections and claim template."""
+    """Yield the warnings for one volume of a pod.
+
+    They cover overlapping file paths, projected volumes with an empty source, and fractional byte
+    quantities in a claim template.
+    """
     name = quote(tree["name"])
     if template := (tree.get("ephemeral") or {}).get("volumeClaimTemplate"):
         yield from storage.claim_spec(

@@ -33,7 +33,7 @@ class Address:
 
     @property
     def cel_size(self) -> int:
-        """How many bytes it has."""
+        """Return the address's length in bytes, which is its size in CEL's cost model."""
         return len(self.address.packed)
 
 
@@ -50,12 +50,12 @@ class Network:
 
     @property
     def cel_size(self) -> int:
-        """How many bytes of the address the prefix takes."""
+        """Return the prefix length in whole bytes, which is the size in CEL's cost model."""
         return math.ceil(self.bits / 8)
 
     @property
     def network(self) -> IPv4Network | IPv6Network:
-        """The network itself, in which bits after the prefix are zero."""
+        """The CIDR as an ``ipaddress`` network, with the host bits set to zero."""
         return ip_network(str(self), strict=False)
 
 

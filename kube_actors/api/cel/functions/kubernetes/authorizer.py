@@ -44,7 +44,10 @@ class PathCheck:
 
 @frozen
 class ResourceCheck:
-    """An access check for a resource or its objects; selectors narrow lists and watches."""
+    """The CEL value of ``authorizer.group(...).resource(...)``: a pending access check.
+
+    The selectors narrow the check for a list or watch.
+    """
 
     cel_type: ClassVar = "kubernetes.authorization.ResourceCheck"
     authorizer: "Authorizer"
@@ -75,7 +78,7 @@ class Authorizer:
 
 @frozen
 class GroupCheck(ResourceCheck):
-    """An access check that has an API group but no resource yet."""
+    """The CEL value of ``authorizer.group(...)``: an access check that has no resource yet."""
 
     cel_type: ClassVar = "kubernetes.authorization.GroupCheck"
 

@@ -20,7 +20,7 @@ _UNIT = 10**9
 
 @frozen
 class Amount:
-    """A quantity as a CEL value."""
+    """A Kubernetes resource quantity as a CEL value, the result of ``quantity('1Gi')``."""
 
     cel_type: ClassVar = "kubernetes.Quantity"
     quantity: Quantity

@@ -21,19 +21,19 @@ _PATH_SAFE = "/%$&+,:;=@!'()*~"
 
 @frozen
 class Url:
-    """The parts of a URL."""
+    """A parsed URL as a CEL value, the result of ``url('https://example.com')``."""
 
     cel_type: ClassVar = "kubernetes.URL"
     parts: SplitResult
 
     @property
     def host(self) -> str:
-        """Host and port, without user and password."""
+        """The URL's host and port, without the user name and password."""
         return self.parts.netloc.rpartition("@")[2]
 
     @property
     def hostname(self) -> str:
-        """The host alone; an IPv6 address without brackets."""
+        """The URL's host without its port; an IPv6 address is given without brackets."""
         host = self.host
         if host.startswith("["):
             return host[1:].partition("]")[0]

@@ -28,7 +28,7 @@ class Version:
 
 
 def parse_version(text: str, normalize: bool = False) -> Version:
-    """Read a version; raises ``EvaluationError``."""
+    """Parse a semantic version; raises ``EvaluationError`` if it is invalid."""
     match = _VERSION.match(_normalized(text) if normalize else text)
     pre = match[4].split(".") if match is not None and match[4] else []
     if match is None or any(map(_LEADING_ZERO.match, pre)) or len(text) > 1000:
