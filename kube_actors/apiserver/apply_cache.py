@@ -30,7 +30,7 @@ class NoOpApplyCache:
         self._met: OrderedDict[bytes, _State] = OrderedDict()
 
     def knows(self, intent: bytes) -> bool:
-        """Check whether this apply was a no-op before, which shows that it is valid."""
+        """Check whether this apply request was a no-op before, and so is known to be valid."""
         return intent in self._met
 
     def is_met(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> bool:

@@ -64,10 +64,10 @@ def is_secret(target: Target) -> bool:
 
 
 class Audit:
-    """The audit context of one request; as a context manager it also logs aborted requests.
+    """Writes the audit log entries of one request.
 
-    Pass the response to ``answered``, which returns it with the ``Audit-ID`` header and wrapped to
-    log its completion.
+    Use it as a context manager, so that an aborted request is logged too. Pass the response to
+    ``answered``, which adds the ``Audit-ID`` header and makes the response log its own completion.
     """
 
     def __init__(
@@ -120,7 +120,7 @@ class Audit:
         self._trail.annotate(name, value)
 
     def panicked(self) -> None:
-        """Record that the response was caused by a bug, not by the request."""
+        """Record that the request failed through a server bug (the audit stage ``Panic``)."""
         self._panicked = True
 
     async def answered(self, answer: AnyAnswer) -> AnyAnswer:

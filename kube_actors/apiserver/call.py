@@ -69,7 +69,7 @@ class Call:
 
     @property
     def name(self) -> str:
-        """The name in the path; "" for a collection."""
+        """The object's name from the request's URL, or "" in a request for a collection."""
         return self.target.name
 
     def readable(self) -> tuple[ResourceCache, int]:
@@ -100,9 +100,9 @@ class Call:
             raise KindChanged(self.server.cache.revision)
 
     async def caught_up(self, judged_at: int) -> bool:
-        """Wait until the cache has all acknowledged writes; return whether it has moved on.
+        """Wait until the watch cache has all acknowledged writes; return whether it was behind.
 
-        ``judged_at`` is the cache's revision to compare with. The cache may lack a recent write,
+        It was behind if its revision is now above ``judged_at``. The cache may lack a recent write,
         for example one through another master, so this is called before a request is rejected on
         cached state.
         """
@@ -110,7 +110,7 @@ class Call:
         return self.server.cache.revision > judged_at
 
     async def confirmed(self, decide: Callable[[], T]) -> T:
-        """Call ``decide``, a check that reads the cache; do not let a stale cache reject a request.
+        """Run the check ``decide`` on cached state, and retry it if a stale cache made it fail.
 
         If the check raises ``StatusError`` and the cache turns out to have been behind, it runs
         once more. It must therefore have no side effects when it raises.
@@ -131,13 +131,16 @@ class Call:
             await self.conversion.prepare(values)
 
     def served(self, stored: Stored) -> Object:
-        """Decode a stored object at the requested version; call ``prepare`` first."""
+        """Decode a stored object and convert it to the API version that the request asks for.
+
+        Call ``prepare`` first, because the conversion may need a webhook.
+        """
         if self.conversion is not None:
             return self.conversion.tree(stored.value, stored.revision)
         return to_served(self.kind, self.storage, stored.decode())
 
     def is_current(self, stored: bytes) -> bool:
-        """Check whether stored bytes use the current storage version."""
+        """Check whether a stored object is encoded in its kind's current storage version."""
         return stored.startswith(b'{"apiVersion":"%b",' % self.storage.api_version.encode())
 
     async def value(self, obj: Object, stored: bytes = b"") -> bytes:

@@ -71,7 +71,7 @@ class Credentials:
 
 
 class Query:
-    """Query parameters; a repeated one keeps every value, ``get`` gives the first."""
+    """The query parameters of a request URL; a repeated parameter keeps all its values."""
 
     __slots__ = ("_values",)
 
@@ -120,7 +120,10 @@ class Query:
         return self.get(name).lower() not in ("0", "false")
 
     def integer(self, name: str) -> int | None:
-        """Return an integer of 64 bits, None when absent; raises ``StatusError`` 400."""
+        """Parse a query parameter as a 64-bit integer; return None if it is absent or empty.
+
+        Raises ``StatusError`` 400 if it is not such an integer.
+        """
         value = self.get(name)
         if not value:
             return None
@@ -232,7 +235,7 @@ class WatchResponse:
     ended: Callable[[], None] | None = None
 
     def end(self) -> None:
-        """Close the watcher and call ``ended``."""
+        """Close the watch, and call the callback ``ended`` if one is set."""
         self.watcher.end()
         if self.ended is not None:
             self.ended()
@@ -240,7 +243,10 @@ class WatchResponse:
 
 @attrs.frozen
 class StreamResponse:
-    """A streamed response, such as a log; entering ``chunks`` opens the stream."""
+    """A response whose body is streamed, such as a container's log.
+
+    ``chunks`` is an async context manager that opens the stream and yields an iterator of bytes.
+    """
 
     chunks: AbstractAsyncContextManager[AsyncIterator[bytes]]
     content_type: str = "text/plain"
@@ -303,7 +309,10 @@ class Relayed:
 
 @attrs.frozen
 class ProxyResponse:
-    """A backend's response; entering ``relayed`` fetches it and may raise ``StatusError``."""
+    """The response to a request that is proxied to a pod, Service, node or extension API server.
+
+    Entering the context manager ``relayed`` sends the request, and may raise ``StatusError``.
+    """
 
     relayed: AbstractAsyncContextManager[Relayed]
     content_type: str = JSON

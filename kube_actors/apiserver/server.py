@@ -29,13 +29,16 @@ OpenStream = Callable[[str, Any], StreamReader]
 
 
 class Ask(Protocol):
-    """Calls another actor by its address; raises ``ActorError``."""
+    """A function that sends a request to another actor and returns the reply.
+
+    It raises ``ActorError`` if the call fails.
+    """
 
     def __call__(self, to: str, message: Any, *, timeout_s: float) -> Awaitable[Any]: ...
 
 
 class Identity(Protocol):
-    """Generates uids."""
+    """A function that returns a new UID each time it is called."""
 
     def __call__(self) -> str: ...
 
@@ -76,7 +79,10 @@ class Server:
 
     @property
     def kinds(self) -> Kinds:
-        """The kinds that are served now; read it once and use that snapshot."""
+        """The registry of the kinds that are served now.
+
+        It is replaced when a CRD changes, so read it once per request and keep that snapshot.
+        """
         return self.served.kinds
 
     @property
@@ -85,7 +91,7 @@ class Server:
         return self.api_services.discovered(self.kinds)
 
     def storage_kind(self, kind: Kind) -> Kind:
-        """Return the kind at the version at which objects of ``kind`` are stored."""
+        """Return the ``Kind`` that describes the storage version of ``kind``."""
         return self.kinds.storage(kind)
 
     def conversion(self, kind: Kind, warnings: list[str] | None = None) -> Conversion:

@@ -29,7 +29,10 @@ class SimulatedAddresses:
         self._prefixes: set[tuple[int, int]] = set()
 
     def owner(self, address: str) -> str | None:
-        """Describe the object with this simulated ``address`` (in canonical form), or None."""
+        """Describe the simulated pod, node or Service that has this IP, or return None.
+
+        The address must be in canonical form.
+        """
         self._index_nodes()
         if address in self._node_at:
             return f"simulated node {self._node_at[address]}"

@@ -55,7 +55,10 @@ class Stored:
 
 
 class KindChanged(Exception):
-    """A CRD changed during a request, at or before ``revision``; the request must restart."""
+    """Raised if a custom resource's CRD changed during a request, which must then restart.
+
+    The change happened at or before ``revision``.
+    """
 
     def __init__(self, revision: int) -> None:
         super().__init__(f"the definition changed by revision {revision}")
@@ -138,11 +141,11 @@ def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
 
 
 async def transact(server: Server, txn: Txn) -> TxnDone:
-    """Run a flat transaction with any number of operations.
+    """Run a store transaction, even one with more operations than etcd's limit allows.
 
-    The store limits the length of each operation list (etcd's ``--max-txn-ops``), not their total.
-    A transaction rejected for that is resent as nested ones, and still commits as one atomic
-    revision.
+    It must not contain nested transactions. The store limits the length of each operation list
+    (etcd's ``--max-txn-ops``), not their total. A transaction rejected for that is resent as nested
+    ones, and still commits as one atomic revision.
     """
     try:
         return await server.store.txn(txn)

@@ -49,10 +49,11 @@ class WorkerThread:
         self._loop_thread = threading.get_ident()
 
     async def run(self, work: Callable[[], T]) -> T:
-        """Run ``work`` in the thread; raises its exceptions, or MemoryError if memory is short.
+        """Call the function ``work`` in the worker thread, and return its result.
 
-        ``work`` must not touch state that the event loop changes, except through ``ask``. A
-        cancelled caller waits for it to finish.
+        Its exceptions propagate, and MemoryError is raised if memory is short. ``work`` must not
+        touch state that the event loop changes, except through ``ask``. A cancelled caller waits
+        for it to finish.
         """
         if self._limiter is None:
             self._limiter = anyio.CapacityLimiter(1)

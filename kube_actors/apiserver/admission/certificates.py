@@ -23,9 +23,10 @@ _SIGNED = ("certificate", "conditions")
 
 
 def admit(user: User, kind: Kind, obj: Object) -> None:
-    """Overwrite the requester fields of the CSR ``obj`` with the authenticated user.
+    """Record the authenticated user as the requester in a CertificateSigningRequest's spec.
 
-    Raises ``StatusError`` 403 for a client certificate in the group ``system:masters``.
+    Whatever the client put into those fields is overwritten. Raises ``StatusError`` 403 for a
+    client certificate in the group ``system:masters``.
     """
     spec = obj.get("spec")
     if not isinstance(spec, dict):

@@ -190,12 +190,15 @@ def changeable(obj: Object) -> Object:
 
 
 def admit_create(admission: Admission, obj: Object) -> None:
-    """Run the plugins on a new ``obj``, mutating it; raises ``StatusError`` 403 or 404."""
+    """Run the built-in admission plugins on a new object, which they modify in place.
+
+    Raises ``StatusError`` 403 or 404 if a plugin rejects it.
+    """
     for admit in _asked(admission.kind.group_resource):
         admit(admission, obj)
 
 
 def admit_update(admission: Admission, obj: Object) -> None:
-    """Run the plugins on an updated ``obj``, mutating it."""
+    """Run the built-in admission plugins on an updated object, which they modify in place."""
     for admit in _asked(admission.kind.group_resource, admission.subresource):
         admit(admission, obj)

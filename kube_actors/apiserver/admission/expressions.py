@@ -73,7 +73,7 @@ def _resource(kind: Kind) -> Object:
 
 
 def failed(expression: str, error: CelError) -> str:
-    """Return the message for an expression that failed at run time."""
+    """Return kube-apiserver's message for a CEL expression that failed at run time."""
     return f"expression '{expression}' resulted in error: {error}"
 
 
@@ -95,7 +95,10 @@ class Conditions:
         environment: Environment,
         failure_policy: str,
     ) -> "Conditions":
-        """Compile the conditions. As upstream, a compilation error surfaces on evaluation."""
+        """Compile the CEL expressions of a webhook's or policy's ``matchConditions``.
+
+        As in Kubernetes, a compilation error is reported only when the condition is evaluated.
+        """
         return cls(
             tuple(
                 Expression.of(each["expression"], environment, (BOOL,)) for each in conditions or ()

@@ -11,9 +11,10 @@ from kube_actors.apiserver.cache import Entry
 
 @attrs.define(eq=False)
 class KeyedLockEntry:
-    """The lock of one key, with the objects that its holders pass on to the next (``known``).
+    """The lock for one key of a ``KeyedLock``, and the objects that its holders have written.
 
-    Those objects may be newer than what the watch cache has.
+    Each holder leaves the latest objects in ``known`` for the next one. Those objects may be newer
+    than what the watch cache has.
     """
 
     known: dict[str, Entry] = attrs.field(factory=dict)
@@ -21,7 +22,10 @@ class KeyedLockEntry:
 
 
 class KeyedLock:
-    """One FIFO lock per name in use. It only saves retries; correctness does not depend on it."""
+    """A set of FIFO locks by name, which lets writers of the same object take turns.
+
+    It only avoids conflicts and retries; correctness does not depend on it.
+    """
 
     def __init__(self) -> None:
         self._turns: dict[str, KeyedLockEntry] = {}

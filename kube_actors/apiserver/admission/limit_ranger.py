@@ -23,7 +23,10 @@ def _ranges(cache: WatchCache, namespace: str) -> Iterator[list[dict[str, Any]]]
 
 
 def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
-    """Add missing default requests and limits to each container; list them in an annotation."""
+    """Give a pod's containers the default requests and limits of the namespace's LimitRanges.
+
+    Only missing values are set, and they are listed in an annotation on the pod.
+    """
     for limits in _ranges(cache, namespace):
         defaults: dict[str, dict[str, str]] = {"requests": {}, "limits": {}}
         for limit in limits:
@@ -67,7 +70,7 @@ def judge(
     obj: Object,
     old: Object | None = None,
 ) -> None:
-    """Raise ``StatusError`` 403 for a pod or a claim that is out of bounds.
+    """Raise ``StatusError`` 403 if a pod or PersistentVolumeClaim violates a LimitRange.
 
     ``old`` is None for a new object.
     """

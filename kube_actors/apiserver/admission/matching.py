@@ -27,10 +27,10 @@ _ANY = "*"
 class AdmissionRequest:
     """The attributes of a request under admission (``admission.k8s.io/v1`` ``AdmissionRequest``).
 
-    ``kind`` is the resource in the path, ``name`` is "" until it is generated, and ``namespace`` is
-    a Namespace's own name. ``obj`` is None for a deletion, ``old`` for a creation; both are at the
-    version of ``kind``, or of the subresource's kind, and must not be changed. ``options`` are the
-    operation's options, with apiVersion and kind.
+    ``kind`` is the resource in the path, and ``name`` is "" until it is generated. For a Namespace
+    object, ``namespace`` is its own name. ``obj`` is None for a deletion, and ``old`` is None for a
+    creation. Both are at the version of ``kind``, or of the subresource's kind, and must not be
+    changed. ``options`` are the operation's options, with apiVersion and kind.
     """
 
     operation: str
@@ -46,9 +46,9 @@ class AdmissionRequest:
 
     @property
     def is_exempt(self) -> bool:
-        """True if the request skips webhooks and policies because it is for their configuration.
+        """True if the request is for a webhook or policy configuration, and so skips both.
 
-        Those objects must always stay removable.
+        Otherwise a broken webhook or policy could prevent its own removal.
         """
         return self.kind.group == _GROUP
 
@@ -86,7 +86,10 @@ class ResourceRule:
         )
 
     def matches(self, request: AdmissionRequest, kind: Kind) -> bool:
-        """Check whether the rule matches ``request``, taken as a request for ``kind``."""
+        """Check whether this rule matches a request if its resource is taken to be ``kind``.
+
+        Passing another version of the resource implements ``matchPolicy: Equivalent``.
+        """
         return (
             _has(self.operations, request.operation)
             and _has(self.groups, kind.group)
@@ -111,7 +114,10 @@ def _has(names: frozenset[str], name: str) -> bool:
 
 @frozen
 class MatchCriteria:
-    """The rules and selectors that a request must match; ``rules`` None matches every resource."""
+    """The resource rules and label selectors that decide which requests a webhook or policy sees.
+
+    If ``rules`` is None, every resource matches.
+    """
 
     rules: tuple[ResourceRule, ...] | None
     excluded: tuple[ResourceRule, ...]
@@ -133,7 +139,7 @@ class MatchCriteria:
         return cls(_rules(webhook.get("rules")), (), *_others(webhook))
 
     def match(self, request: AdmissionRequest, kinds: Kinds, cache: WatchCache) -> Kind | None:
-        """Return the kind and version as which ``request`` matches, or None.
+        """Match a request; return the ``Kind`` (API version) under which it matches, or None.
 
         Raises ``StatusError`` 404 if the selector needs the labels of a missing namespace.
         """

@@ -19,9 +19,10 @@ class BackendUnreachable(Exception):
 
 
 class Response:
-    """A backend's response: ``status``, ``headers`` (lower-case names) and the body's ``pieces``.
+    """The HTTP response of a server to which a request was proxied.
 
-    ``fields`` are the raw headers, including repeated ones.
+    ``headers`` maps each lower-case header name to its first value, while ``fields`` lists all
+    headers, including repeated ones. ``pieces`` streams the body.
     """
 
     def __init__(self, connection: HttpConnection) -> None:
@@ -69,7 +70,7 @@ def is_websocket(request: Request) -> bool:
 
 
 def framing(request: Request) -> bytes:
-    """Return the Connection header, with Upgrade or Content-Length, for the forwarded request."""
+    """Return the Connection header and the Upgrade or Content-Length of a proxied request."""
     if is_websocket(request):
         return b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
     return b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)

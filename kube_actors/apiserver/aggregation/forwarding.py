@@ -46,7 +46,10 @@ _WRITTEN_HERE = (b"accept", b"accept-encoding", b"content-type", b"user-agent", 
 
 
 class Forwarder:
-    """The aggregation proxy. ``authenticate`` loads its client certificate into a TLS context."""
+    """Forwards requests to extension API servers, like kube-aggregator's proxy.
+
+    The function ``authenticate`` loads the front-proxy client certificate into a TLS context.
+    """
 
     def __init__(
         self, cache: WatchCache, random: Random, authenticate: Callable[[ssl.SSLContext], None]
@@ -68,7 +71,11 @@ class Forwarder:
     async def forward(
         self, remote: Remote, request: Request, target: Target, user: User
     ) -> ApiServerResponse | StreamResponse | ProxyResponse:
-        """Return the backend's response; raises ``StatusError`` 503 if it is unreachable."""
+        """Forward a request to an extension API server as ``user``, and return its response.
+
+        Watches and other long-running responses are streamed. Raises ``StatusError`` 503 if the
+        server is unreachable.
+        """
         if is_websocket(request) or (target.is_long_running and target.verb != "watch"):
             return ProxyResponse(self._relayed(remote, request, user))
         if target.verb == "watch":
@@ -76,7 +83,10 @@ class Forwarder:
         return await self.fetch(remote, request, user)
 
     async def fetch(self, remote: Remote, request: Request, user: User) -> ApiServerResponse:
-        """Fetch the backend's complete response; raises ``StatusError`` 503 or 504."""
+        """Forward a request to an extension API server, and read its whole response.
+
+        Raises ``StatusError`` 503 if the server is unreachable, or 504 if it responds too late.
+        """
         with anyio.move_on_after(ANSWER_S):
             async with self._asked(remote, request, user) as response:
                 return await _whole(response)

@@ -58,7 +58,7 @@ class Remote:
 
 @attrs.define
 class OpenApiCache:
-    """Cached OpenAPI v2 parts of extension API servers, with fetch time and a fetch lock."""
+    """The cached OpenAPI v2 fragments of the extension API servers, and when they were fetched."""
 
     parts: tuple[bytes, ...] = attrs.field(default=(), repr=False)
     at_s: float = -math.inf
@@ -88,12 +88,12 @@ class ApiServices:
 
     @property
     def registered(self) -> tuple[Remote, ...]:
-        """Every group version behind a Service."""
+        """The API group versions whose APIService names a Service, including simulated ones."""
         return tuple(self._remotes.values())
 
     @property
     def away(self) -> frozenset[tuple[str, str]]:
-        """The group versions that are unavailable."""
+        """The (group, version) pairs whose extension API server is not available."""
         return frozenset((each.group, each.version) for each in self.remotes if not each.available)
 
     def find(self, path: str) -> Remote | None:
@@ -134,7 +134,7 @@ class ApiServices:
         self._known, self.openapi_v2 = None, OpenApiCache()
 
     def learn(self, remote: Remote, resources: list[dict[str, Any]]) -> None:
-        """Record the resources that a backend lists, for discovery."""
+        """Record the resources that an extension API server serves, to list them in discovery."""
         self._listed = {each: kinds for each, kinds in self._listed.items() if each in self.remotes}
         self._listed[remote] = tuple(_kinds(remote, resources))
         self._known = None

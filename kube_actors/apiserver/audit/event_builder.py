@@ -17,10 +17,10 @@ _UNTOLD = ("message", "details")
 
 
 class AuditEventBuilder:
-    """The audit event of one request.
+    """Builds the audit Event of one request, and serializes it for each stage.
 
-    With ``secretive``, the message and details of a response's Status are not logged: they may
-    quote a Secret's contents.
+    If ``secretive`` is true, the message and details of a response's Status are left out, because
+    they may quote a Secret's contents.
     """
 
     def __init__(self, decision: Decision, event: Mapping[str, Any], *, secretive: bool) -> None:

@@ -49,11 +49,11 @@ class LogFile:
         self._lock = threading.Lock()
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
-        """Write whole lines in a worker thread; raises OSError."""
+        """Append audit log lines to the file, in a worker thread; raises OSError."""
         await run_aside(partial(self.write_now, lines, now_s))
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
-        """Write whole lines; raises OSError."""
+        """Append audit log lines in this thread, rotating the file if full; raises OSError."""
         with self._lock:
             if self._descriptor is None:
                 self._open()

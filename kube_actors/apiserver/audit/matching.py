@@ -53,7 +53,10 @@ def holds_secrets(group: str, resource: str, subresource: str = "") -> bool:
 
 
 def decide(policy: Policy, asked: AuditAttributes) -> Decision:
-    """Return the decision of the first matching rule, capped at ``Metadata`` for secrets."""
+    """Return a request's audit level and omitted stages, from the first policy rule it matches.
+
+    The level is at most ``Metadata`` if the request's bodies may contain secrets.
+    """
     for rule in policy.rules:
         if _fits(rule, asked):
             return _decision(policy, rule, asked)

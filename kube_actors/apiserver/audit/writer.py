@@ -34,7 +34,7 @@ class Sink(Protocol):
     """A destination for audit lines. Several apiservers of one process may share it."""
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
-        """Write whole lines off the loop; raises OSError."""
+        """Write audit log lines without blocking the event loop; raises OSError."""
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
         """Write whole lines on the event loop, during shutdown; raises OSError."""
@@ -63,7 +63,11 @@ class MemoryLog:
 
 @attrs.frozen(kw_only=True, eq=False)
 class AuditConfig:
-    """The audit policy, the sink, and whether a full queue (``queue_max``) blocks or drops."""
+    """The settings of audit logging: the policy, and the destination of the log (``sink``).
+
+    If ``blocking`` is true, a request waits until its line is written. Otherwise lines are queued,
+    and dropped beyond ``queue_max``.
+    """
 
     policy: Policy
     sink: Sink

@@ -30,7 +30,7 @@ def audiences(config: ApiServerConfig) -> tuple[str, ...]:
 
 @attrs.frozen
 class Verified:
-    """A verified token's user, and the requested audiences that it is valid for."""
+    """The result of verifying a bearer token: its user, and the requested audiences it is for."""
 
     user: User
     audiences: tuple[str, ...]

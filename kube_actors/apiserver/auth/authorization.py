@@ -45,7 +45,7 @@ class Attributes:
 
 @attrs.frozen
 class Rule:
-    """One RBAC PolicyRule; ``namespace`` is "" if it applies cluster-wide."""
+    """One RBAC PolicyRule that is bound to a user; ``namespace`` is "" if it is cluster-wide."""
 
     namespace: str
     verbs: frozenset[str]
@@ -76,7 +76,11 @@ class Rule:
 
 @attrs.frozen
 class _Bound:
-    """A user's rules, a reason for each, and missing roles as (namespace, message) pairs."""
+    """The RBAC rules that are bound to one user.
+
+    ``reasons`` names the binding behind each rule. ``absent`` holds (namespace, message) for each
+    bound role that does not exist.
+    """
 
     rules: tuple[Rule, ...]
     reasons: tuple[str, ...]

@@ -33,7 +33,7 @@ _COLLECTORS = frozenset(
 
 @attrs.frozen
 class Grant:
-    """A role or binding that is about to be written.
+    """A role or binding that is about to be written, as input to the privilege escalation check.
 
     ``name`` comes from the URL and is "" for a create; ``old`` is the stored object, if any.
     """

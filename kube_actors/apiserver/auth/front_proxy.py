@@ -31,7 +31,10 @@ def front_proxy_authority(config: ApiServerConfig) -> KeyPair | None:
 
 
 def front_proxy_client(config: ApiServerConfig, now_s: float) -> KeyPair | None:
-    """Return the client certificate and key presented to extension API servers."""
+    """Issue the client certificate with which the apiserver proxies to extension API servers.
+
+    Returns it with its key, or None if the cluster has no front-proxy CA.
+    """
     authority = front_proxy_authority(config)
     if authority is None:
         return None

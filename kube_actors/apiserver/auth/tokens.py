@@ -31,7 +31,10 @@ SECRET_CLAIM = "kubernetes.io/serviceaccount/"
 
 
 class InvalidToken(Exception):
-    """The token is not ours, is not yet or no longer valid, or is for another audience."""
+    """A service account token was rejected.
+
+    It was not signed by this cluster, is expired or not valid yet, or is for another audience.
+    """
 
 
 class _Repeatable(ECAlgorithm):

@@ -40,10 +40,10 @@ _log = logging.getLogger(__name__)
 
 
 async def run_bootstrap(server: Server) -> None:
-    """Create missing default objects and wait until they are cached; retries without quorum.
+    """Create the cluster's missing default objects, and wait until they are in the watch cache.
 
-    Existing default roles and bindings are reconciled unless their ``autoupdate`` annotation is
-    "false".
+    This retries while the store has no quorum. Existing default roles and bindings are reconciled
+    unless their ``autoupdate`` annotation is "false".
     """
     while True:
         try:
@@ -64,7 +64,7 @@ async def run_bootstrap_after_relists(server: Server) -> None:
 
 
 def is_bootstrapped(server: Server) -> bool:
-    """Check whether an earlier run created the namespaces, so that startup need not wait."""
+    """Check whether the default namespaces already exist, so that startup need not wait."""
     return server.cache.resource("", "namespaces").get("", NAMESPACES[0]) is not None
 
 

@@ -17,9 +17,9 @@ class ChangeNotifier:
             cache.follow(self)
 
     def changed(self, change: Change) -> None:
-        """Signal a change."""
+        """Wake the reconciler because a watched object has changed."""
         self.event.set()
 
     def reset(self) -> None:
-        """Signal a relist."""
+        """Wake the reconciler because the watch cache was relisted."""
         self.event.set()

@@ -47,7 +47,7 @@ class Move:
         return any(ip_network(ip)[0] in ip_network(each) for each in (own, *added))
 
     def is_stale(self, address: str) -> bool:
-        """Check whether a kubelet of the former cluster assigned this address or CIDR."""
+        """Check whether an address or CIDR was assigned by the store's previous cluster."""
         if (found := _ipv4(address)) is None:
             return False
         if _block(address) is None:
@@ -55,7 +55,10 @@ class Move:
         return _block(address) != _block(self.ranges[0]) or not self.range_of(ip_family(address))
 
     def translated(self, address: str) -> str:
-        """Translate a user-written address from the former cluster's /16 to this cluster's."""
+        """Map an address in the former cluster's /16 block to the same one in this cluster's.
+
+        This is for addresses that a user wrote. Any other address is returned unchanged.
+        """
         former, own, found = _block(self.former), _block(self.ranges[0]), _ipv4(address)
         if former is None or own is None or found is None or found not in former:
             return address
@@ -139,7 +142,10 @@ def _any_stale(move: Move, entries: Iterable[Any] | None, key: str) -> bool:
 
 
 def cleared_node(node: Object, move: Move) -> Object | None:
-    """Replace a Node's pod CIDRs and clear its addresses and readiness for the kubelet to set."""
+    """Return a Node from the former cluster with new pod CIDRs, or None if nothing changes.
+
+    Its addresses and Ready condition are removed, so that its kubelet reports them again.
+    """
     spec, status = node.get("spec") or {}, node.get("status") or {}
     own = move.pod_cidrs.get(node["metadata"]["name"])
     old, new = spec.get("podCIDRs") or [], list(stacked(own, len(move.ranges) > 1)) if own else []

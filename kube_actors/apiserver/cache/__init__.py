@@ -1,8 +1,9 @@
-"""Watch cache: an in-memory view of the store that serves lists and watches.
+"""The watch cache: an in-memory copy of the store's objects that serves lists and watches.
 
-One store watch feeds every resource, and values are shared with the store by reference. A reader
-that waited for the read index sees every write acknowledged before. The cache never changes an
-object, and decodes one only when a selector needs it.
+A single watch on the store updates all resources, and the stored bytes are shared with the store
+rather than copied. For a consistent read, a request first waits for the store's current revision
+(``ReadIndex``), and then sees every write acknowledged earlier. The cache never changes an object,
+and decodes one only when a selector needs it.
 """
 
 from kube_actors.apiserver.cache.change import SERVED, STORED, Bookmark, Change, Form

@@ -65,7 +65,7 @@ class Change:
 
     @property
     def kind(self) -> str:
-        """The event type for a watcher without selectors."""
+        """The watch event type of this change, ignoring selectors: ADDED, MODIFIED or DELETED."""
         return DELETED if self.after is None else ADDED if self.before is None else MODIFIED
 
     def shown(self, kind: str) -> Entry:
@@ -75,7 +75,10 @@ class Change:
         return entry
 
     def event(self, kind: str, form: Form) -> WatchEvent:
-        """Return the encoded event; DELETED has the last state with the deletion's revision."""
+        """Encode this change as a watch event of type ``kind``, in the output format ``form``.
+
+        A DELETED event has the object's last state with the revision of the deletion.
+        """
         for name, event in self._memo:
             if name == form.name and event.type == kind:
                 return event

@@ -17,10 +17,10 @@ SHARED_BYTES_MAX = 8192
 
 
 class Entry:
-    """One cached object, logically immutable; ``labels`` and ``fields`` are decoded on first use.
+    """One object in the watch cache: its key, stored bytes and revision, which never change.
 
-    A superseded entry stays in the change history, and keeps only its labels, node and phase
-    decoded.
+    ``labels`` and ``fields`` are decoded on first use. After a newer entry replaces it, it stays in
+    the change history, and keeps only its labels, node and phase decoded.
     """
 
     __slots__ = (
@@ -87,7 +87,10 @@ class Entry:
         return self._phase
 
     def superseded_by(self, newer: "Entry") -> None:
-        """Share the key with ``newer`` and drop the decoded fields, to save memory."""
+        """Save memory once the entry ``newer`` replaces this one in the cache.
+
+        The two then share one key object, and this entry's decoded fields are dropped.
+        """
         newer.key = self.key
         self._fields = None
 
@@ -96,7 +99,10 @@ class Entry:
         return splice(self.value, self.revision)
 
     def decode(self) -> dict[str, Any]:
-        """Decode a new copy, without resourceVersion and with ``managedFields`` still packed."""
+        """Decode the stored bytes into a new dictionary.
+
+        It has no resourceVersion, and its ``managedFields`` are still compressed.
+        """
         obj: dict[str, Any] = orjson.loads(self.value)
         return obj
 

@@ -6,9 +6,10 @@ from kube_actors.apiserver.cache.resource import ResourceCache
 
 
 def revision_before(cache: ResourceCache, changes: int, oldest: int = 0) -> int | None:
-    """Return the revision just before the last ``changes`` changes of a resource (0: all).
+    """Return the revision that a resource had ``changes`` changes ago, for a stale read.
 
-    It is never before ``oldest`` or the retained history. None if nothing has changed since then.
+    If ``changes`` is 0, it goes back as far as possible. The result is never before ``oldest`` or
+    the start of the cached history, and is None if nothing has changed since then.
     """
     oldest = max(oldest, cache.ring_start)
     known = cache.since(oldest)
@@ -20,7 +21,10 @@ def revision_before(cache: ResourceCache, changes: int, oldest: int = 0) -> int 
 
 
 def as_of(cache: ResourceCache, revision: int) -> ResourceCache:
-    """Return the resource as of ``revision``; raises ``StatusError`` 410 if it is too old."""
+    """Rebuild a resource's cache as it was at ``revision``, by undoing the later changes.
+
+    Raises ``StatusError`` 410 if the history does not reach back that far.
+    """
     entries = SortedDict({entry.key: entry for entry in cache.entries()})
     for change in reversed(cache.since(revision)):
         if change.before is None:

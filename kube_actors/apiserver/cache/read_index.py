@@ -10,7 +10,10 @@ from kube_actors.apiserver.cache.watch_cache import WatchCache
 
 
 class _Round:
-    """The readers waiting for one ReadIndex; ``stale`` holds the error if it failed."""
+    """A batch of consistent reads that wait for the same request for the store's revision.
+
+    ``stale`` holds the error if that request failed.
+    """
 
     def __init__(self) -> None:
         self.done = anyio.Event()
@@ -19,9 +22,10 @@ class _Round:
 
 
 class ReadIndex:
-    """Consistent-read barrier: ``wait`` returns once the cache has all earlier writes.
+    """Makes reads from the watch cache consistent, by waiting for the store's current revision.
 
-    If the store has no quorum, it returns the error instead, and the cache may be stale.
+    ``wait`` returns once the cache has all earlier writes. If the store has no quorum, it returns
+    the error instead, and the cache may be stale.
     """
 
     def __init__(
@@ -39,7 +43,10 @@ class ReadIndex:
         self._wanted = 0, 0.0
 
     async def wait(self) -> ActorError | None:
-        """Wait until the cache reaches a new read index; return the error if it could not."""
+        """Wait until the watch cache has every write that was committed before this call.
+
+        Returns None on success, or the error if that could not be confirmed.
+        """
         joined = self._next
         if not joined.wanted:
             joined.wanted = True

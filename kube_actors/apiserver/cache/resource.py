@@ -37,10 +37,11 @@ class CacheEventHandler(Protocol):
 
 
 class ResourceCache:
-    """The watch cache of one resource. ``version`` counts changes, to invalidate derived state.
+    """The watch cache of one resource: its objects, its recent changes and its watchers.
 
-    The history keeps at most ``ring_max`` changes, and a watcher may lag by ``buffer_max``. Each
-    holds at most ``bytes_max`` bytes, apart from the last change.
+    ``version`` grows with each change, so that callers can tell when to recompute derived state.
+    The history keeps at most ``ring_max`` changes, and a watcher may lag by ``buffer_max`` changes.
+    Each holds at most ``bytes_max`` bytes, apart from the last change.
     """
 
     def __init__(
@@ -149,7 +150,10 @@ class ResourceCache:
         self._followers.append(follower)
 
     def put(self, entry: Entry, woken: dict[Listener, None]) -> None:
-        """Apply a write and offer it to watchers; those with new events are added to ``woken``."""
+        """Store a created or updated object in the cache, and queue its event for the watchers.
+
+        The watchers that got an event are added to ``woken``, for the caller to wake.
+        """
         before = self._entries.get(entry.key)
         self._entries[entry.key] = entry
         self._record(Change(entry.revision, before, entry), woken)
@@ -254,7 +258,7 @@ class ResourceCache:
         return watcher
 
     def bookmark(self, bookmark: Bookmark) -> None:
-        """Offer a bookmark to every watcher that asked for them, and wake it."""
+        """Send a BOOKMARK event to every watcher that set ``allowWatchBookmarks``."""
         woken: dict[Listener, None] = {}
         for audience in self._everybody():
             audience.offer_bookmark(bookmark, woken)

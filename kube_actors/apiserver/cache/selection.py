@@ -69,7 +69,7 @@ class Selection:
         return ("namespace", namespace, "") if namespace else EVERY
 
     def covers(self, entry: Entry) -> bool:
-        """Check an object's namespace and name, ignoring the selectors."""
+        """Check whether an object has the selected namespace and name, ignoring the selectors."""
         if self.namespace and entry.namespace != self.namespace:
             return False
         return not self.name or entry.name == self.name

@@ -23,7 +23,7 @@ class WakeQueue:
         self._woken: set[WaitQueue] = set()
 
     async def sleep(self, sleeper: WaitQueue) -> None:
-        """Wait until ``wake`` is called and this watcher reaches the head of the queue."""
+        """Suspend a watcher until ``wake`` is called for it and its turn in the queue has come."""
         self._asleep.add(sleeper)
         try:
             await sleeper.wait()

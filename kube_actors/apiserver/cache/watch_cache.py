@@ -21,7 +21,10 @@ KindOf = Callable[[str, str], errors.Named]
 
 
 class WatchCache:
-    """The caches of all resources, complete up to ``revision`` (0 before the first list)."""
+    """The apiserver's watch cache, which holds one ``ResourceCache`` for each resource.
+
+    All of them reflect the store up to ``revision``, which is 0 before the first list.
+    """
 
     def __init__(
         self,
@@ -113,7 +116,10 @@ class WatchCache:
             watcher.wake()
 
     def revision_ago(self, age_s: float) -> int:
-        """Return the revision of ``age_s`` seconds ago; at least the last minute is retained."""
+        """Return the revision that the cache had ``age_s`` seconds ago.
+
+        The record of past revisions covers at least the last minute.
+        """
         then_s = self._now() - age_s
         return next((before for at_s, before in self._moments if at_s > then_s), self.revision)
 

@@ -55,10 +55,10 @@ class Watcher:
         audience.join(self)
 
     def begin(self, present: list[Entry], initial: Sequence[News]) -> None:
-        """Set the initial events, which precede any later change.
+        """Set what the watch sends before any change: the objects ``present``, then ``initial``.
 
-        ``present`` are candidate objects. They are filtered and encoded as they are read, so a slow
-        reader holds only one encoded batch.
+        The objects are filtered and encoded only as they are read, so a slow reader holds just one
+        encoded batch.
         """
         self._present = present[::-1]
         self._own = initial
@@ -73,7 +73,7 @@ class Watcher:
             wake()
 
     async def next_batch(self) -> list[WatchEvent]:
-        """Return the next events in order, [] when there are none now."""
+        """Return the watch's next events in order, or an empty list if none are pending."""
         while True:
             if self._present:
                 # Sending to a fast reader never blocks, so yield to other tasks.
@@ -135,7 +135,7 @@ class ErrorWatcher:
         self._events = [_error(error)]
 
     async def next_batch(self) -> list[WatchEvent]:
-        """Return the error, then []."""
+        """Return the ERROR event on the first call, and an empty list afterwards."""
         events, self._events = self._events, []
         return events
 

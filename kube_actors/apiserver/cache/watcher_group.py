@@ -25,10 +25,10 @@ class Listener(Protocol):
     """The interface that a ``WatcherGroup`` needs from a watcher."""
 
     def wake(self) -> None:
-        """Called when new events arrive after the watcher had read all earlier ones."""
+        """Notify the watcher that new events have arrived after it had read all earlier ones."""
 
     def end(self) -> None:
-        """Called when the watcher is too far behind; it must ``leave``."""
+        """Close a watcher that has fallen too far behind; it must then leave its group."""
 
 
 class WatcherGroup:
@@ -85,12 +85,18 @@ class WatcherGroup:
             listener.end()
 
     def offer(self, change: Change, woken: dict[Listener, None]) -> None:
-        """Buffer a change if it matches the selection, and add idle watchers to ``woken``."""
+        """Buffer a change for the group's watchers if it matches their selectors.
+
+        The watchers that were idle are added to ``woken``, for the caller to wake.
+        """
         if (kind := self.selection.kind_of(change)) is not None:
             self._keep((kind, change), woken)
 
     def offer_bookmark(self, bookmark: Bookmark, woken: dict[Listener, None]) -> None:
-        """Buffer a bookmark if the watchers asked for bookmarks, and add idle ones to ``woken``."""
+        """Buffer a BOOKMARK event if the group's watchers asked for bookmarks.
+
+        The watchers that were idle are added to ``woken``, for the caller to wake.
+        """
         if self.bookmarks:
             self._keep((BOOKMARK, bookmark), woken)
 
@@ -106,7 +112,10 @@ class WatcherGroup:
         return taken
 
     def encode(self, news: Sequence[News], form: Form) -> list[WatchEvent]:
-        """Encode events. Do not modify the result: consecutive watchers often share it."""
+        """Encode buffered changes and bookmarks as watch events in the output format ``form``.
+
+        Do not modify the result, because several watchers often share it.
+        """
         if self._encoded is not None and self._encoded[:2] == (news, form.name):
             return self._encoded[2]
         events = [item.event(kind, form) for kind, item in news]

@@ -51,7 +51,10 @@ class Conversion:
         return bool(self.kind.custom and self.kind.custom.conversion)
 
     def fits(self, value: bytes, revision: int) -> bool:
-        """Check whether stored bytes already have the requested version and schema."""
+        """Check whether a stored custom resource can be served as it is, without conversion.
+
+        That is so if it has the requested version and was written under the current schema.
+        """
         return (not revision or revision > self.since) and value.startswith(_head(self.kind))
 
     def tree(self, value: bytes, revision: int) -> Object:
@@ -93,7 +96,10 @@ class Conversion:
             self._converted.update(zip(batch, map(orjson.dumps, made), strict=True))
 
     async def to_stored(self, obj: Object) -> bytes:
-        """Return the bytes to store for an object of ``kind``; raises ``StatusError`` 500."""
+        """Convert a custom resource from the requested to the storage version, and encode it.
+
+        Raises ``StatusError`` 500 if the conversion webhook fails.
+        """
         if self.kind.api_version == self.storage.api_version:
             return encode_value(obj)
         if not self.waits:

@@ -45,7 +45,10 @@ class ServedKinds:
         return self._registry
 
     def clean_since(self, kind: Kind) -> int:
-        """Return a revision after which all writes of a custom kind used its current schema."""
+        """Return the revision at which a custom kind's CRD last changed its schemas.
+
+        Objects written after it already conform to the current schema.
+        """
         made = self._made.get(kind.custom.name) if kind.custom else None
         return made.since if made is not None else 0
 

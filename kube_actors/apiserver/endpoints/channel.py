@@ -82,7 +82,7 @@ class ChannelServer:
         actor.spawn(self._watches.run, name="watches")
 
     def dispatch(self, delivery: Delivery) -> None:
-        """Serve ``delivery`` in a task of the actor, or reject it at once if overloaded."""
+        """Start serving an actor's API request in a new task, or reply 429 if overloaded."""
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
             if isinstance(delivery.message, SessionInput | SessionSize):
                 self._actor.spawn(self._talks.take, delivery)

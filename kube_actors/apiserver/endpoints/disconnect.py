@@ -19,9 +19,9 @@ def _at_once(receiving: Callable[[], None] | None) -> None:
 
 
 class DisconnectScope:
-    """An async context manager that returns a cancel scope and cancels it on disconnect.
+    """An async context manager that cancels its block when the HTTP client disconnects.
 
-    Exceptions propagate as from a task group.
+    Entering it returns the cancel scope. Exceptions propagate as from a task group.
     """
 
     __slots__ = ("_put_off", "_receive", "_tasks")

@@ -1,8 +1,8 @@
 """Fair sharing of a limited capacity among users, so that one cannot starve the others. Pure.
 
-A lone user may take three quarters. The more users are active, the less each may hold, and a new
-user always gets something while any is free (the dynamic thresholds of Choudhury and Hahne, 1998).
-Nothing waits: the excess is rejected at once.
+A single user may take up to three quarters of the capacity. The more users are active, the less
+each may hold, and a new user always gets a share while any capacity is free (the dynamic thresholds
+of Choudhury and Hahne, 1998). Nothing waits: the excess is rejected at once.
 """
 
 _TIMES_FREE = 3
@@ -34,7 +34,7 @@ class FairShareLimiter:
         return True
 
     def give_back(self, user: str, amount: int = 1) -> None:
-        """Release a reservation."""
+        """Release ``amount`` of the capacity that a user reserved with ``take``."""
         left = self._held.get(user, 0) - amount
         assert left >= 0, "more was given back than was taken"
         if left:

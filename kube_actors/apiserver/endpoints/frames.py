@@ -28,7 +28,10 @@ class WatchChunkCache:
         self._pieces: tuple[bytes, ...] = ()
 
     def of(self, events: Sequence[WatchEvent], media_type: str) -> Iterable[bytes]:
-        """Return the encoded chunks of ``events``; only small batches are cached."""
+        """Return watch events framed for the wire, reusing the last result for the same events.
+
+        Only small batches are cached.
+        """
         if (events, media_type) != self._asked:
             if sum([len(event.object) for event in events]) > PIECE_BYTES:
                 return watch_pieces(events, media_type)

@@ -26,7 +26,11 @@ _STALLED = "the server holds too many bytes of responses, please try again later
 
 
 class InFlightLimiter:
-    """The in-flight limiters shared by all requests of one listener."""
+    """The limits that all requests of one HTTP listener share.
+
+    They cover concurrency (API Priority and Fairness), the bytes of request and response bodies,
+    and the number of long-running requests.
+    """
 
     def __init__(self, server: Server) -> None:
         self.config = config = server.config
@@ -140,9 +144,10 @@ class InFlightRequest:
             self._body = 0
 
     def hold(self, size: int) -> None:
-        """Reserve a response's bytes until ``leave``; raises ``StatusError`` 429.
+        """Count a response of ``size`` bytes against the server's memory limit, until ``leave``.
 
-        The response to a write is never rejected, because the write has happened.
+        Raises ``StatusError`` 429 if the limit is reached. The response to a write is never
+        rejected, because the write has happened.
         """
         owed = self._method not in ("GET", "HEAD")
         if not self._traffic.answers.take(self.who, size, owed=owed):

@@ -1,8 +1,8 @@
 """Share the event loop fairly among the flows of API Priority and Fairness.
 
-The loop saturates long before the concurrency limits are reached. A request takes a dozen loop
-iterations, and each iteration runs all ready tasks. So a flow with a hundred requests in flight
-would get fifty times the share of one with two.
+The event loop's CPU is saturated long before the concurrency limits are reached. A request takes a
+dozen loop iterations, and each iteration runs all ready tasks. So a flow with a hundred requests in
+flight would get fifty times the share of one with two.
 
 A flow is therefore called "ahead" once it runs as many requests as some other flow has submitted.
 It then starts a further one only every ``TURNS`` iterations. Iterations serve as the clock: when
@@ -25,7 +25,10 @@ LATELY_S = 0.1
 
 
 class _Busy:
-    """One flow's requests: ``asked`` counts running and waiting ones, ``line`` has the waiting."""
+    """Counts the running and waiting requests of one API Priority and Fairness flow.
+
+    ``asked`` is their total, and ``line`` is the queue of the waiting ones.
+    """
 
     __slots__ = ("asked", "line")
 

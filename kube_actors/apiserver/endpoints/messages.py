@@ -39,7 +39,10 @@ def without_token(scope: dict[str, Any]) -> list[tuple[bytes, bytes]]:
 
 
 def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
-    """Wrap ``send`` to turn an HTTP response into WebSocket messages; errors stay HTTP."""
+    """Wrap ASGI's ``send`` so that a watch or log response goes out as WebSocket messages.
+
+    An error response is still sent as plain HTTP.
+    """
     if scope["type"] != "websocket" or not isinstance(answer, WatchResponse | StreamResponse):
         return send
     known = (each for each in scope.get("subprotocols", ()) if each.endswith("binary.k8s.io"))

@@ -42,7 +42,7 @@ class FlowController:
         server.metrics.before["seats"] = self._collect
 
     def flow(self, user: User, target: Target) -> Flow:
-        """Classify a request into its flow."""
+        """Classify a request by the FlowSchemas, and return its flow and priority level."""
         versions = (self._levels.version, self._schemas.version)
         if self._configured is None or versions != self._versions:
             self._configured, self._versions = self._configure(), versions
@@ -62,7 +62,11 @@ class FlowController:
         return found
 
     async def enter(self, flow: Flow, target: Target) -> QueueTicket:
-        """Wait for seats, which ``leave`` releases; raises ``StatusError`` 429."""
+        """Wait until the request's priority level has free seats for it, and take them.
+
+        Pass the returned ticket to ``leave``. Raises ``StatusError`` 429 if the queue is full or
+        the wait times out.
+        """
         turn = self._seats.enter(flow, self._width(target))
         if turn is None:
             raise self._refused(flow, "queue-full")
@@ -95,7 +99,7 @@ class FlowController:
             metrics.gauge("apiserver_flowcontrol_current_inqueue_requests", waiting, of_level)
 
     def leave(self, turn: QueueTicket) -> None:
-        """Release a request's seats."""
+        """Release the concurrency seats that a request took with ``enter``."""
         self._seats.leave(turn)
 
     def _width(self, target: Target) -> int:

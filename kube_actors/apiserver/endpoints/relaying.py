@@ -17,10 +17,10 @@ Send = Callable[[Message], Awaitable[None]]
 
 
 async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) -> None:
-    """Relay the response until either side ends it; raises ``StatusError`` before its first byte.
+    """Stream a proxied backend's response to the client, until either side ends it.
 
-    If the backend's response is truncated, the client's connection is aborted too. ``kind`` is the
-    ASGI scope type.
+    ``StatusError`` is raised only before the first byte is sent. If the backend's response is
+    truncated, the client's connection is aborted too. ``kind`` is the ASGI scope type.
     """
     whole = True
     try:

@@ -31,7 +31,11 @@ _GONE = (OSError, ProtocolError, anyio.BrokenResourceError, anyio.EndOfStream)
 
 
 async def tunnel(there: Relayed, receive: Receive, send: Send) -> None:
-    """Accept the client's WebSocket as the backend accepted ours, and relay until either ends."""
+    """Accept a client's WebSocket, and relay messages between it and a proxied backend.
+
+    ``there`` is the backend's handshake response, whose subprotocol and headers are passed on. The
+    tunnel ends when either side closes.
+    """
     assert there.pieces is not None
     assert there.say is not None
     protocol = dict(there.headers).get(b"sec-websocket-protocol", b"").decode("latin-1")

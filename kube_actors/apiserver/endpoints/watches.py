@@ -1,8 +1,8 @@
-"""Serve watches to other actors; a watch has a task only while events are being sent.
+"""Serves watches to actors, without keeping a task for each idle watch.
 
-Every node has a watch and nearly all are idle. Those with events join a queue that one task drains.
-Sending may block on the reader, so before each send that task starts another for the rest of the
-queue. No watch waits for another for more than one event loop iteration.
+Every node has a watch, and nearly all are idle. Watches that have events join a queue, which one
+task drains. Sending may block on a slow reader, so before each send that task starts another one
+for the rest of the queue. No watch waits for another for more than one event loop iteration.
 """
 
 from collections import deque
@@ -20,7 +20,7 @@ from kube_actors.client import ApiRefused, WatchBatch
 
 @define(eq=False)
 class _Watch:
-    """An open watch; ``asleep`` means that it is neither queued nor being sent to."""
+    """A watch that an actor has open; ``asleep`` is true while it has no events to send."""
 
     answer: WatchResponse
     delivery: Delivery
@@ -45,7 +45,7 @@ class ChannelWatches:
         self._called = False
 
     async def run(self) -> None:
-        """Run the watches' timeouts; end all watches when cancelled."""
+        """End each watch when its timeout expires; when cancelled, end all of them."""
         try:
             await self._timers.run()
         finally:

@@ -1,4 +1,4 @@
-"""Check which faults can apply to a request within Kubernetes' API guarantees. Pure."""
+"""Decides whether injecting a fault into a request stays within Kubernetes' API guarantees."""
 
 from kube_actors.apiserver.cache import revision_before
 from kube_actors.apiserver.request import Query
@@ -32,7 +32,11 @@ def _may_answer(code: int, verb: str, query: Query) -> bool:
 
 
 def stale_revision(rule: FaultRule, target: Target, query: Query, server: Server) -> int | None:
-    """Return the revision for a stale read; None if none is allowed or nothing has changed."""
+    """Choose the past revision from which to serve a request, for an injected stale read.
+
+    Returns None if Kubernetes would not allow a stale result for this request, or if nothing has
+    changed.
+    """
     version = query.get("resourceVersion")
     if target.kind is None or target.verb in WRITES or target.subresource or query.has("continue"):
         return None

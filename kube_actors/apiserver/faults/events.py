@@ -80,7 +80,10 @@ def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> li
 def trace_events(
     book: FaultRuleSet, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
 ) -> None:
-    """Report outgoing events to the trace listeners, marking those that are already stale."""
+    """Report the watch events being sent to the listeners that trace API traffic.
+
+    An event is marked if its object has already changed again.
+    """
     for event in events if book.listeners else ():
         subject, newest = _about(watch, event), 0
         if event.type in ("ADDED", "MODIFIED"):

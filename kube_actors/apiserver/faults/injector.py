@@ -56,7 +56,10 @@ class Injector:
         self._as_of = 0
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
-        """Read the body, then apply the rules; raises ``StatusError`` if a rule injects one."""
+        """Read a request's body, then inject the faults of the rules that match the request.
+
+        Raises ``StatusError`` if the injected fault is an error response.
+        """
         request = await self._bring(request, user, target)
         if not target.is_resource:
             self._asked = subject_of(request, user.name, target, name=target.path, labels=None)
@@ -186,7 +189,10 @@ async def _cut_head(send: Send, message: dict[str, Any]) -> None:
 
 
 async def cut_short(send: Send, message: dict[str, Any]) -> None:
-    """Send the headers and half of the first body chunk, then abort the connection."""
+    """An ASGI ``send`` that truncates a response, as an injected fault.
+
+    It sends the headers and half of the first body chunk, and then aborts the connection.
+    """
     body = message.get("body", b"")
     if message["type"] == "http.response.start":
         await send(message)

@@ -190,7 +190,7 @@ class FaultRuleSet:
     def striking(
         self, subject: Subject, possible: Possible, *, of_events: bool = False
     ) -> Iterator[ActiveRule]:
-        """Yield the rules that fire for ``subject``, in the order in which they were added.
+        """Yield the fault rules that trigger on a request or watch event, in the order added.
 
         Rules are evaluated lazily, so later ones never see a request that an earlier one ended.
         """
@@ -205,7 +205,10 @@ class FaultRuleSet:
                 yield each
 
     def trace(self, subject: Subject, **what: Any) -> None:
-        """Send a trace record to the listeners; ``what`` has further fields of ``Traced``."""
+        """Report a request or watch event to the listeners that trace API traffic.
+
+        The keywords in ``what`` set further fields of the ``Traced`` record.
+        """
         if self.listeners:
             line = Traced(at_s=round(self._now(), 3), **{**_who_and_what(subject), **what})
             for listener in tuple(self.listeners):

@@ -33,7 +33,10 @@ class FlowControlConfig:
         self._flows: dict[tuple[object, ...], Flow] = {}
 
     def flow(self, user: User, target: Target) -> Flow:
-        """Return the flow from the first matching FlowSchema, or from the last if none matches."""
+        """Classify a request into a flow by the first FlowSchema that matches it.
+
+        If none matches, the last FlowSchema is used.
+        """
         key = (
             user.name,
             user.groups,

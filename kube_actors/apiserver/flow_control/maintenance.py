@@ -13,7 +13,10 @@ DANGLING = "Dangling"
 
 
 def revised(existing: Object, wanted: Object) -> Object:
-    """Return the reconciled object, or ``existing`` itself if nothing changes."""
+    """Reconcile a stored FlowSchema or priority level with its default, ``wanted``.
+
+    Returns the object to store, or ``existing`` itself if nothing changes.
+    """
     metadata = existing["metadata"]
     annotations = metadata.get("annotations") or {}
     said = annotations.get(AUTO_UPDATE, "")

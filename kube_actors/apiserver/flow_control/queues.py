@@ -42,7 +42,10 @@ class _Queue:
 
 
 class QueueSet:
-    """The queue set of one level. Queues are created on demand: millions may be configured."""
+    """The request queues of one priority level in API Priority and Fairness.
+
+    Queues are created on demand, because a level may be configured with millions.
+    """
 
     def __init__(self) -> None:
         self._queues: dict[int, _Queue] = {}
@@ -111,7 +114,7 @@ class QueueSet:
         self._forget(queue)
 
     def give_up(self, turn: QueueTicket) -> None:
-        """Remove a request that is still waiting."""
+        """Remove a waiting request from its queue, because it timed out or was cancelled."""
         assert turn.queue is not None
         self._remove(turn, turn.queue)
         self._forget(turn.queue)

@@ -15,10 +15,12 @@ from kube_actors.apiserver.flow_control.schemas import Flow
 
 @attrs.frozen
 class Limits:
-    """One level's seat limits: ``nominal``, reserved (``least``) and with borrowing (``most``).
+    """The concurrency limits of one priority level, measured in seats.
 
-    One request takes at most ``widest`` seats. ``length`` is the limit of each queue, 0 for no
-    queuing. An exempt level has no limit; the seats that it holds are not lent.
+    ``nominal`` is its share of all seats, ``least`` the part that it never lends, and ``most`` its
+    limit including borrowed seats. One request takes at most ``widest`` seats. ``length`` is the
+    limit of each queue, 0 for no queuing. An exempt level has no limit; the seats that it holds are
+    not lent.
     """
 
     nominal: int
@@ -44,7 +46,10 @@ class _Level:
 
 
 class Seats:
-    """The seat dispatcher for all levels. ``clock`` (seconds) is read only for queued requests."""
+    """Hands out the server's concurrency seats to the requests of all priority levels.
+
+    The function ``clock`` returns seconds, and is called only for requests that had to queue.
+    """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -75,7 +80,7 @@ class Seats:
         return tuple(self._levels)
 
     def held(self, level: str) -> tuple[int, int]:
-        """Return how many seats of a level are taken, and how many requests wait."""
+        """Return a priority level's number of occupied seats and of waiting requests."""
         found = self._levels[level]
         return found.used, found.queues.waiting
 
@@ -98,7 +103,7 @@ class Seats:
         return turn
 
     def leave(self, turn: QueueTicket) -> None:
-        """Release a ticket, seated or not, and dispatch waiting requests that now fit."""
+        """Release a request's seats or its queue position, and start the requests that now fit."""
         level: _Level = turn.level
         if not turn.seated:
             level.queues.give_up(turn)

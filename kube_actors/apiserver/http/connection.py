@@ -61,7 +61,10 @@ class Closable(Protocol):
 
 @attrs.frozen(kw_only=True)
 class Endpoint:
-    """A connection's scheme and addresses; ``extensions`` go into every ASGI scope unchanged."""
+    """The scheme, client address and server address of one HTTP connection.
+
+    ``extensions`` is copied unchanged into the ASGI scope of each of its requests.
+    """
 
     scheme: str = "http"
     client: tuple[str, int] | None = None

@@ -33,7 +33,10 @@ class Line(Protocol):
     """The error in the request's body, if any; only the connection may respond to it."""
 
     async def read(self) -> bool:
-        """Read once into the parser; return False if the client left or its body is bad or late."""
+        """Read more of the request from the connection, and pass it to the HTTP parser.
+
+        Returns False if the client has disconnected, or its body is malformed or timed out.
+        """
 
     async def write(self, data: bytes) -> None:
         """Send bytes and wait until the transport accepts them; raises ``ClientGone``."""

@@ -29,7 +29,10 @@ class BadRequest(Exception):
 
 
 class Incoming:
-    """A request being received: the headers are parsed, and ``chunks`` grows until ``complete``."""
+    """An HTTP request whose headers are parsed and whose body may still be arriving.
+
+    The body collects in ``chunks`` until ``complete`` is true.
+    """
 
     __slots__ = (
         "chunked",
@@ -201,7 +204,7 @@ class RequestReader:
         self.ready.append(current)
 
     def on_chunk_header(self) -> None:
-        """Exempt a chunk's framing from the budget that extensions and trailers share."""
+        """Exempt a body chunk's size line from the size limit for extensions and trailers."""
         self._spent -= min(_CHUNK_FRAMING_BYTES, self._spent)
 
     def on_body(self, body: bytes) -> None:

@@ -70,7 +70,10 @@ class Drain:
         self._next = 0
 
     def begin(self) -> None:
-        """Start draining: each connection closes after its current response, new ones at once."""
+        """Start a graceful shutdown: close each connection once its current response is sent.
+
+        Connections that open later are closed at once.
+        """
         self._begun.set()
         for connection in list(self._open.values()):
             connection.close()
@@ -220,7 +223,7 @@ async def _negotiated(
 
 
 def describe(stream: AnyByteStream, *, secure: bool) -> Endpoint:
-    """Return a connection's addresses and the subject of its verified client certificate."""
+    """Return a connection's scheme, addresses and client certificate subject, for ASGI scopes."""
     extensions: dict[str, dict[str, Any]] = {}
     if secure:
         certificate = stream.extra(TLSAttribute.peer_certificate, None)
@@ -249,7 +252,7 @@ def _of_tls(version: str | None, subject: Any) -> dict[str, dict[str, Any]]:
 
 
 def subject_of(certificate: Any) -> dict[str, Any]:
-    """Return ``{"common_name": str, "organizations": tuple[str, ...]}`` of a peer's subject."""
+    """Return the ``common_name`` and ``organizations`` in a client certificate's subject."""
     pairs = [pair for relative in certificate.get("subject", ()) for pair in relative]
     names = [value for key, value in pairs if key == "commonName"]
     organizations = tuple(value for key, value in pairs if key == "organizationName")
@@ -257,7 +260,10 @@ def subject_of(certificate: Any) -> dict[str, Any]:
 
 
 def subject_name(certificate: Any) -> str | None:
-    """Return the subject as ``CN=…,O=…``, None without a certificate (ASGI TLS extension)."""
+    """Format a client certificate's subject as ``CN=…,O=…``, for ASGI's TLS extension.
+
+    Returns None if there is no certificate.
+    """
     if not certificate:
         return None
     subject = subject_of(certificate)

@@ -1,8 +1,9 @@
 """HTTP Upgrade (RFC 9110, 7.8) to protocols other than WebSocket, as our own ASGI extension.
 
-The scope has the extension ``upgrade`` with ``to``. The request is an ordinary one until the
-application sends ``upgrade.accept`` with ``headers``; then ``upgrade.send`` and ``upgrade.receive``
-carry ``bytes``, until ``http.disconnect``.
+The ASGI scope has an extension named ``upgrade``, whose key ``to`` is the requested protocol. The
+request is an ordinary one until the application sends an ``upgrade.accept`` message with
+``headers``. After that, ``upgrade.send`` and ``upgrade.receive`` messages carry raw ``bytes``,
+until ``http.disconnect``.
 """
 
 import anyio
@@ -52,6 +53,9 @@ class Upgrade:
             await self._plain.send(message)
 
     async def part(self) -> None:
-        """Read until the peer closes: closing with unread bytes could discard what we sent."""
+        """Read and discard input until the client closes the upgraded connection.
+
+        Closing a socket that has unread data could make the client lose what was sent to it.
+        """
         while self.accepted and await self._wire.take():
             pass

@@ -119,12 +119,12 @@ class WebSocket:
             raise AssertionError(f"unknown ASGI message {kind!r}")
 
     async def close(self, code: int = _NORMAL, reason: str = "") -> None:
-        """Send a Close frame, unless one was sent; the connection handles further input."""
+        """Send the WebSocket Close frame unless it was already sent, without awaiting the reply."""
         if self.accepted and self._protocol.state is ConnectionState.OPEN:
             await self._say(CloseConnection(code, reason))
 
     async def part(self) -> None:
-        """Send a Close frame and read until the peer closes or disconnects."""
+        """Perform the WebSocket closing handshake: send Close, and wait for the client to close."""
         try:
             await self.close()
             while not (self.finished or self._gone):

@@ -69,7 +69,7 @@ class WaitTimer:
 
 @attrs.define(eq=False)
 class _Alike:
-    """The series for requests of one verb, resource and scope."""
+    """The Prometheus series that requests with the same verb, resource and scope update."""
 
     labels: tuple[tuple[str, str], ...]
     durations: tuple[Histogram, Histogram] | None

@@ -38,7 +38,7 @@ class MeasuredStore:
         self.status = store.status
 
     async def range(self, request: Range) -> Ranged:
-        """Read keys."""
+        """Read a key or a range of keys, and record the latency as a ``get`` or a ``list``."""
         operation = "list" if request.range_end else "get"
         return await self._timed(operation, request.key, self._store.range(request))
 

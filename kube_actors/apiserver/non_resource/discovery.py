@@ -48,7 +48,7 @@ def _aggregated(server: Server, *, core: bool) -> ApiServerResponse:
 
 
 async def core(server: Server, request: Request) -> ApiServerResponse:
-    """``/api``: the versions of the core group, or the aggregated document if it is asked for."""
+    """Serve ``/api``: the core group's versions, or aggregated discovery if it is requested."""
     if _wants_aggregated(request):
         return _aggregated(server, core=True)
     address = with_port(
@@ -58,7 +58,7 @@ async def core(server: Server, request: Request) -> ApiServerResponse:
 
 
 async def groups(server: Server, request: Request) -> ApiServerResponse:
-    """``/apis``: the non-core groups, or the aggregated document if it is requested.
+    """Serve ``/apis``: the non-core API groups, or aggregated discovery if it is requested.
 
     The read is linearizable, so an established CRD is discoverable on every master.
     """
@@ -69,13 +69,16 @@ async def groups(server: Server, request: Request) -> ApiServerResponse:
 
 
 async def group_version(server: Server, request: Request) -> ApiServerResponse:
-    """``/api/v1``: the resources of the core group."""
+    """Serve ``/api/v1``: the discovery document that lists the core group's resources."""
     _, version, *rest = request.path.strip("/").split("/")
     return _found(None if rest else discovery.api_resource_list(server.discovered, "", version))
 
 
 async def group_or_version(server: Server, request: Request) -> ApiServerResponse:
-    """``/apis/<group>`` and ``/apis/<group>/<version>``; 404 for what is not served."""
+    """Serve the discovery documents ``/apis/<group>`` and ``/apis/<group>/<version>``.
+
+    A group or version that is not served gets a 404.
+    """
     await server.read_index.wait()
     _, group, *rest = request.path.strip("/").split("/")
     if not rest:
@@ -86,7 +89,7 @@ async def group_or_version(server: Server, request: Request) -> ApiServerRespons
 
 
 async def openapi_index(server: Server, request: Request) -> ApiServerResponse:
-    """``/openapi/v3``: the URL and hash of each group version's document."""
+    """Serve ``/openapi/v3``: the URL and hash of each group version's OpenAPI document."""
     await server.read_index.wait()
     index = openapi.index(server.kinds)
     for remote in server.api_services.remotes:

@@ -34,7 +34,10 @@ def encode_token(revision: int, after: bytes) -> str:
 
 
 def decode_token(text: str) -> tuple[int, bytes]:
-    """Decode a continue token into (revision, key); 0 is the latest. Raises ``StatusError`` 400."""
+    """Decode a list's continue token into the revision and the key at which to resume.
+
+    The revision 0 means the latest. Raises ``StatusError`` 400 for an invalid token.
+    """
     bad = _NO_BASE64.search(text)
     if bad or len(text) % 4 == 1:
         at = bad.start() if bad else len(text) - 1

@@ -8,6 +8,6 @@ _NAME_MAX = 63
 
 
 def generate_name(base: str, random: Random) -> str:
-    """Return ``base`` (cut to fit 63 characters) with a random suffix."""
+    """Return a name for ``generateName``: ``base`` and a random suffix, at most 63 characters."""
     suffix = "".join(random.choices(_ALPHABET, k=_SUFFIX))
     return base[: _NAME_MAX - _SUFFIX] + suffix

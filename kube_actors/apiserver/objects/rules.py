@@ -23,7 +23,10 @@ def created(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
 
 
 def admitted(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
-    """Set server fields on a new, already defaulted object and validate it; raises a 422."""
+    """Set the UID, creation time and initial status of a new object, and validate it.
+
+    The object must already have its defaults. Raises ``StatusError`` 422 if it is invalid.
+    """
     metadata = {**obj["metadata"], "uid": uid, "creationTimestamp": timestamp}
     obj = prepare_for_create(kind, {**obj, "metadata": metadata})
     causes = validate_create(kind, obj)

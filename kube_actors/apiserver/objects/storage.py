@@ -53,7 +53,10 @@ def split_key(key: bytes) -> tuple[str, str, str, str] | None:
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """Return the exclusive end of the keys that start with ``prefix`` (never empty)."""
+    """Return the first key after all keys that start with ``prefix``, to end a range read.
+
+    The prefix must not be empty.
+    """
     return prefix[:-1] + bytes((prefix[-1] + 1,))
 
 
@@ -76,7 +79,10 @@ def encode_value(obj: Object) -> bytes:
 
 
 def splice(value: bytes, revision: int) -> bytes:
-    """Return a stored value's JSON with ``revision`` inserted as its resourceVersion, unless 0."""
+    """Insert ``revision`` as the resourceVersion into a stored object's JSON, without parsing.
+
+    If the revision is 0, none is inserted.
+    """
     value = unpacked(value)
     if not revision:
         return value

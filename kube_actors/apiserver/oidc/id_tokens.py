@@ -38,7 +38,10 @@ Fetch = Callable[[str], Awaitable[Any]]
 
 
 def fetch_by(certificate_authority: str) -> Fetch:
-    """Return a JSON fetcher that trusts a CA, given as PEM, or "" for the system's CAs."""
+    """Return an async function that fetches JSON from an OIDC issuer's URL.
+
+    It trusts the CA given as PEM, or the system's CAs if that is "".
+    """
     context = trusting(certificate_authority.encode())
 
     def read(url: str) -> Any:

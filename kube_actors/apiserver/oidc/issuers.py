@@ -42,7 +42,7 @@ class Mapping:
 
 @attrs.frozen(kw_only=True)
 class Claim:
-    """Names a claim whose string value is used unchanged."""
+    """Names the token claim whose value is used, without a prefix, as the user's UID."""
 
     claim: str
 

@@ -47,7 +47,7 @@ class Output:
 
     @property
     def stream_type(self) -> str:
-        """The media type of a watch."""
+        """The Content-Type of a watch response in this format."""
         return self.media if self.media == JSON else f"{self.media};stream=watch"
 
 

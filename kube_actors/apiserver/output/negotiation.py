@@ -54,9 +54,10 @@ def _number(text: str) -> float:
 
 
 def choose(header: str, serves: Callable[[str, Mapping[str, str]], bool]) -> tuple[str, Clause]:
-    """Return the best media type and the clause that matched it; the type is "" if none does.
+    """Choose the response's media type from an Accept header; return it and the matching clause.
 
-    ``serves`` checks whether a type is available with a clause's parameters.
+    The type is "" if none is acceptable. ``serves`` checks whether a type is available with a
+    clause's parameters.
     """
     for clause in parse_accept(header) if header else (_ANY,):
         for media in OFFERED:

@@ -14,7 +14,10 @@ FIXED_SIZES = {1: 8, 5: 4}
 
 
 def check_values(name: str, data: bytes) -> None:
-    """Raise ``StatusError`` 413 if a message has too many values; malformed data passes."""
+    """Raise ``StatusError`` 413 if an encoded protobuf message contains too many values.
+
+    Malformed data is not reported here, but when it is parsed.
+    """
     if len(data) <= NODES_MAX:
         return
     count = 0

@@ -13,7 +13,10 @@ _DEPTH_MAX = 100
 
 
 def with_valid_strings(kind: Type, data: memoryview, depth: int = 0) -> bytes:
-    """Replace invalid UTF-8 in an encoded value's strings with U+FFFD; other errors remain."""
+    """Return encoded protobuf data with the invalid UTF-8 in its strings replaced by U+FFFD.
+
+    Any other defect in the data is left as it is.
+    """
     if kind in (["s"], ["r", ["s"]]):
         return valid_utf8(bytes(data)).encode()
     known = field_types(kind)

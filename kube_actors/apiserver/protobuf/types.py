@@ -40,7 +40,7 @@ class MalformedProtobuf(ValueError):
 
 @cache
 def fields() -> dict[str, Fields]:
-    """Return the fields of every message by its name."""
+    """Return the protobuf fields of every message type, keyed by the type's name."""
     packed = resources.files(__package__).joinpath("fields.json.gz").read_bytes()
     loaded = orjson.loads(gzip.decompress(packed))
     published = {

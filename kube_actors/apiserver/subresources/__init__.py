@@ -1,4 +1,4 @@
-"""Subresources other than status: one file each, found by resource, name and verb."""
+"""Handlers for the subresources other than ``status``, such as ``log``, ``exec`` and ``scale``."""
 
 from kube_actors.apiserver.subresources.binding import bind
 from kube_actors.apiserver.subresources.reviews import find_review

@@ -1,4 +1,4 @@
-"""pods/binding: assigns a pod to a node, once."""
+"""The ``pods/binding`` subresource, through which a scheduler assigns a pod to a node."""
 
 from functools import partial
 from typing import Any
@@ -64,7 +64,11 @@ async def bind(call: Call) -> ApiServerResponse:
 
 
 def check_bindable(pod: Object, binding: Object) -> None:
-    """Raise ``StatusError`` 409 unless the pod meets the preconditions and can be scheduled."""
+    """Raise ``StatusError`` 409 if a pod cannot be bound to a node.
+
+    That is the case if it fails the Binding's UID or resourceVersion precondition, is being
+    deleted, is already bound, or has scheduling gates.
+    """
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     name = metadata["name"]
     for what, key in (("UID", "uid"), ("ResourceVersion", "resourceVersion")):
@@ -83,7 +87,10 @@ def check_bindable(pod: Object, binding: Object) -> None:
 
 
 def bound(pod: Object, node: str, binding: dict[str, Any], timestamp: str) -> Object:
-    """Return ``pod`` on ``node``, with the PodScheduled condition and the binding's labels."""
+    """Return a copy of a pod that is bound to ``node``, with the PodScheduled condition set.
+
+    The Binding's labels and annotations are copied to it.
+    """
     status = dict(pod.get("status") or {})
     others = [c for c in status.get("conditions") or () if c.get("type") != "PodScheduled"]
     condition: dict[str, Any] = {

@@ -176,7 +176,10 @@ def _in_work(budget: Object) -> StatusError:
 
 
 def spent(budget: Object, pod: str, timestamp: str) -> Object:
-    """Return ``budget`` with one disruption fewer; raises ``StatusError`` 429 if none is left."""
+    """Return a PodDisruptionBudget with the eviction of ``pod`` recorded in its status.
+
+    Its ``disruptionsAllowed`` drops by one. Raises ``StatusError`` 429 if it allows no disruption.
+    """
     status = budget.get("status") or {}
     if status.get("observedGeneration", 0) < budget["metadata"].get("generation", 0):
         raise _in_work(budget)

@@ -17,7 +17,10 @@ async def find_pod(call: Call) -> Object:
 
 
 def kubelet_of(name: str, pod: Object) -> str:
-    """Return the address of the kubelet that runs the pod; raises ``StatusError`` 400."""
+    """Return the actor address of the kubelet that runs a pod.
+
+    Raises ``StatusError`` 400 if the pod is not bound to a node.
+    """
     node = (pod.get("spec") or {}).get("nodeName")
     if not node:
         raise errors.bad_request(f"pod {name} does not have a host assigned")
@@ -25,7 +28,11 @@ def kubelet_of(name: str, pod: Object) -> str:
 
 
 def container_of(name: str, pod: Object, wanted: str) -> str:
-    """Validate the container name, defaulting to the only container; raises ``StatusError`` 400."""
+    """Return the name of the pod's container that a log or exec request is for.
+
+    If ``wanted`` is empty, that is the pod's only container. Raises ``StatusError`` 400 if the
+    container does not exist or the choice is ambiguous.
+    """
     spec = pod.get("spec") or {}
     names = [each["name"] for each in spec.get("containers") or ()]
     initial = [each["name"] for each in spec.get("initContainers") or ()]

@@ -18,7 +18,7 @@ from kube_actors.client import ReadLog
 
 
 async def read_log(call: Call) -> StreamResponse:
-    """Open the log; raises ``StatusError`` 400, 404 or 500."""
+    """Handle a request for a container's log; raises ``StatusError`` 400, 404 or 500."""
     pod = await find_pod(call)
     message = _message(call, pod)
     return StreamResponse(_open(call, kubelet_of(call.name, pod), message))

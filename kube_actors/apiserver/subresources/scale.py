@@ -1,4 +1,4 @@
-"""scale: the replicas of a workload as an autoscaling/v1 Scale, whatever its kind."""
+"""The ``scale`` subresource: reads and sets any workload's replicas as an autoscaling/v1 Scale."""
 
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -84,7 +84,10 @@ def _replaced(obj: Object, path: tuple[str, ...], value: int) -> Object:
 
 
 async def get_scale(call: Call) -> ApiServerResponse:
-    """Handle GET scale, with the same consistency as a get; raises ``StatusError`` 404."""
+    """Handle a GET of the ``scale`` subresource, as a consistent read.
+
+    Raises ``StatusError`` 404 if the workload does not exist.
+    """
     call.warnings.extend(await catch_up(call.server, ""))
     entry = call.server.cached(call.kind).get(call.namespace, call.name)
     if entry is None:

@@ -1,4 +1,4 @@
-"""componentstatuses: control plane health, computed on request and never stored.
+"""The ``componentstatuses`` resource: control plane health, computed on request and not stored.
 
 The store is healthy while a majority responds, the scheduler and the controllers while their Lease
 is held. A scheduler without leader election is healthy while it responds.

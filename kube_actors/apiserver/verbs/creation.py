@@ -46,9 +46,10 @@ async def create(call: Call) -> ApiServerResponse:
 
 
 async def create_instead(call: Call, given: Object, *, applied: bool = False) -> Stored:
-    """Create a missing object on update or apply, which also needs the ``create`` permission.
+    """Create the object that an update or apply names, because it does not exist yet.
 
-    Its resourceVersion is ignored. Raises ``StatusError``.
+    The user needs the ``create`` permission too. Its resourceVersion is ignored. Raises
+    ``StatusError``.
     """
     target, server = call.target, call.server
     asked = Attributes("create", target.group, target.resource, "", call.namespace, call.name)

@@ -236,7 +236,7 @@ def finished(kind: Kind, new: Object) -> bool:
 
 
 async def delete_collection(call: Call) -> AnyAnswer:
-    """Delete every object that a list with the same options returns, and respond with that list."""
+    """Handle deletecollection: delete all objects that match the selectors, and return them."""
     options = _options(call)
     page = await listed(call)
     for entry in page.entries:

@@ -12,7 +12,7 @@ _WITH_TOKEN = Cause.forbidden(_MATCH, f"{_MATCH} is forbidden when continue is p
 
 
 def check_list(query: Query) -> None:
-    """Raise ``StatusError`` 422 for a list's options that contradict each other."""
+    """Raise ``StatusError`` 422 if a list request's query options contradict each other."""
     match, version = query.get(_MATCH), query.get("resourceVersion")
     found = []
     if match:

@@ -36,7 +36,10 @@ _REFERENCE_BYTES = 8
 
 @attrs.frozen
 class Page:
-    """One page of a list at ``revision``; ``after`` is the key at which the next page starts."""
+    """One page of a paginated list, read at ``revision``.
+
+    ``after`` is the store key at which the next page starts, and is empty on the last page.
+    """
 
     entries: Sequence[Entry]
     revision: int
@@ -45,7 +48,10 @@ class Page:
 
 
 def answer_list(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
-    """Encode a page in the requested format: one body if it is short, otherwise chunks."""
+    """Build the response for one page of a list, in the format that the client requested.
+
+    A short list is sent as one body, and a long one in chunks.
+    """
     pieces = _pieces(call, page)
     first = next(pieces)
     second = next(pieces, None)

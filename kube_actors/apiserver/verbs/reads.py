@@ -1,4 +1,8 @@
-"""get and list: from the watch cache when it is fresh enough, else from the store's history."""
+"""The get and list verbs.
+
+They read from the watch cache if it can serve the requested resourceVersion, and otherwise from the
+store's history.
+"""
 
 from collections.abc import Mapping
 from itertools import islice
@@ -101,7 +105,10 @@ async def list_objects(call: Call) -> AnyAnswer:
 
 
 async def listed(call: Call) -> Page:
-    """Return the page that the list options select; raises ``StatusError`` 400, 410, 422 or 504."""
+    """Read the page of objects that a list request's selectors and pagination options select.
+
+    Raises ``StatusError`` 400, 410, 422 or 504.
+    """
     query = call.request.query
     chosen = selection(call)
     limit = max(query.integer("limit") or 0, 0)

@@ -1,4 +1,7 @@
-"""The update and patch verbs: admit, validate, and write if the stored state is unchanged."""
+"""The update and patch verbs: admit and validate the new object, then write it.
+
+The write succeeds only if the stored object has not changed meanwhile.
+"""
 
 from collections.abc import Callable
 from functools import partial
@@ -61,7 +64,10 @@ async def update(call: Call) -> ApiServerResponse:
 
 
 def checked_name(call: Call, obj: Object) -> None:
-    """Check the name and namespace against the URL, filling in the namespace; raises a 400."""
+    """Raise ``StatusError`` 400 if an object's name or namespace differs from that in the URL.
+
+    A missing namespace is filled in from the URL.
+    """
     check_namespace(call, obj)
     name = obj["metadata"].get("name")
     if not name:

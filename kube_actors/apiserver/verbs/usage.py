@@ -86,7 +86,7 @@ def _of_pods(
 
 
 def node_metrics(node: Entry, told: NodeUsage) -> dict[str, Any]:
-    """Return a NodeMetrics: the sum of the node's pods."""
+    """Build a NodeMetrics object from a kubelet's report, by summing the usage of its pods."""
     containers = [each for pod in told.pods for each in pod.containers]
     cores = sum(each.cpu_cores for each in containers)
     size = sum(each.memory_bytes for each in containers)

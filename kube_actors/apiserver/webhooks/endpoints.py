@@ -18,7 +18,10 @@ _ROUTED = ("ClusterIP", "LoadBalancer", "NodePort")
 
 
 def endpoint_of(cache: WatchCache, wanted: ServiceReference, random: Random) -> tuple[str, int]:
-    """Return the address and port of one ready endpoint; raises ``WebhookFailed``."""
+    """Resolve a webhook's Service to the address and port of one of its ready endpoints.
+
+    Raises ``WebhookFailed`` if the Service, its port or a ready endpoint is missing.
+    """
     entry = cache.resource("", "services").get(wanted.namespace, wanted.name)
     if entry is None:
         raise WebhookFailed(f'service "{wanted.name}" not found')

@@ -66,7 +66,7 @@ class Hook:
 
     @property
     def port(self) -> int:
-        """The configured port; for a Service, the endpoint's port may differ."""
+        """The port from the webhook's URL or Service reference; its pod may listen on another."""
         return self.service.port if self.service else urlsplit(self.url).port or DEFAULT_PORT
 
     @property

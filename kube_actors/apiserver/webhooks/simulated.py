@@ -45,7 +45,7 @@ class WebhookScript:
 
     @classmethod
     def of(cls, annotations: Mapping[str, str]) -> "WebhookScript":
-        """Parse a script from annotations; invalid values are ignored, as in pod scripts."""
+        """Read a simulated webhook's behaviour from annotations, ignoring invalid values."""
         outcome, remark = annotations.get(_OUTCOME, "allow"), ""
         if outcome not in _OUTCOMES:
             remark = f"; {_OUTCOME} must be allow, deny or fail, not {quote(outcome[:40])}"

@@ -16,14 +16,17 @@ _CLAIM_STATUS = ("allocatedResourceStatuses", "allocatedResources", "capacity", 
 
 
 def check_node(node: str, obj: Object) -> None:
-    """Reject a write to any Node object but the kubelet's own."""
+    """Reject a kubelet's write to any Node object other than its own."""
     name = obj["metadata"].get("name", "")
     if name != node:
         raise NodeRestrictionError(f'node "{node}" is not allowed to modify node "{name}"')
 
 
 def check_new_node(node: str, obj: Object) -> None:
-    """Reject restricted labels, which could attract workloads, and a ``configSource``."""
+    """Reject a Node that a kubelet registers with restricted labels or a ``configSource``.
+
+    Restricted labels could attract workloads that are meant for other nodes.
+    """
     if (obj.get("spec") or {}).get("configSource") is not None:
         text = f'node "{node}" is not allowed to create pods with a non-nil configSource'
         raise NodeRestrictionError(text)
@@ -34,7 +37,10 @@ def check_new_node(node: str, obj: Object) -> None:
 
 
 def check_changed_node(node: str, new: Object, old: Object) -> None:
-    """Reject changes to ``configSource``, taints, owner references or restricted labels."""
+    """Reject a kubelet's update of its Node that changes a protected field.
+
+    These are ``configSource``, the taints, the owner references and the restricted labels.
+    """
     was, becomes = old.get("spec") or {}, new.get("spec") or {}
     source = becomes.get("configSource")
     if source is not None and source != was.get("configSource"):
@@ -53,7 +59,7 @@ def check_changed_node(node: str, new: Object, old: Object) -> None:
 
 
 def check_lease(node: str, obj: Object) -> None:
-    """Reject any Lease but the node's own heartbeat Lease."""
+    """Reject a kubelet's write to any Lease other than its own node's heartbeat Lease."""
     if obj["metadata"].get("namespace") != _LEASES:
         raise NodeRestrictionError(f'can only access leases in the "{_LEASES}" system namespace')
     if obj["metadata"].get("name") != node:
@@ -63,7 +69,7 @@ def check_lease(node: str, obj: Object) -> None:
 
 
 def check_csi_node(node: str, obj: Object) -> None:
-    """Reject another node's CSINode."""
+    """Reject a kubelet's write to the CSINode of another node."""
     if obj["metadata"].get("name") != node:
         raise NodeRestrictionError(
             "can only access CSINode with the same name as the requesting node"
@@ -79,7 +85,7 @@ def check_new_slice(node: str, obj: Object) -> None:
 
 
 def check_signing_request(user: str, obj: Object) -> None:
-    """Reject a CSR for another node's certificate."""
+    """Reject a kubelet's CertificateSigningRequest for the certificate of another node."""
     spec = obj.get("spec") or {}
     if spec.get("signerName") not in _KUBELET_SIGNERS:
         return
@@ -93,7 +99,7 @@ def check_signing_request(user: str, obj: Object) -> None:
 
 
 def check_changed_claim(node: str, subresource: str, new: Object, old: Object) -> None:
-    """Reject a PVC update unless it changes only the status fields for volume expansion."""
+    """Reject a kubelet's PVC update unless it changes only the volume expansion status."""
     if subresource != "status":
         raise NodeRestrictionError("may only update PVC status")
     if _without_growth(new) != _without_growth(old):

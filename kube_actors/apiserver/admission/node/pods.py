@@ -13,8 +13,9 @@ _NODES = errors.Resource("", "nodes", "Node")
 
 
 def check_new_pod(node: str, pod: Object, cache: WatchCache) -> None:
-    """Reject anything but a mirror pod that the node owns and that references no API objects.
+    """Reject a pod that a kubelet creates, unless it is a mirror pod for its own node.
 
+    The mirror pod must be owned by the Node and must not refer to API objects such as Secrets.
     Raises ``StatusError`` 404 if the owning Node does not exist yet.
     """
     if not references.is_mirror(pod):
@@ -95,7 +96,7 @@ def check_changed_pod(node: str, subresource: str, new: Object, old: Object) -> 
 
 
 def check_leaving_pod(node: str, pod: Object, *, evicted: bool) -> None:
-    """Reject the deletion or eviction of a pod that is not bound to this node."""
+    """Reject a kubelet's deletion or eviction of a pod that is not bound to its node."""
     if _node_of(pod) == node:
         return
     if evicted:

@@ -7,7 +7,10 @@ ANNOTATION = "scheduler.alpha.kubernetes.io/node-selector"
 
 
 def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
-    """Add to the pod's node selector; raises ``StatusError`` 403, or 500 for a bad annotation."""
+    """Merge the node selector from the namespace's annotation into a pod's ``nodeSelector``.
+
+    Raises ``StatusError`` 403 if the two conflict, or 500 if the annotation is malformed.
+    """
     entry = cache.resource("", "namespaces").get("", namespace)
     noted = (entry.decode()["metadata"].get("annotations") or {}) if entry else {}
     if not noted.get(ANNOTATION):

@@ -10,7 +10,7 @@ _TAINT = {"key": NOT_READY, "effect": "NoSchedule"}
 
 
 def admit(node: Object) -> None:
-    """Add the not-ready taint, unless the node already has it or reports Ready."""
+    """Add the not-ready taint to a new Node, unless it has the taint or reports Ready."""
     conditions = (node.get("status") or {}).get("conditions") or ()
     if any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions):
         return

@@ -1,4 +1,7 @@
-"""Priority admission plugin: a pod gets the value of its class, of the default class, or zero."""
+"""Priority admission plugin: sets a pod's priority from its PriorityClass.
+
+A pod that names no class gets the default class's priority, or zero if there is no default.
+"""
 
 from typing import Any
 
@@ -11,7 +14,10 @@ _PODS = errors.Resource("", "pods", "Pod")
 
 
 def admit(cache: WatchCache, pod: Object) -> None:
-    """Set priority, class name and preemption policy; raises ``StatusError`` 403."""
+    """Set a new pod's priority, class name and preemption policy from its PriorityClass.
+
+    Raises ``StatusError`` 403 if the class does not exist or the pod states other values.
+    """
     spec = pod.setdefault("spec", {})
     chosen = _chosen(cache, pod)
     value = int(chosen["value"]) if chosen else 0
@@ -41,7 +47,7 @@ def admit(cache: WatchCache, pod: Object) -> None:
 
 
 def keep(pod: Object, old: Object) -> None:
-    """Restore ``priority`` and ``preemptionPolicy`` if an update omits them."""
+    """Copy ``priority`` and ``preemptionPolicy`` from the old pod if an update omits them."""
     spec = pod.setdefault("spec", {})
     for field in ("priority", "preemptionPolicy"):
         if spec.get(field) is None and old["spec"].get(field) is not None:

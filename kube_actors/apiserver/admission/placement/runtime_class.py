@@ -13,7 +13,7 @@ _PODS = errors.Resource("", "pods", "Pod")
 
 
 def admit(cache: WatchCache, pod: Object) -> None:
-    """Set the overhead, and merge the class' node selector and tolerations into the pod's.
+    """Apply a pod's RuntimeClass: set its overhead, and add its node selector and tolerations.
 
     Raises ``StatusError`` 403 if the class does not exist or conflicts with the pod.
     """

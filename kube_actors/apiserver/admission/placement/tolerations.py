@@ -6,7 +6,10 @@ from kube_actors.api import NOT_READY, UNREACHABLE, Object
 
 
 def admit(pod: Object, toleration_s: int) -> None:
-    """Add the two NoExecute tolerations unless the pod tolerates them already."""
+    """Make a pod tolerate the not-ready and unreachable taints for ``toleration_s`` seconds.
+
+    A toleration is added only if the pod does not tolerate that NoExecute taint already.
+    """
     spec = pod.setdefault("spec", {})
     given: list[dict[str, Any]] = list(spec.get("tolerations") or ())
     missing = [key for key in (NOT_READY, UNREACHABLE) if not _tolerates(given, key)]

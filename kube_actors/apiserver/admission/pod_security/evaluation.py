@@ -19,7 +19,11 @@ _CONTAINERS = ("containers", "initContainers")
 
 @frozen
 class PodSecurityResult:
-    """The result of an evaluation: ``refusal`` ("" if allowed), warnings and audit ``notes``."""
+    """The result of checking an object against a namespace's Pod Security policy.
+
+    ``refusal`` is the reason for a denial, or "" if it is allowed. ``notes`` holds audit
+    annotations.
+    """
 
     refusal: str = ""
     warnings: tuple[str, ...] = ()
@@ -31,7 +35,10 @@ _PRIVILEGED = PodSecurityResult(notes={f"{PREFIX}enforce-policy": str(LevelVersi
 
 
 def evaluate_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> PodSecurityResult:
-    """Evaluate a pod that is created, or updated from ``old``, in a namespace with ``labels``."""
+    """Check a pod against the Pod Security policy that its namespace's ``labels`` set.
+
+    ``old`` is the previous pod in an update, and None in a creation.
+    """
     policy = policy_of(labels)
     if policy.enforce.level == "privileged" and policy.only_enforces:
         return _PRIVILEGED
@@ -42,7 +49,10 @@ def evaluate_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> 
 
 
 def evaluate_template(labels: Mapping[str, str], template: Object) -> PodSecurityResult:
-    """Evaluate a workload's pod template."""
+    """Check a workload's pod template against its namespace's Pod Security ``labels``.
+
+    The result may have warnings and audit annotations, but is never a denial.
+    """
     policy = policy_of(labels)
     if policy.only_enforces:
         return _NOTHING

@@ -19,7 +19,10 @@ _VERSION = re.compile(r"v1\.(0|[1-9][0-9]{0,8})", re.ASCII)
 
 @frozen
 class LevelVersion:
-    """A Pod Security level and version; ``minor`` is ``LATEST`` or the x of v1.x."""
+    """A Pod Security level, such as ``baseline``, and the version of the standards to apply.
+
+    ``minor`` is the Kubernetes minor version (30 for v1.30), or the constant ``LATEST``.
+    """
 
     level: str = "privileged"
     minor: int = LATEST
@@ -34,10 +37,10 @@ class LevelVersion:
 
 @frozen
 class Policy:
-    """The levels for the enforce, audit and warn modes.
+    """A namespace's Pod Security levels for the enforce, audit and warn modes.
 
-    ``faults`` lists invalid labels. An invalid level counts as ``restricted`` for enforce, and as
-    ``privileged`` for audit and warn.
+    ``faults`` holds an error for each invalid label. An invalid level counts as ``restricted`` for
+    enforce, and as ``privileged`` for audit and warn.
     """
 
     enforce: LevelVersion = LevelVersion()

@@ -96,7 +96,7 @@ RESTRICTED = (
 
 @lru_cache(maxsize=256)
 def checks(demand: LevelVersion) -> tuple[Check, ...]:
-    """Return the checks of a level and version, in reporting order."""
+    """Return the check functions of a Pod Security level and version, in reporting order."""
     if demand.level == "privileged":
         return ()
     more = RESTRICTED if demand.level == "restricted" else ()

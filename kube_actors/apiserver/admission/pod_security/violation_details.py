@@ -25,7 +25,10 @@ class Finding:
 
 @frozen
 class Offenders:
-    """The offending pod or containers, and their forbidden values, sorted."""
+    """The parts of a pod that violate a Pod Security control, and their forbidden values.
+
+    ``pod`` is true if the pod-level setting does, and ``containers`` names the containers that do.
+    """
 
     pod: bool
     containers: tuple[str, ...]
@@ -78,5 +81,5 @@ def plural(noun: str, items: Collection[str]) -> str:
 
 
 def counted(noun: str, items: Collection[str]) -> str:
-    """Return ``container "a"`` or ``containers "a", "b"``."""
+    """Format a noun and quoted names, as in ``container "a"`` or ``containers "a", "b"``."""
     return f"{plural(noun, items)} {quoted(items)}"

@@ -41,7 +41,7 @@ def _mutating() -> PolicySource[MutatingPolicy]:
 
 @frozen(eq=False)
 class Policies:
-    """The policies of one apiserver."""
+    """The compiled mutating and validating admission policies that one apiserver enforces."""
 
     mutating: PolicySource[MutatingPolicy] = field(factory=_mutating)
     validating: PolicySource[ValidatingPolicy] = field(factory=_validating)

@@ -22,7 +22,7 @@ class OutOfBudget(Failed):
 
 
 class _Values(dict[str, Any]):
-    """The ``variables`` of one evaluation."""
+    """The CEL map ``variables`` of an admission policy; each is evaluated on first access."""
 
     def __init__(self, variables: Variables, values: Mapping[str, Any]) -> None:
         super().__init__()
@@ -48,7 +48,10 @@ class _Values(dict[str, Any]):
 
 
 class Evaluation:
-    """The evaluation of one policy, with one param, for one request."""
+    """Evaluates one admission policy's CEL expressions for one request and parameter object.
+
+    The expressions share the policy's ``variables`` and one cost budget.
+    """
 
     def __init__(self, variables: Variables, values: Mapping[str, Any]) -> None:
         self.values = {**values}
@@ -57,7 +60,10 @@ class Evaluation:
         self._left = COST_MAX
 
     def value(self, expression: Expression) -> Any:
-        """Evaluate ``expression``; raises ``Failed`` and ``OutOfBudget``."""
+        """Evaluate one of the policy's CEL expressions, and return its value.
+
+        Raises ``Failed`` for an error, and ``OutOfBudget`` if the policy's cost budget is used up.
+        """
         if expression.program is None:
             raise Failed(f"compilation error: {expression.error}")
         outcome = expression.program.evaluate(self.values)

@@ -32,7 +32,10 @@ P = TypeVar("P", bound=Policy)
 
 @frozen
 class Binding:
-    """A policy binding; ``criteria`` is None if it matches everything that its policy matches."""
+    """A parsed ValidatingAdmissionPolicyBinding or MutatingAdmissionPolicyBinding.
+
+    ``criteria`` is None if the binding applies to every request that its policy matches.
+    """
 
     name: str
     policy: str
@@ -79,7 +82,10 @@ class Invocation(Generic[P]):
 
 @frozen
 class Misconfigured(Generic[P]):
-    """A policy that cannot be evaluated; its failure policy decides the outcome."""
+    """Reports that an admission policy cannot be evaluated, for example for an unknown param kind.
+
+    The policy's ``failurePolicy`` decides whether the request is denied.
+    """
 
     policy: P
     binding: Binding | None
@@ -93,7 +99,11 @@ class _Wrong(Exception):
 def invocations(
     bound: Iterable[Bound[P]], request: AdmissionRequest, kinds: Kinds, cache: WatchCache
 ) -> Iterator[Invocation[P] | Misconfigured[P]]:
-    """Yield the invocations that match a request, in the order of policies and bindings."""
+    """Yield each combination of admission policy, binding and param that applies to a request.
+
+    They come in the order of the policies and their bindings. A policy that cannot be evaluated
+    yields ``Misconfigured``.
+    """
     for each in bound:
         policy = each.policy
         try:

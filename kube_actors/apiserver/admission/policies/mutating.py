@@ -40,7 +40,10 @@ _UNTESTED = "test failed"
 
 @frozen
 class Mutation:
-    """One mutation; ``merges`` is true for an apply configuration, false for a JSON patch."""
+    """One entry of a MutatingAdmissionPolicy's ``mutations``, compiled.
+
+    ``merges`` is true for the patch type ApplyConfiguration, and false for JSONPatch.
+    """
 
     expression: Expression
     merges: bool
@@ -48,7 +51,10 @@ class Mutation:
 
 @frozen(eq=False)
 class MutatingPolicy:
-    """A compiled policy. ``again`` is true for ``reinvocationPolicy: IfNeeded``."""
+    """A MutatingAdmissionPolicy with its CEL expressions compiled.
+
+    ``again`` is true for ``reinvocationPolicy: IfNeeded``.
+    """
 
     name: str
     criteria: MatchCriteria
@@ -106,7 +112,7 @@ class MutationDenial:
 
 
 def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[MutationDenial]:
-    """Return the denial for a misconfigured policy, or none under ``failurePolicy: Ignore``."""
+    """Return a list with the denial for a misconfigured policy; empty if it ignores failures."""
     if found.policy.ignores_failure:
         return []
     return [MutationDenial.by(found.policy, found.binding, found.message, "Forbidden")]
@@ -126,7 +132,10 @@ def check(request: AdmissionRequest, refusals: Sequence[MutationDenial]) -> None
 
 @frozen
 class Mutated:
-    """The object after one mutating policy ran; ``met`` is true if its match conditions held."""
+    """The result of running one MutatingAdmissionPolicy: the new object and any denials.
+
+    ``met`` is true if the policy's match conditions held.
+    """
 
     obj: Object
     met: bool

@@ -45,7 +45,10 @@ Values = Callable[[Invocation[Any]], Mapping[str, Any]]
 
 @frozen
 class Validation:
-    """One validation rule; ``told`` is its ``messageExpression``, if any."""
+    """One entry of a ValidatingAdmissionPolicy's ``validations``, compiled.
+
+    ``told`` is its ``messageExpression``, or None.
+    """
 
     expression: Expression
     message: str
@@ -101,7 +104,7 @@ class ValidatingPolicy:
 
 @frozen
 class Denial:
-    """A policy's denial; ``index`` is the position of the failed validation."""
+    """A failed validation of an admission policy; ``index`` is its position in ``validations``."""
 
     message: str
     reason: str = "Invalid"
@@ -110,7 +113,10 @@ class Denial:
 
 @define
 class Verdict:
-    """The combined result of all policies; warnings and annotations apply even on denial."""
+    """The combined result of all ValidatingAdmissionPolicies for one request.
+
+    Its warnings and audit annotations apply even if the request is denied.
+    """
 
     request: AdmissionRequest
     warnings: list[str] = field(factory=list)
@@ -136,7 +142,7 @@ class Verdict:
         self._denied.append((text, denial.reason))
 
     def act(self, policy: str, binding: Binding, denial: Denial) -> None:
-        """Apply the binding's ``validationActions`` to a denial."""
+        """Apply the binding's ``validationActions`` (Deny, Warn, Audit) to a failed validation."""
         for action in binding.actions:
             if action == "Deny":
                 self.deny(policy, binding, denial)
@@ -178,7 +184,11 @@ def judge(
     met: Iterable[Invocation[ValidatingPolicy] | Misconfigured[ValidatingPolicy]],
     values: Values,
 ) -> Verdict:
-    """Evaluate every policy that matches a request."""
+    """Evaluate the ValidatingAdmissionPolicies that match a request, and combine their results.
+
+    ``met`` holds the matching policies with their bindings and params. The function ``values``
+    returns the CEL variables for each.
+    """
     verdict = Verdict(request)
     for each in met:
         policy = each.policy

@@ -89,7 +89,7 @@ def _webhooks(configuration: Object) -> tuple[Webhook, ...]:
 
 @frozen(eq=False)
 class AdmissionWebhooks:
-    """The webhooks of one apiserver."""
+    """The mutating and validating admission webhooks that one apiserver calls."""
 
     mutating: _Registered = field(factory=lambda: _Registered("mutatingwebhookconfigurations"))
     validating: _Registered = field(factory=lambda: _Registered("validatingwebhookconfigurations"))

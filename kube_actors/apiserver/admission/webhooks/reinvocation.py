@@ -9,7 +9,10 @@ from kube_actors.apiserver.admission.webhooks.registered import Webhook
 
 
 class ReinvocationContext:
-    """Tracks which mutating webhooks a request calls in its second round, as in kube-apiserver."""
+    """Tracks which mutating webhooks must be called a second time for a request (reinvocation).
+
+    As in kube-apiserver, mutating admission runs at most two passes.
+    """
 
     def __init__(self) -> None:
         self.is_second = False
@@ -18,7 +21,7 @@ class ReinvocationContext:
         self._again: set[Webhook] = set()
 
     def passes_over(self, webhook: Webhook) -> bool:
-        """Check whether a webhook is skipped in this round."""
+        """Check whether to skip a webhook because this is the second pass and it needs no rerun."""
         return self.is_second and webhook not in self._again
 
     def asked(self, webhook: Webhook, *, changed: bool) -> None:
@@ -29,11 +32,14 @@ class ReinvocationContext:
             self._asked.add(webhook)
 
     def end(self, obj: Object | None) -> None:
-        """End the first round; ``obj`` is the resulting object."""
+        """End the first pass of mutating admission, and remember the object that it produced."""
         self._left = obj
 
     def begin_second(self, obj: Object | None) -> None:
-        """Begin the second round; ``obj`` is the object after the built-in plugins ran again."""
+        """Begin the reinvocation pass; ``obj`` is the object after the built-in plugins ran again.
+
+        If they changed it, every webhook that was called and asks for reinvocation is called again.
+        """
         self.is_second = True
         if obj != self._left:
             self._ask_again()

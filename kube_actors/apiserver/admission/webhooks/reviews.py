@@ -42,7 +42,10 @@ class Review:
 
 @frozen
 class Verdict:
-    """A webhook's decision; ``patch`` is an encoded JSON patch, empty for none."""
+    """An admission webhook's response: whether it allows the request, and any patch or warnings.
+
+    ``patch`` is an encoded JSON Patch, or empty.
+    """
 
     allowed: bool
     status: Mapping[str, Any] = field(factory=dict)

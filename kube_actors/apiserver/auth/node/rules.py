@@ -31,7 +31,7 @@ _ALIKE: dict[tuple[str, str], frozenset[str]] = {
 
 
 class NodeRules:
-    """The rules for kubelets. ``refusal`` returns None if allowed, else the reason, possibly ""."""
+    """The node authorizer's rules, which decide which API requests a kubelet may make."""
 
     def __init__(self, cache: WatchCache) -> None:
         self.graph = NodeGraph(cache)

@@ -1,7 +1,7 @@
 """Default RBAC roles and bindings: Kubernetes' bootstrap policy and a few of our own.
 
-Tables define them, templates hold their encoded form, and ``reconciled`` adds what an existing one
-lacks. All of it is pure.
+They are defined in text tables, and ``template`` encodes them once per process. ``reconciled`` adds
+missing rules and subjects to those that are already stored. Nothing here does I/O.
 """
 
 from kube_actors.apiserver.bootstrap.policy.objects import policy_objects

@@ -18,7 +18,10 @@ _UID, _TIME = "(uid)", "(time)"
 
 @attrs.frozen
 class Template:
-    """A pre-encoded default object; ``pieces`` are its bytes, split at the uid and timestamps."""
+    """A default API object that is encoded once and reused for every new cluster.
+
+    ``pieces`` are its stored bytes, split where the UID and the timestamps are inserted.
+    """
 
     kind: Kind
     namespace: str

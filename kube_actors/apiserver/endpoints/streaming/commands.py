@@ -52,7 +52,7 @@ async def by_channels(
 async def by_streams(
     line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, talk: StreamingSession
 ) -> None:
-    """Run a session over SPDY, once the client has opened all requested streams."""
+    """Run an exec or attach session over SPDY, once the client has opened all its streams."""
     streams, complete = Streams(line), anyio.Event()
     wanted = {"error", *answer.streams}
     if "tty" in wanted:
@@ -74,7 +74,10 @@ async def by_streams(
 
 
 async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Object:
-    """Copy data between the streams and the process; return its final ``Status``."""
+    """Relay stdin, output and terminal resizes between a client and a process in a pod.
+
+    Returns the session's final ``Status``.
+    """
 
     async def say(stream: str, data: bytes) -> None:
         if stream in lanes:

@@ -47,9 +47,10 @@ class UpgradedConnection:
             self._scope.deadline = deadline
 
     async def say(self, *messages: bytes, closing: bool = False) -> None:
-        """Send messages in one write, as fast as the client reads.
+        """Send messages to the client in one write, waiting if the client reads slowly.
 
-        With ``closing`` they go out in the same write as the WebSocket's Close frame.
+        If ``closing`` is true, they are held back and go out together with the WebSocket's Close
+        frame. With ``closing`` they go out in the same write as the WebSocket's Close frame.
         """
         self._used()
         if self._kind != "websocket":
@@ -86,8 +87,9 @@ class UpgradedConnection:
         return message.get("bytes") or (message.get("text") or "").encode()
 
     async def took(self, *, costly: bool = False) -> None:
-        """Count a received frame, and yield to the event loop now and then, or at once if
-        ``costly``.
+        """Count a frame from the client, and yield to the event loop after every few frames.
+
+        If processing the frame was ``costly``, this yields at once.
         """
         self._taken += 1
         if costly or self._taken % _FRAMES_AT_ONCE == 0:
@@ -106,7 +108,10 @@ class UpgradedConnection:
 
 
 class Substream:
-    """One multiplexed stream; iterate over it to receive. ``frame`` wraps bytes in a message."""
+    """One stream, such as stdin or stdout, of a multiplexed exec or port-forward connection.
+
+    Iterate over it to receive data. The function ``frame`` wraps outgoing bytes in a message.
+    """
 
     def __init__(self, line: UpgradedConnection, frame: Callable[[bytes], bytes]) -> None:
         self._line, self._frame = line, frame

@@ -39,7 +39,10 @@ class Channels:
 
 
 class Stream(Substream):
-    """A SPDY stream that the client opened; resetting it cancels the cancel scope ``kept``."""
+    """A SPDY stream that the client opened for exec, attach or port-forward.
+
+    If the client resets it, the cancel scope ``kept`` is cancelled.
+    """
 
     def __init__(self, line: UpgradedConnection, opened: spdy.Opened) -> None:
         super().__init__(line, partial(spdy.data_frame, opened.stream))
@@ -82,7 +85,10 @@ class Streams:
                 await self._line.say(answer)
 
     async def end(self, *streams: Stream, after: Sequence[bytes] = ()) -> None:
-        """Close and forget SPDY streams. ``after`` are frames to send first, in the same write."""
+        """Close SPDY streams and stop tracking them.
+
+        ``after`` holds frames to send before the closing ones, in the same write.
+        """
         for stream in streams:
             self._open.pop(stream.number).deafen()
         ends = b"".join(spdy.data_frame(each.number, b"", last=True) for each in streams)

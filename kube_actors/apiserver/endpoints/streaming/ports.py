@@ -38,7 +38,10 @@ async def by_channels(
 async def by_streams(
     line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, _: StreamingSession
 ) -> None:
-    """Forward one connection per pair of SPDY streams, until the client disconnects."""
+    """Run port-forward over SPDY, until the client disconnects.
+
+    Each pair of a data and an error stream carries one TCP connection to the pod.
+    """
     streams = Streams(line)
     waiting: dict[str, tuple[list[Stream], anyio.Event]] = {}
 

@@ -19,7 +19,10 @@ class Frames:
         self._block_bytes = 0
 
     def cut(self, data: bytes) -> Iterator[tuple[bytes, bool]]:
-        """Yield each complete frame and whether it carries headers; raises ``LinkBroken``."""
+        """Split received bytes into HTTP/2 frames; yield each with whether it carries headers.
+
+        Raises ``LinkBroken`` if a frame is too large.
+        """
         data, at = self._rest + data, 0
         if not self._begun and len(data) >= _PREFACE_BYTES:
             self._begun, at = True, _PREFACE_BYTES

@@ -26,7 +26,7 @@ class Shared(Protocol):
 
     @property
     def is_crowded(self) -> bool:
-        """True if less than half of the server's stream capacity is free."""
+        """True if more than half of the server's limit on HTTP/2 streams is in use."""
 
     async def wait_sent(self, stream: int) -> None:
         """Wait until a stream's queued data has been written, or the connection has ended."""

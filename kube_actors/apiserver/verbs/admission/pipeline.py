@@ -36,9 +36,10 @@ async def changed(
     obj: Object,
     old: Object | None = None,
 ) -> Object:
-    """Run mutating admission on a copy of ``obj``; ``admit`` applies built-in plugins in place.
+    """Run mutating admission on an object, and return the mutated copy.
 
-    Raises ``StatusError`` on denial.
+    The function ``admit`` runs the built-in plugins, and policies and webhooks follow. Raises
+    ``StatusError`` if the request is denied.
     """
     with AdmissionTimer(call.server.metrics, "admit", operation):
         obj = await call.confirmed(partial(_admitted, admit, obj))
@@ -119,7 +120,7 @@ async def _mutated(
 
 
 async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
-    """Run validating admission: limits, Pod Security, policies, then webhooks.
+    """Run validating admission on a write: LimitRanger, Pod Security, policies, then webhooks.
 
     Raises ``StatusError`` on denial.
     """

@@ -76,10 +76,11 @@ Invoked = set[tuple[str, str, bytes]]
 async def mutated(
     call: Call, request: AdmissionRequest, invoked: Invoked, *, again: bool = False
 ) -> AdmissionRequest:
-    """Run the mutating admission policies; return the request, itself if nothing changed.
+    """Run the MutatingAdmissionPolicies; return the admission request with the mutated object.
 
-    The first pass adds to the set ``invoked`` the policies that ask for reinvocation. A second
-    pass, with ``again=True``, runs only those. Raises ``StatusError``.
+    The same request is returned if nothing changed. The first pass adds to the set ``invoked`` the
+    policies that ask for reinvocation. A second pass, with ``again=True``, runs only those. Raises
+    ``StatusError``.
     """
     judged_at = call.server.cache.revision
     made, refusals = await _mutation(call, request, invoked, again)
@@ -148,7 +149,7 @@ async def _verdict(call: Call, request: AdmissionRequest) -> Verdict:
 
 
 class _Seen:
-    """The objects, params and namespace that one request's policies see."""
+    """The objects, params and namespace that admission policies get as CEL variables."""
 
     def __init__(self, call: Call, request: AdmissionRequest) -> None:
         self._call = call
@@ -161,7 +162,10 @@ class _Seen:
     async def at_all(
         cls, call: Call, request: AdmissionRequest, met: list[Invocation[Any] | Misconfigured[Any]]
     ) -> "_Seen":
-        """Load the objects and params for the invocations in ``met``, once per API version."""
+        """Convert the request's objects and load the params that the matching policies need.
+
+        ``met`` holds those policies. Each conversion is done once per API version.
+        """
         seen = cls(call, request)
         for each in met:
             if isinstance(each, Misconfigured):
@@ -217,7 +221,10 @@ async def _param(call: Call, kind: Kind, entry: Entry) -> Object:
 
 
 def authorizer_of(call: Call, request: AdmissionRequest) -> dict[str, Any]:
-    """Return the CEL ``authorizer`` variables; checks run on the event loop, which owns RBAC."""
+    """Return the CEL variables ``authorizer`` and ``authorizer.requestResource`` for a request.
+
+    Their checks always run on the event loop, because only it may read the RBAC state.
+    """
     ask = call.server.side_thread.ask
     authorizer = Authorizer(lambda check, verb: ask(partial(_decide, call, check, verb)))
     kind = request.kind

@@ -90,7 +90,10 @@ def _at(entry: Entry, revision: int, value: bytes | None = None) -> Entry:
 
 
 async def check(call: Call, obj: Object) -> None:
-    """Raise ``StatusError`` 403 for a new object that exceeds a quota; a dry run stores nothing."""
+    """Raise ``StatusError`` 403 if a new object would exceed a ResourceQuota, for a dry run.
+
+    Nothing is charged to the quota.
+    """
     if call.namespace and is_counted(call.kind):
         await call.confirmed(partial(_judged, call, obj))
 

@@ -58,9 +58,10 @@ class _Failed(Exception):
 async def mutated(
     call: Call, request: AdmissionRequest, rounds: ReinvocationContext
 ) -> AdmissionRequest:
-    """Return the request after mutating webhooks; the same object if nothing changed.
+    """Call the mutating webhooks in order; return the admission request with the mutated object.
 
-    Each webhook sees the previous one's result. Raises ``StatusError`` on denial.
+    The same request is returned if nothing changed. Each webhook sees the previous one's result.
+    Raises ``StatusError`` on denial.
     """
     hooks = call.server.admission_webhooks.mutating.current(call.server.cache)
     if not hooks or request.is_exempt:
