@@ -89,6 +89,33 @@ class VerbRule:
 
 
 @frozen
+class FaultSupport:
+    """The catalogue faults that one run of a simulation supports, and their targets.
+
+    Attributes:
+        system: The simulation's name in error messages.
+        verbs: The verb that injects each supported catalogue fault.
+        rules: The rule of each verb.
+        end_s: The time at which all faults are healed.
+        hosts: The targets of network and clock faults.
+        processes: The targets of process faults.
+        disks: The targets of disk faults.
+        exclusive: The verbs of which only one can be active on a target.
+        prefix: The start of a target's name that the verbs leave out.
+    """
+
+    system: str
+    verbs: Mapping[str, str]
+    rules: Mapping[str, VerbRule]
+    end_s: float
+    hosts: tuple[str, ...]
+    processes: tuple[str, ...]
+    disks: tuple[str, ...]
+    exclusive: tuple[str, ...] = ()
+    prefix: str = ""
+
+
+@frozen
 class FaultSchedule:
     """Faults in the order in which they begin; ``lines`` says where each was read from."""
 

@@ -17,6 +17,7 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
     """List the scenarios."""
     from kube_actors.simulation import cluster, store
     from kube_actors.simulation.cluster.faults import VERBS
+    from kube_actors.simulation.harness import ONE_WAY_VERBS
     from kube_actors.simulation.raft.checkers import INVARIANTS
     from kube_actors.simulation.raft.faults import RULES
     from kube_actors.simulation.store.faults import VERBS as STORE_VERBS
@@ -41,6 +42,8 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
         _list_verbs(STORE_VERBS)
         echo("", "cluster…: a target is a machine or an actor, such as master/1 or store/1", "")
         _list_verbs(VERBS)
+        echo("", "store… and cluster…: faults on one direction of a link, which add up", "")
+        _list_verbs(ONE_WAY_VERBS)
 
 
 def _list_verbs(rules: "Mapping[str, simulation.VerbRule]") -> None:

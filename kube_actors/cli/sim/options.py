@@ -4,6 +4,7 @@ Exit codes: 0 nothing found, 1 violation found, 2 usage error, 130 interrupted. 
 imported by the first command that uses it, not by ``--help``.
 """
 
+import re
 import sys
 import traceback
 from importlib import import_module
@@ -17,6 +18,8 @@ from kube_actors.cli.output import echo
 
 FOUND_EXIT = 1
 INTERRUPTED_EXIT = 130
+
+_FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", re.MULTILINE)
 
 SEED = click.IntRange(0)
 SEED.name = "seed"
@@ -94,14 +97,23 @@ def scenario_with_mutant(name: str, mutant: str | None) -> "simulation.Scenario"
     return found
 
 
-def read_schedule(path: Path | None) -> "simulation.FaultSchedule | None":
-    """Read a file of faults, one a line; None without a file. Raises UsageError naming the line."""
+def read_schedule(
+    path: Path | None, scenario: "simulation.Scenario", seed: int
+) -> "simulation.FaultSchedule | None":
+    """Read a schedule of catalogue faults or of simulator verbs; return None without a file.
+
+    Raises UsageError, naming the line or the fault.
+    """
     if path is None:
         return None
     from kube_actors.serialization import InputError, read_bytes
 
     try:
-        schedule = simulation.FaultSchedule.from_json_lines(read_bytes(path))
+        content = read_bytes(path)
+        if _has_catalogue_faults(content):
+            schedule = _translate(content, path, scenario, seed)
+        else:
+            schedule = simulation.FaultSchedule.from_json_lines(content)
     except simulation.ScheduleError as error:
         raise click.UsageError(f"{path}, {error}") from None
     except InputError as error:
@@ -110,3 +122,30 @@ def read_schedule(path: Path | None) -> "simulation.FaultSchedule | None":
         # Not an error: `sim shrink` writes this for a seed that fails without any fault.
         echo(f"warning: {path} has no faults, so none are injected", err=True)
     return schedule
+
+
+def _has_catalogue_faults(content: bytes) -> bool:
+    """Return True if a schedule file has the key ``faults``, which a file of verbs never has."""
+    from kube_actors.serialization import InputError, decode_text
+
+    try:
+        return _FAULTS_KEY.search(decode_text(content)) is not None
+    except InputError:
+        return False
+
+
+def _translate(
+    content: bytes, path: Path, scenario: "simulation.Scenario", seed: int
+) -> "simulation.FaultSchedule":
+    from kube_actors.faults import Schedule, UnsupportedFault
+    from kube_actors.simulation.translation import translate
+
+    if not hasattr(scenario, "fault_support"):
+        raise click.UsageError(
+            f"{path}: the scenario {scenario.name} takes no catalogue faults; "
+            "`sim replay SEED --faults` prints a schedule in its own verbs"
+        )
+    try:
+        return translate(Schedule.parse(content, str(path)), scenario.fault_support(seed), seed)
+    except UnsupportedFault as error:
+        raise click.UsageError(f"{path}, {error}") from None

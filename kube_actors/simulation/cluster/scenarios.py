@@ -6,7 +6,7 @@ One seed gives different runs on asyncio and trio, so each scenario fixes its ba
 from attrs import frozen
 
 from kube_actors.simulation.cluster.faults import Shape
-from kube_actors.simulation.cluster.simulator import ClusterSimulation, Plan
+from kube_actors.simulation.cluster.simulator import RULES, ClusterSimulation, Plan
 from kube_actors.simulation.cluster.users import (
     apply_by_turns,
     claim_and_release,
@@ -19,9 +19,10 @@ from kube_actors.simulation.cluster.users import (
     keep_apart,
     offer_devices,
 )
+from kube_actors.simulation.harness import CATALOGUE_VERBS
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Run, register
-from kube_actors.simulation.schedule import FaultSchedule
+from kube_actors.simulation.schedule import FaultSchedule, FaultSupport
 
 _LINKS = ("partition", "isolate", "cut", "delay", "drop", "duplicate", "reorder", "corrupt")
 
@@ -35,6 +36,20 @@ class ClusterScenario:
     plan: Plan
     backend: str = "asyncio"
     until: tuple[str, ...] = ()
+
+    def fault_support(self, seed: int) -> FaultSupport:
+        """Return the catalogue faults that the run of ``seed`` supports, and their targets."""
+        shape = self.plan.shape
+        return FaultSupport(
+            "the cluster simulation",
+            {**CATALOGUE_VERBS, "clock-drift": "clock-drift"},
+            RULES,
+            shape.faults_s,
+            hosts=shape.machines,
+            processes=tuple(shape.targets),
+            disks=shape.disks,
+            exclusive=("disk-slow", "clock-drift"),
+        )
 
     def run(
         self,

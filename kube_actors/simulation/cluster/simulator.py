@@ -48,10 +48,11 @@ from kube_actors.simulation.cluster.observers import observing
 from kube_actors.simulation.cluster.read_only import probe
 from kube_actors.simulation.cluster.small_limits import small_limits
 from kube_actors.simulation.cluster.workload import PODS_MAX, Workload
-from kube_actors.simulation.harness import ActorSimulation, SimulatedDisk
+from kube_actors.simulation.harness import ONE_WAY_VERBS, ActorSimulation, SimulatedDisk
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.schedule import FaultSchedule
 
+RULES = {**VERBS, **ONE_WAY_VERBS}
 EPOCH_S = 1_767_225_600.0
 JUDGE_S = 0.25
 COLLECT_TURNS = 80
@@ -119,7 +120,7 @@ class ClusterSimulation(ActorSimulation):
         self.plan = plan or Plan()
         shape = self.plan.shape
         schedule = draw_schedule(seed, shape) if schedule is None else schedule
-        schedule.check(VERBS, tuple(shape.targets), end_s=shape.faults_s)
+        schedule.check(RULES, tuple(shape.targets), end_s=shape.faults_s)
         super().__init__(
             seed,
             schedule,

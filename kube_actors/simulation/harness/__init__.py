@@ -10,6 +10,7 @@ from kube_actors.simulation.harness.disk_bugs import (
     forgets_what_was_synced,
     serves_what_is_damaged,
 )
+from kube_actors.simulation.harness.links import CATALOGUE_VERBS, ONE_WAY_VERBS
 from kube_actors.simulation.harness.network_log import LoggedNetwork, lane_of
 from kube_actors.simulation.harness.player import SchedulePlayer
 from kube_actors.simulation.harness.simulator import ActorSimulation
@@ -17,6 +18,8 @@ from kube_actors.simulation.harness.store_coverage import STORE_COVERAGE_POINTS
 
 __all__ = [
     "ActorSimulation",
+    "CATALOGUE_VERBS",
+    "ONE_WAY_VERBS",
     "CrashMonitor",
     "Deed",
     "LoggedNetwork",

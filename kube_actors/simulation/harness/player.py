@@ -1,11 +1,12 @@
 """Base class of the store's and the cluster's injectors: plays a schedule on virtual time."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import anyio
 
 from kube_actors.simulation.harness.disk import SimulatedDisk
+from kube_actors.simulation.harness.links import CUTS, ONE_WAY_VERBS, TWO_WAY_VERBS, link_settings
 from kube_actors.simulation.harness.network_log import LoggedNetwork
 from kube_actors.simulation.schedule import Fault, FaultSchedule
 
@@ -66,6 +67,10 @@ class SchedulePlayer(ABC):
     def _window(self, fault: Fault) -> tuple[tuple[str, ...], str]:
         """Return the lanes and the label of a fault in the recording."""
 
+    @abstractmethod
+    def _ends(self, fault: Fault) -> tuple[Sequence[str], Sequence[str]]:
+        """Return the addresses at the two ends of the links that a fault affects."""
+
     async def _wait_until(self, time_s: float) -> bool:
         """Wait; return False if the schedule was replaced meanwhile."""
         changed = self._changed
@@ -101,6 +106,30 @@ class SchedulePlayer(ABC):
 
     def _still(self, verb: str, target: str) -> bool:
         return any(fault.verb == verb and target in fault.targets for fault in self._active)
+
+    def _set_links(self, fault: Fault, on: bool) -> None:
+        """Apply a link fault or remove it. A one-way fault must be among the active ones."""
+        network, (first, second) = self._network, self._ends(fault)
+        if fault.verb in ONE_WAY_VERBS:
+            network.set_fault(first, second, **link_settings(self._active, fault.targets))
+        elif fault.verb in CUTS:
+            (network.partition if on else network.repair)(first, second, both=fault.verb != "cut")
+        else:
+            for source, target in ((first, second), (second, first)):
+                if not on:
+                    network.set_fault(source, target)
+                elif fault.verb == "delay":
+                    network.set_fault(source, target, delay_s=(0.0, fault.amount))
+                else:
+                    verb = "drop" if fault.verb == "lossy-clients" else fault.verb
+                    network.set_fault(source, target, **{verb: fault.amount})
+
+    def _heal_links(self, fault: Fault) -> None:
+        """Remove a link fault, and apply the active ones again because they may overlap it."""
+        self._set_links(fault, False)
+        for other in self._active:
+            if other.verb in (*CUTS, *TWO_WAY_VERBS, *ONE_WAY_VERBS, "lossy-clients"):
+                self._set_links(other, True)
 
     def _disk_begins(self, fault: Fault, disk: SimulatedDisk) -> None:
         if fault.verb == "disk-slow":

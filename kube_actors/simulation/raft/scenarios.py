@@ -55,9 +55,20 @@ from kube_actors.simulation.raft.swarm import (
 )
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Finding, Run, register
-from kube_actors.simulation.schedule import Fault, FaultSchedule
+from kube_actors.simulation.schedule import Fault, FaultSchedule, FaultSupport
 
 DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
+CATALOGUE_VERBS: Final = {
+    "kill": "crash",
+    "crash": "crash",
+    "pause": "pause",
+    "partition": "cut",
+    "delay": "clog",
+    "disk-slow": "slow-disk",
+    "disk-full": "no-space",
+    "clock-drift": "drift",
+}
+"""The verb that injects each catalogue fault."""
 
 
 @frozen
@@ -78,6 +89,22 @@ class RaftScenario:
         random = Random(f"{self.name}/{seed}")
         weather = self.draw(random)
         return weather, self.draw_faults(random, weather)
+
+    def fault_support(self, seed: int) -> FaultSupport:
+        """Return the catalogue faults that the run of ``seed`` supports, and their targets."""
+        config, _ = self.prepare(seed)
+        members = tuple(f"store/{number}" for number in config.ids)
+        return FaultSupport(
+            "the Raft simulation",
+            CATALOGUE_VERBS,
+            RULES,
+            config.faults_s,
+            hosts=members,
+            processes=members,
+            disks=members,
+            exclusive=tuple(verb for verb in CATALOGUE_VERBS.values() if verb != "cut"),
+            prefix="store/",
+        )
 
     def run(
         self,

@@ -6,9 +6,10 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from kube_actors.simulation.harness import CATALOGUE_VERBS, ONE_WAY_VERBS
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Run, register
-from kube_actors.simulation.schedule import FaultSchedule
+from kube_actors.simulation.schedule import FaultSchedule, FaultSupport
 from kube_actors.simulation.store.faults import (
     DISKS,
     MEMBERSHIP,
@@ -22,6 +23,7 @@ from kube_actors.simulation.store.simulator import StoreSimulation
 from kube_actors.simulation.store.swarm import SwarmConfig, draw, draw_crowded, draw_membership
 
 DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
+RULES: Final = {**VERBS, **ONE_WAY_VERBS}
 
 
 @frozen
@@ -40,6 +42,21 @@ class StoreScenario:
         weather = self.draw(random)
         return weather, self.draw_faults(random, weather)
 
+    def fault_support(self, seed: int) -> FaultSupport:
+        """Return the catalogue faults that the run of ``seed`` supports, and their targets."""
+        config, _ = self.prepare(seed)
+        members = config.addresses[: config.members]
+        return FaultSupport(
+            "the store simulation",
+            CATALOGUE_VERBS,
+            RULES,
+            config.faults_s,
+            hosts=members,
+            processes=members,
+            disks=members,
+            exclusive=("disk-slow",),
+        )
+
     def run(
         self,
         seed: int,
@@ -50,7 +67,7 @@ class StoreScenario:
         """Live through one seed; what is raised inside becomes a finding. Raises ScheduleError."""
         weather, drawn = self.prepare(seed)
         if schedule is not None:
-            schedule.check(VERBS, weather.addresses, end_s=weather.faults_s)
+            schedule.check(RULES, weather.addresses, end_s=weather.faults_s)
             drawn = schedule
         world = StoreSimulation(seed, weather, drawn, backend=self.backend, recording=recording)
         return world.result(self.name)

@@ -26,7 +26,6 @@ from kube_actors.simulation.schedule import Fault, FaultSchedule
 _CONFIG = ControllersConfig(master=1, apiservers=(Address("apiserver/1"),))
 CONTROLLERS = tuple(controller.name for controller in controllers(_CONFIG))
 _POWER = ("kill", "clock-ahead", "clock-behind")
-_LINK_FAULTS = ("delay", "drop", "duplicate", "reorder", "corrupt")
 
 
 class ClusterInjector(SchedulePlayer):
@@ -88,6 +87,8 @@ class ClusterInjector(SchedulePlayer):
             self._withhold(fault)
             return
         self._started(fault)
+        if fault.until_s is not None:
+            self._active.append(fault)
         target = fault.targets[0]
         if fault.verb in (*_POWER, "crash", "dead"):
             self._strike("crash" if fault.verb == "crash" else "kill", target)
@@ -101,14 +102,12 @@ class ClusterInjector(SchedulePlayer):
         elif fault.verb == "clock-drift":
             self._clocks.of(target).run_at(fault.amount)
         else:
-            self._rule(fault, True)
+            self._set_links(fault, True)
         if fault.verb in ("clock-ahead", "clock-behind"):
             amount_s = fault.amount if fault.verb == "clock-ahead" else -fault.amount
             self._clocks.of(target).step(amount_s)
         if fault.verb == "dead":
             self.dead = (*self.dead, target)
-        elif fault.until_s is not None:
-            self._active.append(fault)
 
     def _is_allowed(self, fault: Fault) -> bool:
         target = fault.targets[0]
@@ -146,10 +145,7 @@ class ClusterInjector(SchedulePlayer):
             if not self._still("clock-drift", target):
                 self._clocks.of(target).run_at(1.0)
         else:
-            self._rule(fault, False)
-            for other in self._active:
-                if other.verb in _LINK_FAULTS or other.verb in ("partition", "isolate", "cut"):
-                    self._rule(other, True)
+            self._heal_links(fault)
 
     def _keep_down(self, disk: str) -> None:
         """Switch off again what a rebuilding or a loss switched on too early."""
@@ -167,31 +163,12 @@ class ClusterInjector(SchedulePlayer):
         except UnknownTarget:
             self._network.note(f"{verb} {target}: down already\n".encode())
 
-    def _rule(self, fault: Fault, on: bool) -> None:
-        network = self._network
+    def _ends(self, fault: Fault) -> tuple[tuple[str, ...], tuple[str, ...]]:
         first = self._group(fault.targets[0])
-        if fault.verb == "isolate":
-            others = [
-                address
-                for machine in self._shape.machines
-                for address in self._group(machine)
-                if address not in first
-            ]
-            second = (*others, "client")
-        else:
-            second = self._group(fault.targets[1])
-        if fault.verb in _LINK_FAULTS:
-            for source, target in ((first, second), (second, first)):
-                if not on:
-                    network.set_fault(source, target)
-                elif fault.verb == "delay":
-                    network.set_fault(source, target, delay_s=(0.0, fault.amount))
-                else:
-                    network.set_fault(source, target, **{fault.verb: fault.amount})
-        elif on:
-            network.partition(first, second, both=fault.verb != "cut")
-        else:
-            network.repair(first, second, both=fault.verb != "cut")
+        if fault.verb != "isolate":
+            return first, self._group(fault.targets[1])
+        everyone = (address for machine in self._shape.machines for address in self._group(machine))
+        return first, (*(address for address in everyone if address not in first), "client")
 
     def _group(self, target: str) -> tuple[str, ...]:
         """Every address that a target stands for, also of actors that do not live now."""

@@ -15,8 +15,6 @@ from kube_actors.simulation.store.faults.verbs import MEMBERSHIP, OPERATIONS
 from kube_actors.simulation.store.group import POWER_OFF_S, MemberSlot, StoreGroup
 from kube_actors.simulation.store.operator import Operator
 
-_LINK_FAULTS: Final = ("delay", "drop", "duplicate", "reorder", "corrupt")
-_CUTS: Final = ("partition", "isolate", "cut")
 _HURT: Final = ("disk-rot", "disk-misdirected", "disk-lost")
 CLIENTS: Final = "client"
 
@@ -85,7 +83,7 @@ class StoreInjector(SchedulePlayer):
         elif fault.verb.startswith("disk-"):
             self._disk_begins(fault, places[0].disk)
         else:
-            self._rule(fault, True)
+            self._set_links(fault, True)
 
     def _is_allowed(self, fault: Fault, places: list[MemberSlot]) -> bool:
         hurts = fault.verb in (*_HURT, "disk-swapped")
@@ -111,10 +109,7 @@ class StoreInjector(SchedulePlayer):
         elif fault.verb.startswith("disk-"):
             self._disk_ends(fault, places[0].disk)
         else:
-            self._rule(fault, False)
-            for other in self._active:
-                if other.verb in (*_LINK_FAULTS, *_CUTS, "lossy-clients"):
-                    self._rule(other, True)
+            self._heal_links(fault)
 
     def _is_off(self, place: MemberSlot) -> bool:
         cut = any(fault.verb == "power-cut" for fault in self._active)
@@ -173,27 +168,12 @@ class StoreInjector(SchedulePlayer):
 
     # Links.
 
-    def _rule(self, fault: Fault, on: bool) -> None:
-        network = self._network
+    def _ends(self, fault: Fault) -> tuple[list[str], list[str]]:
         if fault.verb == "lossy-clients":
-            network.set_fault(CLIENTS, "store", drop=fault.amount if on else 0.0)
-            network.set_fault("store", CLIENTS, drop=fault.amount if on else 0.0)
-            return
+            return [CLIENTS], ["store"]
         first = fault.targets[0]
         rest = [place.address for place in self._group.places.values() if place.address != first]
-        second = rest if fault.verb == "isolate" else [fault.targets[1]]
-        if fault.verb in _LINK_FAULTS:
-            for source, target in (([first], second), (second, [first])):
-                if not on:
-                    network.set_fault(source, target)
-                elif fault.verb == "delay":
-                    network.set_fault(source, target, delay_s=(0.0, fault.amount))
-                else:
-                    network.set_fault(source, target, **{fault.verb: fault.amount})
-        elif on:
-            network.partition(first, second, both=fault.verb != "cut")
-        else:
-            network.repair(first, second, both=fault.verb != "cut")
+        return [first], rest if fault.verb == "isolate" else [fault.targets[1]]
 
     def _window(self, fault: Fault) -> tuple[tuple[str, ...], str]:
         lanes = fault.targets or tuple(place.address for place in self._group.inhabited)
