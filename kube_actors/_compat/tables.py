@@ -42,6 +42,24 @@ NAMES: Final = {
     "kube_actors.simulation.cluster:ClusterWorld": (
         "kube_actors.simulation.cluster:ClusterSimulation"
     ),
+    "kube_actors.simulation.cluster.workloads:keep_apart": (
+        "kube_actors.simulation.cluster.workloads:run_anti_affinity_pods"
+    ),
+    "kube_actors.simulation.cluster.workloads:apply_by_turns": (
+        "kube_actors.simulation.cluster.workloads:apply_concurrently"
+    ),
+    "kube_actors.simulation.cluster.workloads:come_and_go": (
+        "kube_actors.simulation.cluster.workloads:write_and_delete_range"
+    ),
+    "kube_actors.simulation.cluster.workloads:fill_and_make_room": (
+        "kube_actors.simulation.cluster.workloads:exhaust_store_quota"
+    ),
+    "kube_actors.simulation.cluster.workloads:hoard": (
+        "kube_actors.simulation.cluster.workloads:exhaust_resource_quota"
+    ),
+    "kube_actors.simulation.cluster.workloads:join_and_leave": (
+        "kube_actors.simulation.cluster.workloads:churn_nodes"
+    ),
     "kube_actors.simulation.cluster:PROMISES": "kube_actors.simulation.cluster:INVARIANTS",
 }
 """Names that a package exported. Its hook is ``old_names``."""
@@ -222,6 +240,28 @@ MODULES: Final = {
         "kube_actors.simulation.cluster.checkers.registry"
     ),
     "kube_actors.simulation.cluster.promises": "kube_actors.simulation.cluster.invariants",
+    "kube_actors.simulation.cluster.users": "kube_actors.simulation.cluster.workloads",
+    "kube_actors.simulation.cluster.workloads.apart": (
+        "kube_actors.simulation.cluster.workloads.anti_affinity"
+    ),
+    "kube_actors.simulation.cluster.workloads.applying": (
+        "kube_actors.simulation.cluster.workloads.server_side_apply"
+    ),
+    "kube_actors.simulation.cluster.workloads.claiming": (
+        "kube_actors.simulation.cluster.workloads.claims"
+    ),
+    "kube_actors.simulation.cluster.workloads.crowd": (
+        "kube_actors.simulation.cluster.workloads.range_delete"
+    ),
+    "kube_actors.simulation.cluster.workloads.filling": (
+        "kube_actors.simulation.cluster.workloads.store_quota"
+    ),
+    "kube_actors.simulation.cluster.workloads.hoarding": (
+        "kube_actors.simulation.cluster.workloads.resource_quota"
+    ),
+    "kube_actors.simulation.cluster.workloads.joining": (
+        "kube_actors.simulation.cluster.workloads.node_churn"
+    ),
     "kube_actors.simulation.cluster.world": "kube_actors.simulation.cluster.simulator",
     "kube_actors.simulation.raft.faults.stories": "kube_actors.simulation.raft.faults.sequences",
     "kube_actors.simulation.raft.faults.troubles": (
@@ -239,7 +279,8 @@ MODULES: Final = {
     ),
     "kube_actors.simulation.store.judges.fates": "kube_actors.simulation.store.checkers.write_once",
     "kube_actors.simulation.store.promises": "kube_actors.simulation.store.invariants",
-    "kube_actors.simulation.store.users.told": "kube_actors.simulation.store.users.requests",
+    "kube_actors.simulation.store.users": "kube_actors.simulation.store.workloads",
+    "kube_actors.simulation.store.workloads.told": "kube_actors.simulation.store.workloads.requests",
     "kube_actors.simulation.store.weather": "kube_actors.simulation.store.swarm",
     "kube_actors.simulation.store.world": "kube_actors.simulation.store.simulator",
     "kube_actors.simulation.surroundings": "kube_actors.simulation.harness",

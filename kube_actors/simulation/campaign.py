@@ -63,7 +63,7 @@ class Campaign:
 
     @property
     def never(self) -> list[str]:
-        """What could have happened and never did."""
+        """The coverage points that no run reached."""
         return [name for name, count in self.events.items() if not count]
 
     @property
@@ -246,7 +246,7 @@ def parse_seeds(text: str) -> range:
 def replay_command(
     run: Run | Finding, schedule_file: str = "", modules: Sequence[str] = (), mutant: str = ""
 ) -> str:
-    """Say what to type to see a run again; ``modules`` are where its scenario was found."""
+    """Return the command that replays a run; ``modules`` register its scenario."""
     parts = [f"kube-actors sim replay {run.seed} --scenario {run.scenario}"]
     parts += [f"--import {module}" for module in modules]
     parts += [f"--mutant {shlex.quote(mutant)}"] if mutant else []

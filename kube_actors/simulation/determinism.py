@@ -136,7 +136,7 @@ class ShuffledLoop(VirtualTimeLoop):
     _timer_cancelled_count: int
 
     def threads_at_work(self) -> bool:
-        """Say no: a run is refused its threads."""
+        """Return False, because a deterministic run may not use threads."""
         # None can start in a run.
         return False
 
@@ -364,7 +364,7 @@ def _ordered_asyncio() -> Iterator[None]:
 
 @contextmanager
 def _guards() -> Iterator[None]:
-    """Let nothing in that another run would answer differently."""
+    """Block the sources of input that could differ between two runs."""
     clocks = ("time", "time_ns", "monotonic", "monotonic_ns", "sleep")
     with ExitStack() as stack:
         for name in clocks:

@@ -47,7 +47,7 @@ class Caught:
 
     @property
     def as_expected(self) -> bool:
-        """Whether a bug was found, or a harmless one not."""
+        """True if a harmful mutant was found, or a harmless one was not."""
         return (self.finding is None) is bool(self.mutant.harmless)
 
 
@@ -81,7 +81,7 @@ class Mutant:
 
     @property
     def text(self) -> str:
-        """What is wrong, in a sentence."""
+        """A one-sentence description of the bug."""
         return " ".join((self.plant.__doc__ or "").split())
 
     @property

@@ -15,7 +15,7 @@ from attrs import Factory, define
 from kube_actors.simulation.scenario import Run
 
 ROUND_RUNS: Final = 8
-"""How many runs of each scenario make a round."""
+"""The number of runs of each scenario in one round."""
 
 
 @define

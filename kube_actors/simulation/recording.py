@@ -104,7 +104,7 @@ class RecordedViolation:
 
 
 class Recording:
-    """What one run wrote down. ``lanes`` keeps the order in which they were first named."""
+    """The recorded events of one run. ``lanes`` is in the order of first use."""
 
     def __init__(self, scenario: str = "", seed: int = 0) -> None:
         self.scenario = scenario
@@ -174,7 +174,7 @@ class Recording:
         return len(self.windows) - 1
 
     def close_window(self, window: int, end_s: float) -> None:
-        """Say when a fault that was open ended."""
+        """Record the end time of a fault window that was still open."""
         self.windows[window] = evolve(self.windows[window], end_s=end_s)
 
     def violation(self, step: int, time_s: float, lane: str, property: str, text: str = "") -> None:

@@ -71,7 +71,7 @@ class Scenario(Protocol):
 
     @property
     def name(self) -> str:
-        """What it is called on the command line; no two have one name."""
+        """The scenario's unique name on the command line."""
 
     @property
     def summary(self) -> str:

@@ -61,7 +61,7 @@ class Fault:
 
 @frozen
 class VerbRule:
-    """What a scenario accepts for one verb.
+    """The targets, duration and amount that a scenario accepts for one verb.
 
     ``targets``: how many, as (least, most). ``window``: whether ``until_s`` must be there (True),
     must not (False), or may (None). ``amount``: the smallest and largest that make sense.
@@ -76,7 +76,7 @@ class VerbRule:
 
     @property
     def takes(self) -> str:
-        """Say which fields a fault of this verb has beside ``at_s``."""
+        """The fields that a fault of this verb has besides ``at_s``, as help text."""
         least, most = self.targets
         what = "links" if self.of_links else "targets"
         fields = [] if not most else [f"{what}: {least}" + (f" to {most}" if most > least else "")]

@@ -23,7 +23,7 @@ class Shrunk:
     runs: int
 
     def describe(self) -> str:
-        """Say both sizes in one line."""
+        """Describe the schedule's size before and after shrinking, in one line."""
         sizes = [(_real(s), _requests(s)) for s in (self.before, self.after)]
         (faults, requests), (faults_left, requests_left) = sizes
         text = f"{faults_left} of {faults} faults"

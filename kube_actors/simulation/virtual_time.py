@@ -16,10 +16,10 @@ import trio.testing
 from kube_actors.simulation.private_hooks import check_hooks
 
 THREAD_POLL_S = 0.0002
-"""How long trio's loop lets a thread work before it looks again."""
+"""The time for which trio's loop lets a thread work before it checks again."""
 
 THREAD_WAIT_S = 0.05
-"""How long asyncio's loop waits for a thread; it is woken when the thread is done."""
+"""The longest wait of asyncio's loop for a thread, which wakes the loop when it is done."""
 
 
 class _Selector:
@@ -68,7 +68,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
             self._virtual_s += seconds
 
     def threads_at_work(self) -> bool:
-        """Whether a thread was given something that it has not finished."""
+        """Return True if a worker thread has unfinished work."""
         if self._executor_jobs:
             return True
         from anyio._backends import _asyncio

@@ -24,12 +24,12 @@ from kube_actors.store.state import STEP_VERSIONS_MAX
 LOOK_S = 0.5
 HASH_LOOKS = 8
 QUIET_LOOKS = 6
-"""How often in a row nothing may be missing before the world is believed to be at rest."""
+"""The number of consecutive successful checks after which the cluster counts as converged."""
 
 
 @frozen
 class RecoveryState:
-    """What is left when the faults have stopped, and what is asked of it.
+    """The state of a cluster after its faults have stopped, and the expectations of it.
 
     ``dead`` names the machines that stay without power, ``living`` the masters by number.
     ``settle`` judges what can be judged by now, all of it if it is the last time. An expectation
@@ -76,7 +76,7 @@ async def recover(client: Client, left: RecoveryState) -> None:
 
 
 def _missing(left: RecoveryState, reached: int) -> list[tuple[str, str]]:
-    """Say what is missing; who lacks only what came after revision ``reached`` is on its way."""
+    """Describe what has not converged, ignoring changes after revision ``reached``."""
     dead_nodes = tuple(name.removeprefix("node/") for name in left.dead)
     found = unfinished(left.history, dead_nodes)
     for number in left.living:

@@ -7,17 +7,17 @@ from attrs import frozen
 
 from kube_actors.simulation.cluster.faults import Shape
 from kube_actors.simulation.cluster.simulator import RULES, ClusterSimulation, Plan
-from kube_actors.simulation.cluster.users import (
-    apply_by_turns,
+from kube_actors.simulation.cluster.workloads import (
+    apply_concurrently,
+    churn_nodes,
     claim_and_release,
-    come_and_go,
     compete_for_devices,
     devices_are_free,
-    fill_and_make_room,
-    hoard,
-    join_and_leave,
-    keep_apart,
+    exhaust_resource_quota,
+    exhaust_store_quota,
     offer_devices,
+    run_anti_affinity_pods,
+    write_and_delete_range,
 )
 from kube_actors.simulation.harness import CATALOGUE_VERBS
 from kube_actors.simulation.recording import Recording
@@ -78,11 +78,11 @@ CROWDED = Plan(shape=Shape(nodes=3), users=2, pods_fit=9)
 ROLLOUT = Plan(shape=Shape(faults_s=20.0), users=2, only="rollouts", registers=False)
 KINDS = Plan(shape=Shape(nodes=1, faults_s=20.0), users=3, only="kinds", registers=False)
 NETWORK = Plan(shape=Shape(verbs=_LINKS), users=1)
-APPLY = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_by_turns,))
-APART = Plan(shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(keep_apart,))
-QUOTA = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(hoard,))
+APPLY = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_concurrently,))
+APART = Plan(shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(run_anti_affinity_pods,))
+QUOTA = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(exhaust_resource_quota,))
 CLAIMS = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(claim_and_release,))
-NODES = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(join_and_leave,))
+NODES = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(churn_nodes,))
 DEVICES = Plan(
     shape=Shape(nodes=2, faults_s=20.0),
     users=0,
@@ -91,8 +91,8 @@ DEVICES = Plan(
     parts=(compete_for_devices,),
     expectations=(devices_are_free,),
 )
-LARGE = Plan(shape=Shape(nodes=1, faults_s=10.0), setup=(come_and_go,))
-FULL = Plan(shape=Shape(nodes=2, faults_s=20.0), quota_bytes=4 << 20, parts=(fill_and_make_room,))
+LARGE = Plan(shape=Shape(nodes=1, faults_s=10.0), setup=(write_and_delete_range,))
+FULL = Plan(shape=Shape(nodes=2, faults_s=20.0), quota_bytes=4 << 20, parts=(exhaust_store_quota,))
 READ_ONLY = Plan(
     shape=Shape(nodes=2, faults_s=30.0, majority_losses=2, verbs=("kill", "pause", "crash")),
     read_only_probe=True,

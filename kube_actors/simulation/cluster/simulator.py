@@ -262,7 +262,7 @@ class ClusterSimulation(ActorSimulation):
         )
 
     async def _use(self, lookers: anyio.abc.TaskGroup, chaos: ClusterInjector) -> None:
-        """Let users use the cluster while the schedule lasts."""
+        """Run the workload's clients until the schedule ends."""
         masters = self.plan.shape.masters
         for number in range(REGISTERS if self.plan.registers else 0):
             answer = await self.cluster.client.create(register(f"register-{number}", 0))

@@ -30,7 +30,7 @@ _CACHES: Final = {"ring_max": (20, 200, 2_000)}
 
 @contextmanager
 def small_limits(seed: int) -> Iterator[None]:
-    """Let whatever starts inside the block start with the limits of this seed."""
+    """Apply this seed's small limits to everything that starts inside the block."""
     draw = Random(f"{seed}/limits")
     store = {name: draw.choice(values) for name, values in _STORE.items()}
     caches = {name: draw.choice(values) for name, values in _CACHES.items()}

@@ -16,7 +16,7 @@ from kube_actors.store import CorruptLog, DiskFailed, MemoryDisk
 from kube_actors.store.disk import Recovered, StateSnapshot
 
 MEETS_S = 0.5
-"""How long what a member had said before it met its damage may be under way."""
+"""The time for which messages sent before a member detected damage may still be in flight."""
 
 Deed = Recovered | StateSnapshot | tuple[HardState | None, Sequence[Entry]]
 """An opening, by what it gave back; or what became durable."""
@@ -129,17 +129,17 @@ class SimulatedDisk(MemoryDisk):
 
     @property
     def held(self) -> Recovered:
-        """What is durable now."""
+        """The content that is durable now."""
         return Recovered(self._boots, self._hard_state, self._snapshot, tuple(self._entries))
 
     @property
     def is_hurt(self) -> bool:
-        """Whether something was damaged, or will be by the next write, and not rebuilt."""
+        """True if the disk is damaged, or will be by the next write, and is not yet rebuilt."""
         return self.astray or self._lost or self._corrupt
 
     @property
     def is_whole(self) -> bool:
-        """Whether its member votes, with all that it ever acknowledged."""
+        """True if the disk's member votes and has everything that it ever acknowledged."""
         identity = self._identity
         if self.is_hurt or identity.replacing or identity.promote:
             return False
@@ -147,12 +147,12 @@ class SimulatedDisk(MemoryDisk):
 
     @property
     def is_refused(self) -> bool:
-        """Whether its group may know another disk in its place, which it then has to give up."""
+        """True if the group may know another disk for this member, and so reject this one."""
         return self._exchanged and not self._identity.begun
 
     @property
     def must_refuse(self) -> bool:
-        """Whether its member knows of the damage, so that nothing may come from it."""
+        """True if the disk's member has detected the damage and must send nothing."""
         return anyio.current_time() > self._refuses_from_s
 
     def _refuse(self) -> None:
@@ -163,7 +163,7 @@ class SimulatedDisk(MemoryDisk):
             self.deeds.append(deed)
 
     def _tear(self) -> None:
-        """Let through the beginning of what was under way when the power went."""
+        """Keep a prefix of the writes that were in flight at the power cut."""
         for hard_state, entries in self._under_way:
             kept = self._dice.randint(0, len(entries))
             self._append(entries[:kept])

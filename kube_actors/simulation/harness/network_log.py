@@ -66,7 +66,7 @@ class LoggedNetwork(MemoryNetwork):
             self.recording.event(self.steps, anyio.current_time(), lane, "crash")
 
     def stop_recording(self) -> None:
-        """What ends from now on ends with the world: no crash."""
+        """Stop recording, so that the shutdown of the run is not shown as crashes."""
         self.recording = None
 
     def note(self, data: bytes) -> None:

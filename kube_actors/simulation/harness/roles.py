@@ -49,7 +49,7 @@ class RoleTracker:
         return said if kind == "tell" else f"{kind} {said}"
 
     def forget(self, lane: str) -> None:
-        """Whoever starts again has no role until it says so."""
+        """Clear the role of a restarted member until its messages show a new one."""
         term, _ = self._roles.get(lane, (-1, ""))
         self._roles[lane] = (term, "")
 

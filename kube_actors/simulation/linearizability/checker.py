@@ -21,7 +21,7 @@ TURN_STEPS = 2_000
 
 
 class Verdict(Enum):
-    """What a check came to; UNDECIDED when its budget ended first."""
+    """The result of a check; UNDECIDED if its budget ran out first."""
 
     LINEARIZABLE = "linearizable"
     NOT = "not linearizable"

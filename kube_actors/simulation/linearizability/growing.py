@@ -45,15 +45,15 @@ class GrowingSet(Model):
         return grown
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
-        """Say whether any read has the value that was added."""
+        """Return True if any read saw the added value."""
         return any(other.function == "read" and act.argument in other.result for other in others)
 
     def hopeless(self, state: Any, act: Act) -> bool:
-        """Say whether the set holds something that the read lacks: nothing is ever removed."""
+        """Return True if the set has a value that the read lacks; values are never removed."""
         return act.function == "read" and not state <= act.result
 
     def missing(self, state: Any, act: Act) -> frozenset[Any]:
-        """What the read saw and nobody has added yet; adds commute."""
+        """Return the values that the read saw and that are not yet added; adds commute."""
         return frozenset(act.result - state)
 
 
@@ -125,16 +125,16 @@ class AppendList(Model):
         return result
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
-        """Say whether any read, in a transaction too, has a value that this one appended."""
+        """Return True if any read, also in a transaction, saw a value of this append."""
         ours = _appended(act)
         return any(value in answer for other in others for answer in _read(other) for value in ours)
 
     def hopeless(self, state: Any, act: Act) -> bool:
-        """Say whether the list is no beginning of what a read saw: it only grows at its end."""
+        """Return True if the list, which only grows, is not a prefix of what a read saw."""
         return any(answer[: len(state)] != state for answer in _read(act))
 
     def describe(self, act: Act) -> str:
-        """Say the operation for a person; a transaction part by part."""
+        """Describe an operation, or each part of a transaction."""
         if act.function != "txn":
             return super().describe(act)
         seen = iter(act.result if act.known else ())
@@ -156,7 +156,7 @@ def _appended(act: Act) -> tuple[Any, ...]:
 
 
 def _read(act: Act) -> tuple[Any, ...]:
-    """What the reads of an operation of known outcome saw."""
+    """Return the values seen by the reads of a completed operation."""
     if not act.known:
         return ()
     if act.function == "read":

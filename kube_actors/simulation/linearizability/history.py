@@ -58,7 +58,7 @@ class Operation:
 
     @property
     def known(self) -> bool:
-        """Whether it returned; False for one open to infinity."""
+        """True if the operation returned; False if it is still open at the end."""
         return self.returned is not None
 
 

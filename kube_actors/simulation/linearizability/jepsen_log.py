@@ -27,7 +27,7 @@ TIMED_OUT: Final = "timed-out"
 
 
 def is_log(text: str) -> bool:
-    """Say whether the first line with anything on it is one of a logger."""
+    """Return True if the first non-empty line has the format of a Jepsen log."""
     return _LOGGED.match(text) is not None
 
 

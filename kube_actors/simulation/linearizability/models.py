@@ -27,27 +27,27 @@ class IllTyped(ValueError):
 
 
 class Act(Protocol):
-    """What a model sees of an operation; ``known`` is False when its outcome is unknown."""
+    """An operation as a model sees it; ``known`` is False if its outcome is unknown."""
 
     @property
     def function(self) -> str:
-        """What was called: one of the model's ``reads`` or ``writes``."""
+        """The function that was called: one of the model's ``reads`` or ``writes``."""
 
     @property
     def argument(self) -> Any:
-        """What the invocation carries, as ``Model.typed`` returned it."""
+        """The argument of the invocation, as ``Model.typed`` returned it."""
 
     @property
     def result(self) -> Any:
-        """What was answered, as ``Model.answer`` returned it; says nothing unless ``known``."""
+        """The response, as ``Model.answer`` returned it; meaningful only if ``known``."""
 
     @property
     def known(self) -> bool:
-        """Whether it completed, so that ``result`` binds."""
+        """True if the operation completed, so that ``result`` is valid."""
 
 
 class Model:
-    """What the checker asks of a specification; subclasses say what the object is."""
+    """A sequential specification. Each subclass describes one data type."""
 
     name: ClassVar[str] = ""
     reads: ClassVar[frozenset[str]] = frozenset()
@@ -64,11 +64,11 @@ class Model:
         raise NotImplementedError
 
     def is_read(self, function: str) -> bool:
-        """Say whether it never changes any state. The search then never has to wait with it."""
+        """Return True if the operation changes no state, so the search need not defer it."""
         return function in self.reads
 
     def observes_failure(self, function: str) -> bool:
-        """Say whether a failed one tells something about the state; else it did not happen."""
+        """Return True if a failed operation reveals the state; otherwise it is ignored."""
         return False
 
     def typed(self, function: str, value: Any) -> Any:
@@ -99,11 +99,11 @@ class Model:
         return scalar(self, function, value)
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
-        """Say whether anyone can tell that an unknown operation happened; True is always safe."""
+        """Return True if an operation of unknown outcome may be observed; True is always safe."""
         return True
 
     def hopeless(self, state: Any, act: Act) -> bool:
-        """Say that from this state on no operations can make a refused one possible."""
+        """Return True if no operations from this state can make a rejected one possible."""
         return False
 
     def missing(self, state: Any, act: Act) -> frozenset[Any] | None:
@@ -114,7 +114,7 @@ class Model:
         return None
 
     def describe(self, act: Act) -> str:
-        """Say the operation for a person."""
+        """Describe an operation for a report."""
         said = act.function if act.argument is None else f"{act.function} {spoken(act.argument)}"
         if not act.known:
             return f"{said} → ?"
@@ -123,7 +123,7 @@ class Model:
         return said if act.result else f"{said} → refused"
 
     def describe_state(self, state: Any) -> str:
-        """Say a state for a person."""
+        """Describe a state for a report."""
         return spoken(state)
 
 
@@ -135,25 +135,25 @@ def scalar(model: Model, function: str, value: Any) -> Any:
 
 
 def brief(value: Any) -> str:
-    """Say a value in an error, where the whole of it may fill pages."""
+    """Format a value for an error message, shortened if it is long."""
     said = spoken(value)
     return said if len(said) <= BRIEF else f"{said[: BRIEF - 1]}…"
 
 
 def exact(value: Any) -> Any:
-    """What equal values of one kind share and no others: to Python, 1, 1.0 and True are equal."""
+    """Return a key that tells types apart, because 1, 1.0 and True are equal in Python."""
     if isinstance(value, tuple):
         return tuple(map(exact, value))
     return (type(value), value)
 
 
 def same(state: Any, answer: Any) -> bool:
-    """Say whether two scalars are equal and of one kind."""
+    """Return True if two scalars have the same type and value."""
     return type(state) is type(answer) and bool(state == answer)
 
 
 def spoken(value: Any) -> str:
-    """Say a value as the history files do."""
+    """Format a value as history files do."""
     if value is None:
         return "nil"
     if isinstance(value, tuple):

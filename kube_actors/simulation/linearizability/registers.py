@@ -41,7 +41,7 @@ class Register(Model):
         return written
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
-        """Say whether a known read has the value that was written."""
+        """Return True if a completed read saw the written value."""
         return any(
             other.known and other.function == "read" and other.result == act.argument
             for other in others
@@ -68,7 +68,7 @@ class CasRegister(Model):
         return self.first
 
     def observes_failure(self, function: str) -> bool:
-        """Say yes for a failed ``cas`` when ``strict``."""
+        """Return True for a failed ``cas`` if the model is ``strict``."""
         return self.strict and function == "cas"
 
     def typed_write(self, function: str, value: Any) -> Any:
@@ -145,7 +145,7 @@ class KeyValue(Model):
         return written
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
-        """Say whether a read can have seen the write, or what an append made of it.
+        """Return True if a read may have seen the write, or the result of appending to it.
 
         What a deletion or a put left may be hidden in what was appended to it: any append counts.
         """

@@ -25,7 +25,7 @@ class RevisionWrite:
 
 @frozen
 class RevisionRead:
-    """What one read at a revision answered; ``where`` is for a person."""
+    """The response to one read at a revision; ``where`` identifies it in messages."""
 
     revision: int
     key: Hashable
@@ -56,7 +56,7 @@ class Replay:
         return values[before - 1][1] if before else None
 
     def wrong(self, reads: Iterable[RevisionRead]) -> list[str]:
-        """Say each read that shows no state there was, one line each."""
+        """Describe, one per line, the reads that returned a state that never existed."""
         lines = []
         for read in reads:
             if read.revision > self.last_revision:

@@ -151,7 +151,7 @@ def _until(model: Model, part: Sequence[Operation], end: int) -> list[Operation]
 
 
 def _may_be_open(model: Model, operation: Operation) -> bool:
-    """Say whether it changes anything when its outcome is unknown."""
+    """Return True if the operation may change the state when its outcome is unknown."""
     return not model.is_read(operation.function) and operation.result is not False
 
 

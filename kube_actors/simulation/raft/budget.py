@@ -31,7 +31,7 @@ class Budget:
         self.withheld[what] = (count + 1, first_s)
 
     def describe(self) -> tuple[str, ...]:
-        """Say everything that was withheld, one line each."""
+        """Describe the withheld faults, one per line."""
         return tuple(
             f"{first_s:.3f} s: {what}" + (f" ({count} times)" if count > 1 else "")
             for what, (count, first_s) in self.withheld.items()
@@ -75,7 +75,7 @@ class Budget:
         return True
 
     def allows(self, number: int) -> bool:
-        """Say whether everything chosen would survive, on enough members to go on."""
+        """Return True if every committed entry would survive, on enough members to continue."""
         rest = [m for m in self.members if m != number and m not in self.lost]
         for who in self.configurations():
             if number in (*who.voters, *who.voters_outgoing) and not agree(who, rest):

@@ -26,7 +26,7 @@ class DiskFailure(Exception):
 
 @define
 class Durable:
-    """What one disk would give back after a power cut."""
+    """The content of one disk that would survive a power cut."""
 
     hard_state: HardState = Factory(HardState)
     snapshot: Snapshot = Factory(Snapshot)
@@ -38,7 +38,7 @@ class Durable:
         return self.entries[-1].index if self.entries else self.snapshot.metadata.index
 
     def holds(self, index: int, term: int) -> bool:
-        """Say whether that entry is here, or in the snapshot."""
+        """Return True if the entry is in the log or in the snapshot."""
         position = index - self.snapshot.metadata.index - 1
         if position < 0:
             return True

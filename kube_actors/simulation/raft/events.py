@@ -35,7 +35,7 @@ class Events:
         heappush(self.heap, (self.now_us + delay_us, sequence, action, first, second))
 
     def run_until(self, end_us: int) -> None:
-        """Let everything happen that is due up to ``end_us``."""
+        """Run all events that are due up to ``end_us``."""
         heap = self.heap
         digest = self.digest
         try:

@@ -133,7 +133,7 @@ class SimulatedGroup:
             self.events.after(max(delay_us, 1), self.start, member)
 
     def resume(self, member: SimulatedMember) -> None:
-        """Let a paused member go on with what has arrived meanwhile."""
+        """Resume a paused member and deliver the messages that arrived meanwhile."""
         member.paused = False
         self.note(member, "resume")
         inbox, member.inbox = member.inbox, []
@@ -235,7 +235,7 @@ class SimulatedGroup:
     # -- network -------------------------------------------------------------------------
 
     def deliver(self, message: Any, _: None) -> None:
-        """Let a message arrive, at whichever incarnation is there."""
+        """Deliver a message to the current incarnation of its target."""
         member = self.members[message.target]
         raft = member.raft
         if raft is None:

@@ -245,11 +245,11 @@ class SimulatedMember:
         return found
 
     def send_ready(self, ready: Ready) -> None:
-        """Let out what may be sent while its Ready is still being written (thesis, 10.2.1)."""
+        """Send the messages that need not wait for their Ready's write (thesis, 10.2.1)."""
         self.send_all(ready.messages)
 
     def send_all(self, messages: Sequence[Message]) -> None:
-        """Let messages out, each checked against what is on the disk now."""
+        """Send messages, and check each against the current content of the disk."""
         view = self.disk.view
         sent = self.ledger.sent
         send = self.post if self.chunks is None else self.send

@@ -65,7 +65,7 @@ class Network:
         )
 
     def send(self, message: Message) -> None:
-        """Let a message begin its way."""
+        """Send a message, which may be lost, delayed or duplicated."""
         fate = self.random()
         if self.troubled:
             self._send_in_trouble(message, fate)
@@ -105,7 +105,7 @@ class Network:
             self.post(message, "duplicate")
 
     def post(self, message: Message, fate: str) -> None:
-        """Let a message surely arrive, unless its link is cut by then."""
+        """Schedule the delivery of a message; only a cut link can still drop it."""
         span_us = self.delay_span_us + self.reorder_us
         delay_us = self.delay_us + int(self.random() * span_us)
         if self.clogs:
@@ -155,5 +155,5 @@ class Network:
 
 
 def is_snapshot(message: Message) -> bool:
-    """Say whether a message carries a snapshot, or a part of one."""
+    """Return True if a message carries a snapshot or a chunk of one."""
     return isinstance(message, InstallSnapshot) or "Snapshot" in type(message).__name__

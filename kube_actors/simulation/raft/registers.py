@@ -12,7 +12,7 @@ WRITE: Final = "write"
 READ: Final = "read"
 CAS: Final = "cas"
 NO_SESSION: Final = -2
-"""What comes of a request whose session went: nothing, and its client is told nothing."""
+"""The result of a request whose session expired: it has no effect and gets no response."""
 ALL_SESSIONS: Final = 1_000_000
 
 
@@ -89,7 +89,7 @@ class Registers:
         return True, result
 
     def perform(self, operation: Operation) -> int:
-        """Let a request have its effect; 0 for a comparison that failed."""
+        """Apply a request; return 0 if its comparison failed."""
         if operation.kind == WRITE or self.values.get(operation.key, 0) == operation.expected:
             self.values[operation.key] = operation.value
             return 1
@@ -103,7 +103,7 @@ class Registers:
         return other
 
     def same(self, other: "Registers") -> bool:
-        """Say whether values and the clients' last requests are equal."""
+        """Return True if the values and the clients' last requests are equal."""
         return self.values == other.values and self.last == other.last
 
 

@@ -205,7 +205,7 @@ def _elections_faults(random: Random, weather: SwarmConfig) -> FaultSchedule:
 
 
 def _reads_faults(random: Random, weather: SwarmConfig) -> FaultSchedule:
-    """What a leader may believe for too long: one of the ways, as others would hide it."""
+    """Draw one way for a leader to keep stale state; several would mask each other."""
     others = _swarm(*NETWORK, *PROCESS, *LEADERSHIP, share=0.3, most=3)
     ways = (
         (handed_over, 12),

@@ -23,7 +23,7 @@ JUDGED_EVERY = 16  # seeds: the general checker costs as much as the run
 
 @frozen
 class Outcome:
-    """What a run did; two runs of one seed are equal."""
+    """The statistics and digest of a run; two runs of one seed have equal outcomes."""
 
     steps: int
     simulated_us: int
@@ -86,7 +86,7 @@ class RaftSimulation:
         return self.outcome()
 
     def outcome(self) -> Outcome:
-        """Say what the run has done so far."""
+        """Return the statistics and digest of the run so far."""
         group, ledger = self.group, self.group.ledger
         return Outcome(
             steps=group.events.step,

@@ -81,7 +81,7 @@ class SwarmConfig:
 
     @property
     def quiet(self) -> bool:
-        """Whether a member that is cut off cannot disturb the others for ever."""
+        """True if a partitioned member cannot disrupt the others indefinitely."""
         return bool(self.options.get("pre_vote", True) and self.options.get("check_quorum", True))
 
 

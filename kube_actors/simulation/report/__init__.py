@@ -1,4 +1,4 @@
-"""What a person looks at: a run as one HTML file or a Perfetto trace, a campaign as a grid.
+"""Reports: a run as one HTML file or a Perfetto trace, and a campaign as a grid.
 
 ``html.render(recording, title=…, command=…)``, ``perfetto.render(recording)`` and
 ``campaign.render(results, …)`` each return one text to write to a file.

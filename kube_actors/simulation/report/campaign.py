@@ -17,7 +17,7 @@ _RESULTS: Final = StrictConverter()
 
 @frozen
 class SeedResult:
-    """What came of one seed. ``property`` is empty when every promise held.
+    """The result of one seed. ``property`` is empty if every invariant held.
 
     ``href`` is the page of the run, relative to the campaign's; empty when none was written.
     """

@@ -107,7 +107,7 @@ class StoreGroup:
             self._start(place)
 
     def crash(self, place: MemberSlot) -> None:
-        """Let it die of an error; its supervisor starts it again."""
+        """Crash a member with an exception; its supervisor restarts it."""
         if place.address in self._supervisor:
             self._supervisor.crash(place.address)
 
@@ -117,7 +117,7 @@ class StoreGroup:
             self._supervisor.pause(place.address)
 
     def resume(self, place: MemberSlot) -> None:
-        """Let it go on."""
+        """Resume a paused member."""
         if place.address in self._supervisor:
             self._supervisor.resume(place.address)
 
@@ -130,7 +130,7 @@ class StoreGroup:
         self.revive(place)
 
     async def settle(self, place: MemberSlot, number: int) -> None:
-        """Let a member that was added begin in a place, with an empty disk."""
+        """Start a newly added member in a slot, with an empty disk."""
         if place.address in self._supervisor:
             await self._supervisor.stop(place.address)
         place.disk.renew()

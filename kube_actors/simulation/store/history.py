@@ -113,10 +113,10 @@ class History:
 
 
 def covers(key: bytes, end: bytes, one: bytes) -> bool:
-    """Say whether a range holds a key: etcd's rule for ``range_end``."""
+    """Return True if a range contains a key, by etcd's rule for ``range_end``."""
     return one == key if not end else one >= key and (end == b"\0" or one < end)
 
 
 def described(events: Sequence[Event]) -> str:
-    """Say what a revision changed, for a person."""
+    """Describe the changes of a revision for a report."""
     return ", ".join(f"{event.type} {event.kv.key.decode()}" for event in events) or "nothing"

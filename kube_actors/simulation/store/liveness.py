@@ -23,7 +23,7 @@ HASH_LOOKS = 8
 
 
 class Left(Protocol):
-    """What is left when the faults have stopped."""
+    """The state of a store simulation after its faults have stopped."""
 
     group: StoreGroup
     operator: Operator
@@ -80,7 +80,7 @@ async def _use(left: Left, place: MemberSlot) -> str:
 
 
 def _behind(left: Left) -> list[tuple[str, str]]:
-    """Say who has not been told everything, and which lease has not ended."""
+    """Describe the watchers that are behind and the leases that have not expired."""
     history, found = left.history, []
     for place in left.group.inhabited:
         told = history.told.get(place.at, 0)

@@ -78,7 +78,7 @@ class Operator:
             return
 
     async def compact(self, keep: int) -> None:
-        """Let go of all but the last ``keep`` revisions that everybody who looks on has seen."""
+        """Compact all but the last ``keep`` revisions that every observer has seen."""
         revision = self._history.revision - keep
         if revision > self.compacted:
             self.compacted = revision

@@ -36,7 +36,7 @@ from kube_actors.simulation.store.invariants import INVARIANTS
 from kube_actors.simulation.store.liveness import recover
 from kube_actors.simulation.store.operator import Operator
 from kube_actors.simulation.store.swarm import SwarmConfig
-from kube_actors.simulation.store.users import (
+from kube_actors.simulation.store.workloads import (
     Holder,
     RequestRecorder,
     Writer,
@@ -147,7 +147,7 @@ class StoreSimulation(ActorSimulation):
             lookers.cancel_scope.cancel()
 
     def _use(self, system: ActorSystem, lookers: TaskGroup, users: TaskGroup) -> None:
-        """Let users use the store."""
+        """Start the workload's clients."""
         weather = self.weather
         for number in range(1, weather.users + 1):
             users.start_soon(self._visit, system, f"client/user-{number}", number, self._write)

@@ -8,7 +8,7 @@ from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, Object
 
 SHARED = "/registry/core/configmaps/default/shared"
-"""What several appliers share; nobody else writes it, and nobody forces."""
+"""The object that several appliers share; no other client writes it, and none forces."""
 
 
 class AppliedFieldsKept:

@@ -14,7 +14,7 @@ from kube_actors.simulation.cluster.history import Change, History, Object
 PODS, SETS, DEPLOYMENTS = "core/pods", "apps/replicasets", "apps/deployments"
 DESIRED = "deployment.kubernetes.io/desired-replicas"
 STALE_REVISIONS = 200
-"""How old a view may be that a controller acts on, in revisions of the store."""
+"""The greatest age, in store revisions, of a view on which a controller may act."""
 
 
 class BoundOnce:

@@ -36,7 +36,7 @@ class RecentValues:
             kept.popleft()
 
     def most(self, uid: str, revision: int) -> int:
-        """Say the largest that somebody may still have seen; 0 if nothing was noted."""
+        """Return the largest value that a stale view may still show; 0 if none was recorded."""
         kept = self._kept.get(uid) or deque()
         while len(kept) > 1 and kept[1][0] < revision - STALE_REVISIONS:
             kept.popleft()
@@ -225,7 +225,7 @@ def _living(history: History, uid: str) -> list[Object]:
 
 
 def is_over(pod: Object) -> bool:
-    """Say whether a pod has ended for good."""
+    """Return True if a pod is in a terminal phase."""
     return (pod.get("status") or {}).get("phase") in _OVER
 
 

@@ -54,7 +54,7 @@ class MachineClock(Clock):
         return stretch.wall_s + (self._truth.now() - stretch.true_s) * stretch.rate
 
     def true_s(self, read_s: float) -> float:
-        """Say when this clock read that; of several times the latest that has been."""
+        """Return the latest true time, up to now, at which this clock showed ``read_s``."""
         until_s = self._truth.now() + RESOLUTION_S
         for stretch in reversed(self._stretches):
             true_s = stretch.true_s + (read_s - stretch.wall_s) / stretch.rate
@@ -84,7 +84,7 @@ class MachineClocks(Clock):
         return self.machines[machine]
 
     def true_s(self, holder: str, read_s: float) -> float:
-        """Say when the machine of a lease's holder (``master-1``) read that time."""
+        """Return the true time at which a lease holder's (``master-1``) clock showed ``read_s``."""
         return self.of(holder.replace("-", "/", 1)).true_s(read_s)
 
     def at(self, address: str) -> Clock:

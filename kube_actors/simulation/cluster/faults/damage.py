@@ -24,7 +24,7 @@ class Damage:
         self.rebuilt = 0
 
     def allows(self, dead: tuple[str, ...]) -> bool:
-        """Whether the group can spare one more disk."""
+        """Return True if the group can lose one more disk."""
         spent = len(self.hurt) + sum(name.startswith("master/") for name in dead)
         return spent + 1 <= (len(self._disks) - 1) // 2
 
@@ -56,5 +56,5 @@ class Damage:
             await self._cluster.rebuild_store(master)
 
     def refusing(self, master: int) -> bool:
-        """Whether the member has met its damage and must be silent until it is rebuilt."""
+        """Return True if the member has detected damage and must be silent until rebuilt."""
         return self._disks[master].must_refuse

@@ -104,7 +104,7 @@ class Shape:
 
     @property
     def targets(self) -> Collection[str]:
-        """What a schedule may aim at: machines and actors. A disk is named as its store's actor."""
+        """The machines and actors that a schedule may name. A disk has its member's name."""
         return (*self.machines, *self.actors)
 
 

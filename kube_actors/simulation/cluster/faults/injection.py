@@ -56,7 +56,7 @@ class ClusterInjector(SchedulePlayer):
     # What is down, for those who judge.
 
     def is_reachable(self, master: int) -> bool:
-        """Whether clients reach the master's apiserver, and it its own store member."""
+        """Return True if clients reach the master's apiserver, and it reaches its store member."""
         return self._is_up(f"master/{master}", f"apiserver/{master}", f"store/{master}")
 
     def _is_up(self, machine: str, *parts: str) -> bool:
@@ -66,7 +66,7 @@ class ClusterInjector(SchedulePlayer):
         )
 
     def is_untouched(self, master: int) -> bool:
-        """Whether nothing in force concerns the master, so that it must serve as it should."""
+        """Return True if no active fault affects the master, so that it must serve requests."""
         parts = dict.fromkeys((f"master/{master}", *self._group(f"master/{master}")))
         return (
             self.is_reachable(master)
@@ -75,7 +75,7 @@ class ClusterInjector(SchedulePlayer):
         )
 
     def has_majority(self, master: int) -> bool:
-        """Whether nothing in force keeps the master's store member from a majority."""
+        """Return True if no active fault keeps the master's store member from a majority."""
         masters = range(1, self._shape.masters + 1)
         down = [n for n in masters if n != master and not self._is_up(f"master/{n}", f"store/{n}")]
         return 2 * (self._shape.masters - len(down)) > self._shape.masters

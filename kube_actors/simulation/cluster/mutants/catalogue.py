@@ -18,7 +18,7 @@ from kube_actors.simulation.cluster.scenarios import (
     ClusterScenario,
 )
 from kube_actors.simulation.cluster.simulator import Plan
-from kube_actors.simulation.cluster.users import come_and_go
+from kube_actors.simulation.cluster.workloads import write_and_delete_range
 from kube_actors.simulation.harness import forgets_what_was_synced, serves_what_is_damaged
 from kube_actors.simulation.mutant import Mutant, Patch
 
@@ -50,7 +50,7 @@ LARGE = Plan(
     shape=Shape(nodes=1, faults_s=2.0, verbs=("delay",)),
     users=0,
     registers=False,
-    setup=(come_and_go,),
+    setup=(write_and_delete_range,),
     settle_s=10.0,
 )
 KINDS = Plan(shape=Shape(nodes=1, faults_s=10.0), users=2, only="kinds", registers=False)

@@ -85,7 +85,7 @@ def count_what_runs(patch: Patch) -> None:
 
 
 def bind_where_it_is_full(patch: Patch) -> None:
-    """What was just decided is not counted before the API says so."""
+    """A decision is not counted until the API reports it."""
     patch.setattr(snapshot.Snapshot, "assume", lambda self, pod, node_name: None)
 
 
@@ -95,7 +95,7 @@ def meet_on_one_node(patch: Patch) -> None:
 
 
 def take_without_asking(patch: Patch) -> None:
-    """What an apply changes is taken from who holds it, and nobody is told."""
+    """An apply takes the fields that it changes from their managers without a conflict."""
     patch.setattr(apply_ownership, "paths", lambda fields: ())
 
 
@@ -140,7 +140,7 @@ def garbage_stays(patch: Patch) -> None:
 
 
 def claims_go_at_once(patch: Patch) -> None:
-    """Whoever uses a claim is not asked before it goes."""
+    """A claim is deleted without checking for pods that use it."""
     real = registry.PVC_PROTECTION
 
     def reconcile(state: Any, round_: Any) -> Any:

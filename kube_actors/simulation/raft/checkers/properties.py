@@ -48,7 +48,7 @@ def violated(invariant: str, text: str) -> InvariantViolation:
 
 
 def agree(who: ConfigState, members: Collection[int]) -> bool:
-    """Say whether these are a majority of the voters, and of the outgoing ones if joint.
+    """Return True for a majority of the voters, and of the outgoing voters if joint.
 
     Counted here once more, as the checker must not believe the arithmetic that it checks.
     """

@@ -31,7 +31,7 @@ _COUNTS: Final = {
 
 @frozen
 class Verb:
-    """How a verb is drawn: at whom, for how long (seconds; None: at once), by how much."""
+    """The targets, duration (seconds; None: instant) and amounts with which a verb is drawn."""
 
     text: str
     at: str
@@ -41,7 +41,7 @@ class Verb:
 
     @property
     def rule(self) -> VerbRule:
-        """What a schedule may say of the verb.
+        """The rule that this verb's faults in a schedule must follow.
 
         Only a verb that is drawn with a duration may have ``until_s``; amounts go from 0 to the
         largest of ``amounts`` and ``most``.

@@ -21,7 +21,7 @@ _MEMORY = "/dev/shm"
 
 
 def differs_in_files(deeds: Sequence[Deed], segment_bytes: int) -> str:
-    """Say what files give back otherwise; "" if nothing. Raises OSError and DiskFailed."""
+    """Describe how real files differ, or return "". Raises OSError and DiskFailed."""
     # No power is cut here, and syncs of a real disk would take ten times as long as all the rest.
     inside = _MEMORY if os.access(_MEMORY, os.W_OK) else None
     with tempfile.TemporaryDirectory(prefix="kube-actors-", dir=inside) as directory:

@@ -56,7 +56,7 @@ class LeaseChecker:
 
     @property
     def pending(self) -> bool:
-        """Whether a lease that nobody keeps alive is still there, and may be."""
+        """Return True if a lease that is no longer renewed still exists, and is allowed to."""
         return any(lease.abandoned for lease in self.held.values())
 
     def settle(self) -> None:

@@ -165,7 +165,7 @@ class ResponseChecker:
 
 
 def wrote_something(done: TxnDone) -> bool:
-    """Say whether a transaction made a revision of its own."""
+    """Return True if a transaction created a revision."""
     return any(
         isinstance(one, PutDone) or (isinstance(one, DeleteDone) and one.deleted > 0)
         for one in done.responses

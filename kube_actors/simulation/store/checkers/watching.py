@@ -50,7 +50,7 @@ class WatchChecker:
                 self._violations.report("watch-complete", text, object=self.name)
 
     def missing(self, revision: int) -> bool:
-        """Say whether something up to a revision has not been shown yet."""
+        """Return True if the watch has not yet delivered every event up to a revision."""
         self.settle()
         return any(
             covers(self.key, self.end, event.kv.key)

@@ -11,7 +11,7 @@ from kube_actors.simulation.store.group import MemberSlot, StoreGroup
 
 
 def spares(group: StoreGroup, *places: MemberSlot, gone: Iterable[int] = ()) -> bool:
-    """Say whether the group lives on without these places' disks, and without members ``gone``."""
+    """Return True if the group survives without these slots' disks and the members ``gone``."""
     lost = {place.at for place in places}
     whole = [
         place.member

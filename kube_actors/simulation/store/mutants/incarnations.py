@@ -18,7 +18,7 @@ upkeep = inside("kube_actors.store.member.maintenance")
 
 
 def begins_after_a_while(patch: Patch) -> None:
-    """Whoever heard nothing within an election timeout takes itself for a founder."""
+    """A member that hears nothing for an election timeout assumes that it is a founder."""
     patient = greetings.PeerHandshakes.end_founding
 
     def impatient(self: Any) -> None:

@@ -19,7 +19,7 @@ _BEAT_S = 0.125
 _NAMES, _LEAST, _MOST = 4, 3, 7
 
 
-async def hoard(world: ClusterSimulation) -> None:
+async def exhaust_resource_quota(world: ClusterSimulation) -> None:
     """Be every hoarder until cancelled."""
     async with anyio.create_task_group() as hoarders:
         for number in range(1, HOARDERS + 1):

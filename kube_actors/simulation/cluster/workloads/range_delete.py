@@ -11,7 +11,7 @@ KEYS = 2500
 KEYS_PER_TXN = 100
 
 
-async def come_and_go(world: ClusterSimulation) -> None:
+async def write_and_delete_range(world: ClusterSimulation) -> None:
     """Write very many keys, and delete them all at once."""
     async with world.system.client("client/crowd") as actor:
         store = StoreClient(actor, [member_address(1)])

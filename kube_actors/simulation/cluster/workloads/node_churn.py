@@ -16,7 +16,7 @@ from kube_actors.simulation.cluster.simulator import ClusterSimulation
 NODES = 3
 
 
-async def join_and_leave(world: ClusterSimulation) -> None:
+async def churn_nodes(world: ClusterSimulation) -> None:
     """Be each node's owner while there are faults."""
     rivals = (name for number in count() if not first_block(name := f"guest-{number}"))
     with anyio.move_on_after(world.plan.shape.faults_s):

@@ -22,7 +22,7 @@ def loner(name: str) -> Object:
     return {"apiVersion": "v1", "kind": "Pod", **pod}
 
 
-async def keep_apart(world: ClusterSimulation) -> None:
+async def run_anti_affinity_pods(world: ClusterSimulation) -> None:
     """Make all at once, and take them away again, for as long as the world lasts."""
     names = [f"loner-{number}" for number in range(world.plan.shape.nodes)]
     async with world.client("loners") as client:

@@ -29,7 +29,7 @@ PATIENCE_S = 2.0
 PAUSE_S_MAX = 6.0
 
 
-async def fill_and_make_room(world: ClusterSimulation) -> None:
+async def exhaust_store_quota(world: ClusterSimulation) -> None:
     """Fill the store while there are faults; make room whenever it has none, to the end."""
     draw, shape = Random(f"{world.seed}/filling"), world.plan.shape
     until_s = anyio.current_time() + shape.faults_s

@@ -6,7 +6,7 @@ import anyio
 
 from kube_actors.actor import Blob
 from kube_actors.simulation.store.history import History
-from kube_actors.simulation.store.users.requests import RequestRecorder
+from kube_actors.simulation.store.workloads.requests import RequestRecorder
 from kube_actors.store import (
     Compare,
     CompareResult,

@@ -17,7 +17,7 @@ _FIELDS = "abcd"
 _VALUES = "xyz"
 
 
-async def apply_by_turns(world: ClusterSimulation) -> None:
+async def apply_concurrently(world: ClusterSimulation) -> None:
     """Be every applier, each through an apiserver of its own, until cancelled."""
     async with anyio.create_task_group() as appliers:
         for number in range(1, APPLIERS + 1):

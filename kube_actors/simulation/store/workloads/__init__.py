@@ -1,0 +1,12 @@
+"""The workload of a simulated store: writers, readers, watchers and lease holders.
+
+Each prefers its own member, so that members are compared. Responses and rejections go to the
+checkers.
+"""
+
+from kube_actors.simulation.store.workloads.holders import Holder
+from kube_actors.simulation.store.workloads.requests import RequestRecorder
+from kube_actors.simulation.store.workloads.watchers import watch_for_ever, watch_in_a_session
+from kube_actors.simulation.store.workloads.writers import Writer
+
+__all__ = ["Holder", "RequestRecorder", "Writer", "watch_for_ever", "watch_in_a_session"]
