@@ -40,8 +40,15 @@ if TYPE_CHECKING:
         load_scenarios,
         register,
     )
-    from kube_actors.simulation.schedule import Fault, FaultSchedule, ScheduleError, VerbRule
+    from kube_actors.simulation.schedule import (
+        Fault,
+        FaultSchedule,
+        FaultSupport,
+        ScheduleError,
+        VerbRule,
+    )
     from kube_actors.simulation.shrink import Shrunk, shrink_schedule
+    from kube_actors.simulation.translation import translate_schedule
     from kube_actors.simulation.virtual_time import backend_options
     from kube_actors.simulation.workers import Lost, WorkerPool, run_in_order
 
@@ -50,6 +57,7 @@ __all__ = [
     "Caught",
     "Fault",
     "FaultSchedule",
+    "FaultSupport",
     "Finding",
     "Invariant",
     "InvariantViolation",
@@ -84,6 +92,7 @@ __all__ = [
     "run_campaign",
     "run_in_order",
     "shrink_schedule",
+    "translate_schedule",
 ]
 
 _FILES: Final = {
@@ -102,8 +111,9 @@ _FILES: Final = {
         "load_scenarios",
         "register",
     ),
-    "schedule": ("Fault", "FaultSchedule", "ScheduleError", "VerbRule"),
+    "schedule": ("Fault", "FaultSchedule", "FaultSupport", "ScheduleError", "VerbRule"),
     "shrink": ("Shrunk", "shrink_schedule"),
+    "translation": ("translate_schedule",),
     "virtual_time": ("backend_options",),
     "workers": ("Lost", "WorkerPool", "run_in_order"),
 }

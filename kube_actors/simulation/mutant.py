@@ -30,7 +30,7 @@ CATALOGUES: Final = {
     "store": "kube_actors.simulation.store.mutants",
     "cluster": "kube_actors.simulation.cluster.mutants",
 }
-"""The packages whose ``MUTANTS`` ship, by world, the quicker one first."""
+"""The packages with built-in ``MUTANTS``, by simulation, the fastest first."""
 
 
 class UnknownMutant(ValueError):
@@ -86,12 +86,12 @@ class Mutant:
 
     @property
     def where(self) -> tuple[str, ...]:
-        """The places that it changes."""
+        """The code that the mutant changes."""
         with self.planted() as patch:
             return tuple(patch.changed)
 
     def hunt(self, seeds: int | None = None) -> Caught:
-        """Plant it and run seeds from 0 on, ``seeds_max`` unless said, until a promise breaks."""
+        """Inject the mutant and run seeds (``seeds_max`` by default) until a violation."""
         limit = self.seeds_max if seeds is None else seeds
         with self.planted():
             for seed in range(limit):
@@ -102,7 +102,7 @@ class Mutant:
 
 
 def load_mutants(world: str | None = None) -> dict[str, Mutant]:
-    """Import the catalogue of a world, or every one that ships; return the bugs by name.
+    """Import the mutants of one simulation, or of all; return them by name.
 
     Raises UnknownMutant for a world that has none.
     """
@@ -117,7 +117,7 @@ def load_mutants(world: str | None = None) -> dict[str, Mutant]:
 
 
 def find_mutants(names: Collection[str] = (), world: str | None = None) -> list[Mutant]:
-    """Return planted bugs by their names, all of a world for none. Raises UnknownMutant."""
+    """Return the named mutants, or all of a simulation's. Raises UnknownMutant."""
     known = load_mutants(world)
     for name in names:
         if name not in known:

@@ -9,7 +9,7 @@ from typing import Any
 
 
 def inside(module: str) -> Any:
-    """Import a module past the door of its package: a bug is planted where nobody else may reach.
+    """Import a module that its package does not export, in order to inject a mutant.
 
     Raises ImportError.
     """

@@ -128,7 +128,7 @@ class Recording:
         )
 
     def lane(self, *names: str) -> None:
-        """Give lanes their places before anything happens on them."""
+        """Fix the order of lanes before they have any events."""
         for name in names:
             self.lanes.setdefault(name)
 

@@ -21,7 +21,9 @@ _Effect = tuple[str, tuple[str, ...], float]
 """A verb, its targets and its amount."""
 
 
-def translate(schedule: faults.Schedule, support: FaultSupport, seed: int) -> FaultSchedule:
+def translate_schedule(
+    schedule: faults.Schedule, support: FaultSupport, seed: int
+) -> FaultSchedule:
     """Return the simulator schedule that injects the faults of ``schedule``.
 
     Args:

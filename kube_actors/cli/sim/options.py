@@ -138,7 +138,6 @@ def _translate(
     content: bytes, path: Path, scenario: "simulation.Scenario", seed: int
 ) -> "simulation.FaultSchedule":
     from kube_actors.faults import Schedule, UnsupportedFault
-    from kube_actors.simulation.translation import translate
 
     if not hasattr(scenario, "fault_support"):
         raise click.UsageError(
@@ -146,6 +145,7 @@ def _translate(
             "`sim replay SEED --faults` prints a schedule in its own verbs"
         )
     try:
-        return translate(Schedule.parse(content, str(path)), scenario.fault_support(seed), seed)
+        schedule = Schedule.parse(content, str(path))
+        return simulation.translate_schedule(schedule, scenario.fault_support(seed), seed)
     except UnsupportedFault as error:
         raise click.UsageError(f"{path}, {error}") from None

@@ -56,7 +56,7 @@ class Acknowledged:
             self.count += 1
 
     def settle(self, *, final: bool = False) -> None:
-        """Judge what the history has reached; at the end, all of it."""
+        """Check the responses that the history has reached; at the end, all of them."""
         left = []
         for entry in self._waiting:
             revision, key, uid, who = entry

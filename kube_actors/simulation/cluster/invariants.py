@@ -58,4 +58,4 @@ INVARIANTS: Final[dict[str, str]] = {
     "expectation": "What a test expects of its own part comes true when the faults stop.",
     "crash": "Nothing in a run raises what nobody expects.",
 }
-"""Every promise by name."""
+"""Every invariant by name."""

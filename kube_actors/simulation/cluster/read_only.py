@@ -22,7 +22,7 @@ PATH = "/api/v1/namespaces/default/configmaps"
 async def probe(
     client: Client, master: int, chaos: ClusterInjector, violations: Violations
 ) -> None:
-    """Ask one apiserver for a read and a write for ever; judge while it has no majority."""
+    """Keep reading and writing at one apiserver; check it while it has no majority."""
     lost_since_s, written = -1.0, 0
     while True:
         await anyio.sleep(LOOK_S)
@@ -47,7 +47,7 @@ async def probe(
 
 
 def judge(violations: Violations, master: int, read: str, wrote: str, took_s: float) -> None:
-    """Judge what an apiserver without a majority answered: HTTP codes, or an error's name."""
+    """Check the HTTP codes or error names from an apiserver without a majority."""
     if read != "200":
         text = f"apiserver/{master} answered a read with {read}"
         violations.report("read-only-without-majority", text)

@@ -58,7 +58,7 @@ class ClusterScenario:
         schedule: FaultSchedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
-        """Live through one seed; what is raised inside becomes a finding.
+        """Run one seed; an exception inside it becomes a finding.
 
         Raises ScheduleError, before anything runs, if the schedule is impossible in this shape.
         """

@@ -60,7 +60,7 @@ NODE_CPU_M = 1000 * int(DEFAULT_CAPACITY["cpu"])
 WATCHED = (("pods", "core/pods"), ("configmaps", "core/configmaps"))
 
 Part = Callable[["ClusterSimulation"], Awaitable[None]]
-"""Something of a test's own that takes part in a world."""
+"""A test's own coroutine function that runs inside a simulation."""
 
 
 @frozen
@@ -113,7 +113,7 @@ class ClusterSimulation(ActorSimulation):
         recording: Recording | None = None,
         until: tuple[str, ...] = (),
     ) -> None:
-        """``until``: the run is given up as soon as one of these promises is broken.
+        """Prepare a run, which ends as soon as an invariant in ``until`` is violated.
 
         Raises ScheduleError if the schedule is impossible here, ValueError on the backend.
         """
@@ -166,7 +166,7 @@ class ClusterSimulation(ActorSimulation):
 
     @property
     def digest_at_fork(self) -> str:
-        """The digest when a forked world left the way of its origin; empty before."""
+        """The digest at which a fork diverged from its origin; empty until then."""
         return self.network.digest_at_mark
 
     def run(self) -> None:
@@ -178,7 +178,7 @@ class ClusterSimulation(ActorSimulation):
     def fork(
         self, at_step: int, then: Part | None = None, *, schedule: FaultSchedule | None = None
     ) -> "ClusterSimulation":
-        """Make a world that goes this one's way up to envelope ``at_step``, and another from there.
+        """Return a simulation that repeats this one up to envelope ``at_step``, then diverges.
 
         At that moment ``then`` is called with it, beside all that goes on; ``schedule`` takes the
         place of the faults that have not begun. It gets there by living through the same run again
@@ -191,11 +191,11 @@ class ClusterSimulation(ActorSimulation):
         return forked
 
     def client(self, who: str, apiserver: int = 0) -> AbstractAsyncContextManager[Client]:
-        """``async with world.client("name") as client:`` of one apiserver, or of any (0)."""
+        """Return a context manager for a client of one apiserver, or of any (0)."""
         masters = self.plan.shape.masters
         return visiting(self.system, who, (apiserver,) if apiserver else range(1, masters + 1))
 
-    # How it lives.
+    # The phases of a run.
 
     def _nodes(self) -> list[NodeSpec]:
         draw = self._draw
@@ -299,7 +299,7 @@ class ClusterSimulation(ActorSimulation):
         draw = Random(f"{self.seed}/{who}")
         async with self.client(who) as client:
             plan, shape = self.plan, self.plan.shape
-            # One of several nodes may die, see the weather.
+            # One of several nodes may die, see the fault generator.
             nodes = shape.nodes - 1 if shape.nodes > 2 else shape.nodes
             user = Workload(
                 client,
@@ -318,7 +318,7 @@ class ClusterSimulation(ActorSimulation):
             await use(client)
 
     async def _turn_off(self, chaos: ClusterInjector) -> None:
-        """Wait for the crossroads; every world waits, so that a fork and its origin are alike."""
+        """Wait for the fork point. Every run waits, so that a fork and its origin are alike."""
         passed = anyio.Event()
         crossroads = self._crossroads
         self.network.mark(crossroads.at_step if crossroads else -1, passed.set)
@@ -333,7 +333,7 @@ class ClusterSimulation(ActorSimulation):
         await part(self)
 
     async def _judge(self) -> None:
-        """Look again and again at what waits to be judged; collect garbage now and then."""
+        """Run the pending checks periodically, and collect garbage less often."""
         turn = 0
         while True:
             await anyio.sleep(JUDGE_S)
@@ -343,7 +343,7 @@ class ClusterSimulation(ActorSimulation):
                 determinism.collect()
 
     def settle(self, *, final: bool = False) -> None:
-        """Judge what can be judged by now."""
+        """Run the checks for which the history is complete."""
         self.simulated_s = anyio.current_time()
         self.acknowledged.settle(final=final)
         for watch in self.watches:

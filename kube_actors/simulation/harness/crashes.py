@@ -37,7 +37,7 @@ class CrashMonitor(logging.Handler):
 
     @contextmanager
     def listening(self) -> Iterator[None]:
-        """Hear the product's log for as long as the block lasts, and nobody else does."""
+        """Capture the library's log inside the block, and keep it from other handlers."""
         logger = logging.getLogger("kube_actors")
         before = logger.propagate
         logger.addHandler(self)
@@ -50,7 +50,7 @@ class CrashMonitor(logging.Handler):
 
 
 def describe_exception(error: BaseException) -> str:
-    """Name the innermost place that an exception came from, and the exception."""
+    """Describe an exception and the innermost frame of its traceback."""
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     trace: Any = error.__traceback__

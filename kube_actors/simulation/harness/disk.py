@@ -87,7 +87,7 @@ class SimulatedDisk(MemoryDisk):
             self.deeds.clear()
 
     def lose(self) -> None:
-        """Be another disk, an empty one, in the old one's place.
+        """Replace the disk with an empty one.
 
         If its member had not begun, nobody relies on anything that was on it: nothing is lost but,
         perhaps, the right to its number.
@@ -107,7 +107,7 @@ class SimulatedDisk(MemoryDisk):
         self._refuses_from_s = math.inf
 
     def set_aside(self) -> None:
-        """Begin anew and empty: what was damaged or lost no longer counts as hurt."""
+        """Start again empty; the disk no longer counts as damaged or lost."""
         super().set_aside()
         self._under_way.clear()
         self._lost = self._exchanged = self.astray = False

@@ -175,7 +175,7 @@ class SimulatedGroup:
         heappush(events.heap, event)
 
     def _led(self, member: SimulatedMember) -> None:
-        """Judge a tick of who led before it."""
+        """Check one tick of a member that was the leader before it."""
         state = member.state
         if state.is_leader:
             self.ledger.leadership.ticked(state, member.heard)

@@ -258,7 +258,7 @@ class SimulatedMember:
             send(message)
 
     def send(self, message: Message) -> None:
-        """Give a message to the network; a snapshot goes in chunks, if the weather says so."""
+        """Pass a message to the network; a snapshot is split into chunks if so configured."""
         if self.chunks is not None and isinstance(message, InstallSnapshot):
             self.chunks.send(message)
         else:
@@ -324,7 +324,7 @@ class SimulatedMember:
             self.take_snapshot(raft)
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Take over the state of a snapshot from the leader, in place of the own one."""
+        """Replace the member's state with a snapshot from the leader."""
         digest = int.from_bytes(snapshot.data, "big")
         self.ledger.restored(self.id, snapshot.metadata, digest)
         self.digest = digest

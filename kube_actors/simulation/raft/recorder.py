@@ -1,4 +1,4 @@
-"""Writes a run of a Raft group down as a ``Recording``, for a person to look at.
+"""Writes a run of a Raft group into a ``Recording``, from which reports are made.
 
 Only a run that is asked for one has a recorder: bulk runs pay nothing.
 """

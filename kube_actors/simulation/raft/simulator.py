@@ -116,7 +116,7 @@ class RaftSimulation:
 
 
 def requests_of(schedule: FaultSchedule, weather: SwarmConfig) -> int:
-    """Return how many requests clients make: what the schedule says, else the weather."""
+    """Return the number of client requests, from the schedule or else the configuration."""
     for fault in schedule.faults:
         if fault.verb == OPERATIONS:
             return int(fault.amount)

@@ -21,7 +21,7 @@ FATES = ("delivered", "lost", "cut", "duplicate")
 
 
 def render(recording: Recording, *, title: str, command: str) -> str:
-    """Draw a run. ``command`` is what a person types to run it again."""
+    """Render a run as HTML. ``command`` is the command that replays it."""
     return assemble(
         "run.html", "run.css", SCRIPTS, title, _payload(recording, title=title, command=command)
     )

@@ -31,7 +31,7 @@ class Span:
 
 
 def lanes_in_order(recording: Recording) -> list[str]:
-    """The lanes for a person: those with roles first, what differs only in a number together."""
+    """Order the lanes for display: those with roles first, numbered siblings together."""
     with_roles = {event.lane for event in recording.events if event.kind == "role"}
     groups: dict[str, int] = {}
     keys: dict[str, tuple[bool, int, int]] = {}

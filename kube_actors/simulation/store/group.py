@@ -60,7 +60,7 @@ class MemberSlot:
 
 
 class StoreGroup:
-    """All places; ``unexpected`` is told what a member died of that it should not have."""
+    """All member slots; ``unexpected`` is called with each unexpected crash of a member."""
 
     def __init__(
         self,
@@ -82,12 +82,12 @@ class StoreGroup:
 
     @property
     def inhabited(self) -> tuple[MemberSlot, ...]:
-        """The places where a member lives, or should."""
+        """The slots that have a member, running or not."""
         return tuple(place for place in self.places.values() if place.number and not place.dead)
 
     @property
     def hurt(self) -> tuple[int, ...]:
-        """The places whose disks are not, or not yet again, worth a vote."""
+        """The slots whose disks are damaged or not yet rebuilt."""
         return tuple(at for at, place in self.places.items() if not place.disk.is_whole)
 
     # What can be done to a place.
@@ -138,7 +138,7 @@ class StoreGroup:
         self._start(place)
 
     async def vacate(self, place: MemberSlot) -> None:
-        """End whoever lives there; nobody does afterwards."""
+        """Stop a slot's member and leave the slot empty."""
         if place.address in self._supervisor:
             await self._supervisor.stop(place.address)
         place.disk.renew()
@@ -149,7 +149,7 @@ class StoreGroup:
         self._supervisor.start(Child(place.address, run, restart=Restart.TRANSIENT))
 
     async def _live(self, place: MemberSlot, actor: Actor) -> None:
-        """Be the member of a place; what starting again could not mend stays down."""
+        """Run a slot's member; it stays down after an error that a restart cannot fix."""
         addresses: Any = {at: member_address(at) for at in self.places}
         config = MemberConfig(
             member=place.number,

@@ -49,7 +49,7 @@ class History:
         self.told[place] = max(self.told.get(place, FIRST_REVISION), compacted - 1)
 
     def replaced(self, place: int) -> None:
-        """Another member begins in this place, from the start."""
+        """Note that a new member starts in this slot, from the first revision."""
         self.told.pop(place, None)
 
     def _torn(self, place: int, text: str) -> None:

@@ -31,4 +31,4 @@ INVARIANTS: Final[dict[str, str]] = {
     "time-passes": "What happens at one moment comes to an end.",
     "crash": "Nothing in a run raises what nobody expects.",
 }
-"""Every promise by name."""
+"""Every invariant by name."""

@@ -34,7 +34,7 @@ class Left(Protocol):
     violations: Violations
 
     def settle(self, *, final: bool = False) -> None:
-        """Judge what can be judged by now."""
+        """Run the checks for which the history is complete."""
 
 
 async def recover(left: Left) -> None:

@@ -47,7 +47,7 @@ class Operator:
         """Snapshots for people that were taken, and at which member."""
 
     def client(self, *places: MemberSlot) -> StoreClient:
-        """Speak to some places, or to all where somebody lives."""
+        """Return a client of the given slots, or of all that have a member."""
         chosen = places or self._group.inhabited or tuple(self._group.places.values())
         addresses = [member_address(place.at) for place in chosen]
         return StoreClient(self._actor, addresses, timeout_s=PATIENCE_S)
@@ -128,7 +128,7 @@ class Operator:
                 self._history.replaced(place.at)
 
     async def _number_at(self, place: MemberSlot, otherwise: int) -> int:
-        """Find out who belongs in a place, when nobody said what became of a change.
+        """Find out which member belongs in a slot after a change with an unknown outcome.
 
         ``otherwise`` is what to go on with if nobody can tell.
         """

@@ -64,7 +64,7 @@ class StoreScenario:
         schedule: FaultSchedule | None = None,
         recording: Recording | None = None,
     ) -> Run:
-        """Live through one seed; what is raised inside becomes a finding. Raises ScheduleError."""
+        """Run one seed; an exception inside it becomes a finding. Raises ScheduleError."""
         weather, drawn = self.prepare(seed)
         if schedule is not None:
             schedule.check(RULES, weather.addresses, end_s=weather.faults_s)

@@ -104,7 +104,7 @@ class StoreSimulation(ActorSimulation):
                 "crash", f"{where.address}: {describe_exception(error)}", object=where.address
             )
 
-    # How it lives.
+    # The phases of a run.
 
     async def _begin(self) -> None:
         with anyio.CancelScope() as self._scope:
@@ -203,7 +203,7 @@ class StoreSimulation(ActorSimulation):
     # Who looks on.
 
     async def _observe(self, system: ActorSystem, where: MemberSlot) -> None:
-        """Tell the history what the member of a place applies. No fault touches this link."""
+        """Record in the history what a slot's member applies. No fault affects this link."""
         async with system.client(f"observer/{where.at}") as actor:
             while True:
                 try:
@@ -234,7 +234,7 @@ class StoreSimulation(ActorSimulation):
                 determinism.collect()
 
     def settle(self, *, final: bool = False) -> None:
-        """Judge what can be judged by now."""
+        """Run the checks for which the history is complete."""
         self._now_s()
         self.answers.settle(final=final)
         for watch in self.watches:

@@ -34,7 +34,7 @@ class SwarmConfig:
 
     @property
     def places(self) -> tuple[int, ...]:
-        """Every place, from 1."""
+        """The numbers of all member slots, from 1."""
         return tuple(range(1, self.members + self.spare + 1))
 
     @property
@@ -93,5 +93,5 @@ def draw_crowded(random: Random) -> SwarmConfig:
 
 
 def draw_membership(random: Random) -> SwarmConfig:
-    """Draw a group with places to spare."""
+    """Draw a group with spare member slots."""
     return evolve(draw(random), members=3, spare=2, faults_s=10.0, watchers=1)

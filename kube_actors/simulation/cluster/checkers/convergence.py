@@ -13,7 +13,7 @@ from kube_actors.simulation.cluster.history import History, Object
 
 
 def unfinished(history: History, dead_nodes: tuple[str, ...]) -> list[tuple[str, str]]:
-    """Return (promise, what is missing) for all that is not yet as it was asked."""
+    """Return (invariant, description) for everything that has not converged."""
     found = [
         ("dependents-go", f"{key} has no owner left")
         for key in orphans(history, dead_nodes)

@@ -38,7 +38,7 @@ class BoundOnce:
 
 
 class RolloutAvailability:
-    """``rollout-availability``, judged when a ReplicaSet is made smaller.
+    """Checks ``rollout-availability`` when a ReplicaSet is scaled down.
 
     What the controller counts are the sets' ``availableReplicas``. Of the sets that it does not
     shrink here it may have seen an older status, so the most that stood there lately counts. A

@@ -24,7 +24,7 @@ class _Held:
 
 
 class LeaseExclusive:
-    """``lease-exclusive``, judged when a lease changes hands. A listener of the history.
+    """Checks ``lease-exclusive`` when a lease's holder changes. A listener of the history.
 
     ``true_s`` says when it was, by the world's clock, that a machine's wall clock read a time.
     """

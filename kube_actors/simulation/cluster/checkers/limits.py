@@ -44,7 +44,7 @@ class RecentValues:
 
 
 class RolloutSurge:
-    """``rollout-surge``: judged when a ReplicaSet is asked for more pods, as Kubernetes counts.
+    """Checks ``rollout-surge``, as Kubernetes counts it, when a ReplicaSet is scaled up.
 
     What a ReplicaSet makes is not judged: a leader that has just taken over may not have seen the
     last pod of its predecessor, and takes one away again.
@@ -87,7 +87,7 @@ class RolloutSurge:
 
 
 class JobParallelism:
-    """``job-parallelism``: judged when a Job makes a pod."""
+    """Checks ``job-parallelism`` when a Job creates a pod."""
 
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
@@ -123,7 +123,7 @@ class JobParallelism:
 
 
 class ServiceAddresses:
-    """``service-address-unique``: judged whenever a Service has an address."""
+    """Checks ``service-address-unique`` whenever a Service has an address."""
 
     def __init__(self, violations: Violations) -> None:
         self._violations = violations
@@ -143,7 +143,7 @@ class ServiceAddresses:
 
 
 class NodeLoad:
-    """``node-not-overcommitted``: judged when a pod is bound.
+    """Checks ``node-not-overcommitted`` when a pod is bound.
 
     Pods that were made with a node were not bound by a scheduler: they count, and are not judged.
     """

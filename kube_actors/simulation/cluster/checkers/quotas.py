@@ -14,7 +14,7 @@ _COUNT, _CORES = "count/", "requests.cpu"
 
 
 class QuotaKept:
-    """``quota-kept``: judged when an object is made.
+    """Checks ``quota-kept`` when an object is created.
 
     What a quota allows is what its status says: what it has not counted yet binds nobody. One that
     was lowered may be exceeded, but nothing is made then.

@@ -30,7 +30,7 @@ class WithinRights:
         self._violations = violations
 
     def hear(self, envelope: Envelope) -> None:
-        """Judge an answer of an apiserver."""
+        """Check one response of an apiserver."""
         if not envelope.source.startswith("apiserver/"):
             return
         if envelope.target.startswith(COMPONENTS):

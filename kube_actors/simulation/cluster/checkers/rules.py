@@ -17,7 +17,7 @@ REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 
 class RequiredRules:
-    """``required-rules-kept``: judged when a pod is bound, against the pods that are there then.
+    """Checks ``required-rules-kept`` when a pod is bound, against the pods at that time.
 
     Node selectors, host ports, and anti-affinity, of the pod and of those around it.
     """

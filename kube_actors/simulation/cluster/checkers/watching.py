@@ -47,7 +47,7 @@ class WatchChecker:
         return self._history.by_resource.get(self.resource, [])
 
     def settle(self) -> None:
-        """Judge whatever the history has reached."""
+        """Check the events that the history has reached."""
         if self._history.revision < self._from:
             return
         if self._from:

@@ -34,7 +34,7 @@ class Damage:
         return tuple(number for number, disk in self._disks.items() if not disk.is_whole)
 
     async def begin(self, verb: str, master: int) -> None:
-        """Hurt a master's disk. Rot is met at once, by a restart; a write astray at the next."""
+        """Damage a disk. Bit rot restarts the master; a misdirected write shows at a restart."""
         disk, faults = self._disks[master], self._cluster.faults
         if verb == "disk-misdirected":
             disk.astray = True

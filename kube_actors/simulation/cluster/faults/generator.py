@@ -89,7 +89,7 @@ class Shape:
 
     @property
     def actors(self) -> tuple[str, ...]:
-        """The addresses of the actors that faults may strike: the masters', then the nodes'."""
+        """The addresses of the actors that faults may target: the masters', then the nodes'."""
         parts = ("store", "apiserver", "controllers", "scheduler")
         masters = (f"{part}/{n}" for n in range(1, self.masters + 1) for part in parts)
         nodes = (

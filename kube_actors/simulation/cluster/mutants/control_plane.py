@@ -90,7 +90,7 @@ def bind_where_it_is_full(patch: Patch) -> None:
 
 
 def meet_on_one_node(patch: Patch) -> None:
-    """Pods are counted by what they ask for, and nobody keeps in mind whom they avoid."""
+    """Assumed pods count with their requests, but their anti-affinity is forgotten."""
     patch.setattr(inter_pod_affinity, "rules", lambda pod, snapshot: [])
 
 
@@ -100,7 +100,7 @@ def take_without_asking(patch: Patch) -> None:
 
 
 def address_unreserved(patch: Patch) -> None:
-    """The first address that is not seen to be taken is given, and nobody reserves it."""
+    """The first address that looks free is allocated without being reserved."""
     real = allocation._place
 
     def place(call: Any, new: Any, old: Any) -> Any:
@@ -115,7 +115,7 @@ def address_unreserved(patch: Patch) -> None:
 
 
 def charge_what_was_seen(patch: Patch) -> None:
-    """A quota is charged as the cache shows it, whoever else was charged meanwhile."""
+    """A quota is charged from the cache, ignoring concurrent charges."""
     patch.setattr(charging, "unchanged", lambda key, revision: charging._same_terms("", 1 << 60))
 
 
@@ -204,7 +204,7 @@ def lease_by_stamps(patch: Patch) -> None:
 
 
 def rebuilt_under_its_number(patch: Patch) -> None:
-    """A place whose log is lost begins again empty, as who it was, and nobody says a word."""
+    """A member whose log is lost silently restarts empty under its old identity."""
 
     async def replace(actor: Any, config: MemberConfig, old: int) -> int:
         await anyio.lowlevel.checkpoint()

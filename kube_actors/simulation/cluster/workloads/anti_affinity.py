@@ -23,7 +23,7 @@ def loner(name: str) -> Object:
 
 
 async def run_anti_affinity_pods(world: ClusterSimulation) -> None:
-    """Make all at once, and take them away again, for as long as the world lasts."""
+    """Create all the pods at once and delete them again, until the run ends."""
     names = [f"loner-{number}" for number in range(world.plan.shape.nodes)]
     async with world.client("loners") as client:
         while True:

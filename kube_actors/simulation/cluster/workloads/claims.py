@@ -35,7 +35,7 @@ async def _visit(world: ClusterSimulation, number: int) -> None:
             try:
                 await _step(client, f"data-{draw.randrange(NAMES)}", draw.random())
             except (StatusError, ActorError):
-                # The name is taken or gone, or the weather.
+                # The name is taken or gone, or a fault interfered.
                 continue
 
 

@@ -38,7 +38,7 @@ async def _hoard(client: Client, who: str, draw: Random) -> None:
         try:
             await _step(client, f"{who}-{draw.randrange(_NAMES)}", choice, draw)
         except (StatusError, ActorError):
-            # The quota is full, the name is taken, or the weather.
+            # The quota is full, the name is taken, or a fault interfered.
             pass
         # On one beat: left to chance, two seldom ask within one round of the store.
         await anyio.sleep_until((round(anyio.current_time() / _BEAT_S) + 1) * _BEAT_S)

@@ -43,5 +43,5 @@ async def _apply(client: Client, manager: str, draw: Random) -> None:
         try:
             await client.patch("configmaps", "shared", wanted, type="apply", manager=manager)
         except (StatusError, ActorError):
-            # A conflict, or the weather.
+            # A conflict, or a fault interfered.
             continue

@@ -335,7 +335,7 @@ class Ledger:
             self.votes.setdefault((term, message.target), set()).add(message.source)
 
     def _sent_freely(self, message: Message) -> None:
-        """Count what promises nothing."""
+        """Count a message that guarantees nothing about the disk."""
         if isinstance(message, TimeoutNow):
             self.leadership.told(message)
         elif isinstance(message, PreVoteReply) and not message.granted:

@@ -32,7 +32,7 @@ def silenced(random: Random, weather: SwarmConfig) -> list[Fault]:
 
 
 def late_answers(random: Random, weather: SwarmConfig) -> list[Fault]:
-    """A leader that nobody hears any more still gets answers to what it sent before.
+    """A leader's messages are cut off, but it still gets responses to earlier ones.
 
     They grow late step by step, or it would take the silence at first for a lost quorum.
     """
@@ -73,7 +73,7 @@ def forgotten(random: Random, weather: SwarmConfig) -> list[Fault]:
 
 
 def unknown_change(random: Random, weather: SwarmConfig) -> list[Fault]:
-    """A leader drops somebody, perhaps itself, and is gone before anybody knows."""
+    """A leader removes a member, perhaps itself, and stops before the others learn of it."""
     change = draw_fault(random, weather, random.choice(("remove", "remove", "demote", "joint")))
     at_s = round(change.at_s + random.choice((0.0, 0.001, 0.005)), 4)
     until_s = round(min(at_s + random.uniform(0.05, 0.3), weather.faults_s), 3)

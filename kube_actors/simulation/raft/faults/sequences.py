@@ -38,7 +38,7 @@ def joint_cut(random: Random, weather: SwarmConfig) -> list[Fault]:
 
 
 def restarted(random: Random, weather: SwarmConfig) -> list[Fault]:
-    """A leader is cut off, and everybody else crashes and is back at once; somebody campaigns.
+    """A leader is isolated, the others crash and restart at once, and one campaigns.
 
     Each had promised the leader its vote just before: a voter that restarts promises it anew.
     """
@@ -57,7 +57,7 @@ def restarted(random: Random, weather: SwarmConfig) -> list[Fault]:
 
 
 def late_handover(random: Random, weather: SwarmConfig) -> list[Fault]:
-    """A transfer is given up, somebody else leads, and then the word to campaign arrives."""
+    """A transfer is aborted, another member leads, and then the request to campaign arrives."""
     leader, heir = random.sample(weather.ids, 2)
     timeout_s = weather.election_ticks * TICK_US / 1e6
     at_s = round(random.uniform(0.1, max(0.11, weather.faults_s - 0.4 - 5 * timeout_s)), 3)
@@ -77,7 +77,7 @@ def late_handover(random: Random, weather: SwarmConfig) -> list[Fault]:
 
 
 def late_word(random: Random, weather: SwarmConfig) -> list[Fault]:
-    """A transfer is given up, its leader leads on, is heard by nobody, and its word arrives.
+    """A transfer is aborted, the leader is muted, and its request to campaign arrives.
 
     The heir is elected by force. Whoever promised the old leader its vote has broken the promise.
     """
@@ -124,7 +124,7 @@ def overwritten(random: Random, weather: SwarmConfig) -> list[Fault]:
 
 
 def lost_alone(random: Random, weather: SwarmConfig) -> list[Fault]:
-    """A member that is cut off from everybody loses its disk, and is replaced."""
+    """An isolated member loses its disk and is replaced."""
     one = str(random.choice(weather.ids))
     at_s = round(random.uniform(0.1, weather.faults_s - 1.0), 3)
     lost_s = round(at_s + random.uniform(0.02, 0.3), 3)

@@ -13,7 +13,7 @@ from kube_actors.simulation.raft.simulator import RaftSimulation
 
 
 def drives(member_type: type[SimulatedMember]) -> Callable[[Patch], None]:
-    """Plant a careless caller: every world that names no other is driven by it."""
+    """Inject a faulty driver into every simulation that does not name its own."""
 
     def plant(patch: Patch) -> None:
         patch.setattr(RaftSimulation, "member_type", member_type)
@@ -38,7 +38,7 @@ class ForgetsItsVote(SimulatedMember):
 
 
 class NeverWritesItsVote(SimulatedMember):
-    """The vote is never written: what is on disk says that nobody was voted for."""
+    """The vote is never persisted, so the disk says that the member has not voted."""
 
     def write(self, ready: Ready) -> None:
         """Write everything but the vote."""

@@ -126,7 +126,7 @@ def appends_without_a_match(patch: Patch) -> None:
 
 
 def never_retries(patch: Patch) -> None:
-    """Heartbeat replies find no lost append: somebody stays behind for ever."""
+    """Heartbeat replies do not reveal a lost append, so a follower never catches up."""
 
     def on_heartbeat_reply(raft: RaftState, message: Any) -> None:
         reads.answered_round(raft, message.source, message.round)

@@ -54,7 +54,7 @@ def _churn(random: Random) -> SwarmConfig:
 
 
 def _churning(random: Random, weather: SwarmConfig) -> FaultSchedule:
-    """Members come and go all the time, and whoever leads then is cut off or gone."""
+    """Membership changes continually, and each leader is isolated or stopped."""
     faults = []
     for _ in range(60):
         verb = random.choice(("joint", "joint", "remove", "add", "promote"))
@@ -85,7 +85,7 @@ def _dropping(random: Random, weather: SwarmConfig) -> FaultSchedule:
 
 
 def _transfer_to_the_dead(random: Random, weather: SwarmConfig) -> FaultSchedule:
-    """A leader is asked to hand over to somebody who has just died."""
+    """A leader is asked to transfer leadership to a member that has just crashed."""
     dead = (str(random.choice(weather.ids)),)
     return FaultSchedule(
         (Fault(0.7, "crash", dead, 1.0), Fault(0.95, "transfer", dead), Fault(1.0, "dead", dead))

@@ -16,7 +16,7 @@ from kube_actors.store import CorruptLog, FileDisk
 from kube_actors.store.disk import Recovered, StateSnapshot
 
 SEGMENT_BYTES: Final = (4 << 10, 8 << 10, 32 << 10, *(0,) * 13)
-"""To draw from. 0: files are not judged, for they take as long as the run."""
+"""The segment sizes to draw from. 0 skips the file check, which takes as long as the run."""
 _MEMORY = "/dev/shm"
 
 

@@ -70,7 +70,7 @@ class ResponseChecker:
         self._waiting.append(_Answered(who, request, answer, answer.revision))
 
     def settle(self, *, final: bool = False) -> None:
-        """Judge what the history has reached; at the end, all of it."""
+        """Check the responses that the history has reached; at the end, all of them."""
         waiting, self._waiting = self._waiting, []
         for one in waiting:
             if one.revision > self._history.revision:

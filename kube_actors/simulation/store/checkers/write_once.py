@@ -10,7 +10,7 @@ from kube_actors.store import EventType
 
 
 class WriteOnceChecker:
-    """``write-once``: judged at the end, when everybody has told everything."""
+    """Checks ``write-once`` at the end of a run, when the history is complete."""
 
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history

@@ -129,7 +129,7 @@ class StoreInjector(SchedulePlayer):
     # Disks.
 
     async def _hurt(self, verb: str, place: MemberSlot) -> None:
-        """Hurt a disk. Rot is met at once, by a restart; a write astray at the next."""
+        """Damage a disk. Bit rot restarts the member; a misdirected write shows at a restart."""
         if verb == "disk-misdirected":
             place.disk.astray = True
             return
@@ -143,7 +143,7 @@ class StoreInjector(SchedulePlayer):
         self._power([place])
 
     async def _mend(self, place: MemberSlot) -> None:
-        """Rebuild a place, unless nothing that counted was lost and it goes on by itself."""
+        """Rebuild a slot, unless it lost nothing that matters and recovers by itself."""
         disk = place.disk
         if (
             place.number

@@ -60,7 +60,7 @@ RESIDUAL: Final[dict[str, VerbRule]] = {
     "dead": VerbRule("take a member's power for ever", _ONE, False),
 }
 VERBS: Final = {**NETWORK, **PROCESS, **DISKS, **OPERATIONS, **MEMBERSHIP, **RESIDUAL}
-"""Every verb; a target is a place, such as ``store/1``."""
+"""Every verb; a target is a member slot, such as ``store/1``."""
 
 _AMOUNTS: Final = {
     "delay": (0.001, 0.8),

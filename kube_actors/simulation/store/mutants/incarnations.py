@@ -55,7 +55,7 @@ def only_what_is_applied_is_known(patch: Patch) -> None:
 
 
 def rebuilt_under_its_number(patch: Patch) -> None:
-    """A place whose log is lost begins again empty, as who it was, and nobody says a word."""
+    """A member whose log is lost silently restarts empty under its old identity."""
 
     async def replace(actor: Actor, config: MemberConfig, old: int) -> int:
         await lowlevel.checkpoint()

@@ -134,7 +134,7 @@ def lease_leaves_its_keys(patch: Patch) -> None:
 
 
 def never_full(patch: Patch) -> None:
-    """The alarm that the store is full is raised, and ended by nobody."""
+    """The store's NOSPACE alarm is raised and never cleared."""
     patch.setattr(alarms.RaisedAlarms, "disarm", lambda self, request: alarms.Alarms(()))
 
 

@@ -39,7 +39,7 @@ class RequestRecorder:
         self.events: list[Event] = []
         self.full = False
         self.let_go = 0
-        """The newest revision that somebody surely let go of; whatever is older is gone."""
+        """The newest revision known to be compacted; all older ones are gone."""
         self._violations = violations
         self._network = network
         self._turns = 0
@@ -63,7 +63,7 @@ class RequestRecorder:
         return done
 
     async def range(self, client: StoreClient, who: str, request: Range) -> Ranged | None:
-        """Read; None if nobody answered. What is compacted must have been let go of."""
+        """Read, or return None without a response. Only requested compactions may be reported."""
         floor, let_go = self.answers.floor, self.let_go
         try:
             found = await client.range(request)
