@@ -127,8 +127,12 @@ class SchedulePlayer(ABC):
     def _heal_links(self, fault: Fault) -> None:
         """Remove a link fault, and apply the active ones again because they may overlap it."""
         self._set_links(fault, False)
+        # Each change makes the network recompute every link, so skip those that cannot overlap.
+        verbs = [*TWO_WAY_VERBS, "lossy-clients"]
+        if fault.verb not in ONE_WAY_VERBS:
+            verbs += CUTS if fault.verb in CUTS else (*CUTS, *ONE_WAY_VERBS)
         for other in self._active:
-            if other.verb in (*CUTS, *TWO_WAY_VERBS, *ONE_WAY_VERBS, "lossy-clients"):
+            if other.verb in verbs:
                 self._set_links(other, True)
 
     def _disk_begins(self, fault: Fault, disk: SimulatedDisk) -> None:
