@@ -21,5 +21,5 @@ def covering(address: str) -> list[str]:
 
 
 def prefixes(group: str | Iterable[str]) -> tuple[str, ...]:
-    """Normalize one prefix or several to a tuple, keeping their order."""
+    """Convert one actor address prefix, or an iterable of them, to a tuple in the same order."""
     return (group,) if isinstance(group, str) else tuple(group)

@@ -41,7 +41,10 @@ class Fault:
             raise ValueError(f"delay_s goes from least to most seconds, not {self.delay_s}")
 
     def combined(self, other: "Fault") -> "Fault":
-        """Return the effect of both faults on one link: independent chances, added delays."""
+        """Combine this link fault with another one that applies to the same link.
+
+        Their probabilities are treated as independent, and their delays are added.
+        """
 
         def either(one: float, another: float) -> float:
             return min(1.0, one + another - one * another)
@@ -95,7 +98,7 @@ class Rules(Generic[T]):
         return self._default
 
     def clear(self) -> None:
-        """Forget every rule: each link has the default again."""
+        """Remove all rules, so that every link has the default value again."""
         self._rules.clear()
 
     def __len__(self) -> int:

@@ -172,9 +172,11 @@ class MemoryNetwork:
         self._changed()
 
     def set_policy(self, policy: Callable[[str, str], tuple[bool, Fault]] | None) -> None:
-        """Set a function of source and target that returns whether a link is cut, and its fault.
+        """Install a callback that decides which faults apply to each network link.
 
-        It applies on top of the rules, and ``heal`` keeps it. Its results are cached per link.
+        Given a source and a target address, it returns whether the link is cut and the link's
+        ``Fault``. It applies in addition to the other injected faults, and ``heal`` keeps it. Its
+        results are cached per link.
         """
         self._policy = policy
         self._changed()

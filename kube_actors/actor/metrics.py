@@ -69,7 +69,7 @@ class Metrics:
         """Collectors called before each scrape to copy in external counts, keyed by owner."""
 
     def count(self, name: str, labels: Labels = (), amount: float = 1) -> None:
-        """Add to a counter; a series begins with its first count."""
+        """Increment a counter by ``amount``, creating the series if it does not exist."""
         series = self._counters.setdefault(name, {})
         series[labels] = series.get(labels, 0) + amount
 

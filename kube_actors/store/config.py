@@ -120,7 +120,7 @@ class MemberConfig:
 
     @property
     def founders(self) -> tuple[int, ...]:
-        """Return the IDs of the initial members according to this config; empty if joining."""
+        """Return the IDs of the members that bootstrap the group; empty if this one joins later."""
         return () if self.joining else tuple(range(1, self.members + 1))
 
     @property

@@ -18,7 +18,10 @@ class AsyncioWaitQueue:
         self._waiting: list[asyncio.Future[None]] = []
 
     async def wait(self) -> None:
-        """Wait until woken; a task cancelled after being woken passes the wake-up on."""
+        """Wait until ``wake`` or ``wake_all`` wakes this task.
+
+        If the task is cancelled just after it was woken, the next waiting task is woken instead.
+        """
         future = self._new()
         self._waiting.append(future)
         woken = False
@@ -47,7 +50,7 @@ class AsyncioWaitQueue:
                 return
 
     def wake_all(self) -> None:
-        """Wake every waiting task; those being cancelled take themselves out."""
+        """Wake all waiting tasks, except those that are being cancelled."""
         for future in list(self._waiting):
             if not future.done():
                 self._waiting.remove(future)
@@ -67,7 +70,7 @@ class AsyncioLibrary:
         self.sleep = asyncio.sleep
 
     def slot(self) -> Slot:
-        """Create a ``Slot``, which on asyncio is a plain future."""
+        """Create a one-shot future, which on asyncio is a plain ``asyncio.Future``."""
         return self._new()
 
     def parking(self) -> WaitQueue:

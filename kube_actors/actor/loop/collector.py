@@ -47,10 +47,11 @@ def growing() -> AbstractContextManager[None]:
 
 
 def serving(at_once: int = 0) -> AbstractContextManager[None]:
-    """Raise the GC threshold so that a batch of requests finishes before it is scanned.
+    """Make garbage collection less frequent inside a ``with`` block that serves API requests.
 
-    Otherwise its objects are promoted quickly and trigger full collections, which take a fifth of a
-    busy cluster's time. ``at_once`` is the number of requests known to arrive simultaneously.
+    A batch of requests then finishes before its objects are scanned. Otherwise they are promoted to
+    older generations and trigger full collections, which take a fifth of a busy cluster's time.
+    ``at_once`` is the number of requests known to arrive simultaneously.
     """
     return _THRESHOLD.at_least(max(_SERVING, at_once * _OF_A_REQUEST))
 

@@ -34,7 +34,7 @@ class Reserve:
         self._kept: mmap.mmap | None = None
 
     def keep(self) -> bool:
-        """Allocate the reserve, and return whether it is now held.
+        """Allocate the emergency memory reserve, and return whether that succeeded.
 
         It is released again if it would leave the process short of memory.
         """
@@ -78,7 +78,7 @@ def _missing(error: BaseException | None) -> str:
 
 
 def has_room() -> bool:
-    """Check whether ``ROOM_BYTES`` can still be mapped, without touching the pages.
+    """Check whether the process can still allocate ``ROOM_BYTES`` of memory, without using it.
 
     Some C libraries do not survive a failed allocation, so check before making large ones there.
     """

@@ -31,7 +31,7 @@ class Timer:
             self.timers.died()
 
     def fire(self) -> None:
-        """Run the callback; an exception ends the task that serves all timers."""
+        """Run the timer's callback. If it raises, the task that runs all timers fails."""
         self._action()
 
 

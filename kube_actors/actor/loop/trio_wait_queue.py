@@ -89,7 +89,7 @@ class TrioLibrary:
             await trio.lowlevel.wait_task_rescheduled(_give_way)
 
     def begin_task(self, run: Callable[[], Coroutine[Any, Any, None]], /) -> object:
-        """Start a system task: the main task's end cancels it."""
+        """Start ``run`` as a trio system task, which is cancelled when the main task ends."""
         return trio.lowlevel.spawn_system_task(run)
 
 

@@ -29,7 +29,7 @@ class WaitQueue(Protocol):
         """Wait until woken; a wake-up for a cancelled task goes to the next one."""
 
     def wake(self) -> None:
-        """Wake the first task, if any; one that comes later waits for the next wake."""
+        """Wake the task that has waited longest. If no task is waiting, the call has no effect."""
 
     def wake_all(self) -> None:
         """Wake every task that waits now."""

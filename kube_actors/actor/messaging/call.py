@@ -11,13 +11,13 @@ from kube_actors.actor.loop import Library, Timer, Timers
 
 
 class Caller(Protocol):
-    """What an outstanding call needs from the calling actor's network endpoint (``Port``)."""
+    """The interface through which a pending call reports its timeout to the caller's ``Port``."""
 
     library: Library
     timers: Timers
 
     def expire(self, call: "Call") -> None:
-        """Give up a call whose deadline has passed."""
+        """Fail a call because its deadline has passed."""
 
 
 class Call(Timer):
@@ -38,5 +38,5 @@ class Call(Timer):
         self.slot = port.library.slot()
 
     def fire(self) -> None:
-        """Expire the call."""
+        """Fail the call with a timeout; the timer heap calls this at the deadline."""
         self.port.expire(self)

@@ -45,7 +45,7 @@ def as_text(where: str, value: object) -> str:
 
 
 def as_float(where: str, value: object) -> float:
-    """Take an integer where the annotation says float, as Python's type rules do."""
+    """Convert an int that was given for a float field; raise MalformedMessage for other types."""
     if type(value) is int:
         return float(value)
     refuse(where, "float", value)
@@ -71,7 +71,11 @@ class Codec:
         self._compiling = threading.Lock()
 
     def encoder(self, cls: type) -> Encoder:
-        """Find or compile the encoder of a message class; MalformedMessage for any other."""
+        """Return the function that serializes the message class ``cls``, generating it on first
+        use.
+
+        Raises MalformedMessage if ``cls`` is not a message class.
+        """
         if cls not in self.encoders:
             if tag_of(cls) is None:
                 raise MalformedMessage(f"{cls.__name__} is not a message")

@@ -35,7 +35,7 @@ _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply
 
 
 class Receiver(Sender, Protocol):
-    """What a received message needs from its actor's network endpoint in order to be answered."""
+    """The interface through which a received message sends its reply, implemented by ``Port``."""
 
     def forget(self, delivery: "Delivery") -> None:
         """Stop tracking a delivery that is complete or cancelled."""
@@ -95,7 +95,7 @@ class Delivery:
         self._envelope = self._envelope._replace(frame=EMPTY)
 
     def bare(self) -> "Delivery":
-        """Return a copy without the message, usable only for responding."""
+        """Return a copy of this delivery that can still reply, but holds no message in memory."""
         return Delivery(self._port, self._envelope._replace(frame=EMPTY))
 
     def reply(self, message: Any) -> None:
@@ -120,7 +120,7 @@ class Delivery:
 
     @property
     def cancelled(self) -> bool:
-        """The caller stopped waiting, went away, or its deadline passed."""
+        """True if the sender no longer waits for a reply: it cancelled, exited or timed out."""
         return self._cancelled or self._port.time() >= self._expires_s
 
     @property
@@ -139,7 +139,9 @@ class Delivery:
             await self._parking.wait()
 
     def answer(self, kind: int, frame: Frame, amount: float = 0) -> None:
-        """Send an envelope for this call or stream back to the sender."""
+        """Send a low-level packet, such as a reply or a stream item, to the sender of this
+        request.
+        """
         envelope, port = self._envelope, self._port
         port.send(Envelope(kind, port.address, envelope.source, envelope.number, frame, amount))
 
@@ -214,7 +216,9 @@ class StreamWriter:
 
     @property
     def credit(self) -> int:
-        """Items that can be sent now without waiting."""
+        """The number of items that flow control allows to be sent on this stream without
+        waiting.
+        """
         return self._flow.limit - self._flow.sent if self._open else 0
 
     async def send(self, message: Any) -> None:
@@ -247,7 +251,10 @@ class StreamWriter:
         self._delivery.answer(ITEM, frame, flow.add(frame, size_bytes))
 
     def close(self, error: ActorError | None = None) -> None:
-        """End the stream after what was sent, or fail it; no-op when it has ended."""
+        """End the stream after the items already sent, with ``error`` if one is given.
+
+        Does nothing if the stream has already ended.
+        """
         if self._open:
             self._open = False
             self._end = EMPTY if error is None else encode(error)
@@ -259,7 +266,11 @@ class StreamWriter:
             self._wake()
 
     def keep_alive(self) -> None:
-        """Send the current sequence number, or the end of the stream if it has ended."""
+        """Send the reader a keepalive with the last sequence number, so that it can detect lost
+        items.
+
+        If the stream has ended, the end-of-stream packet is resent instead.
+        """
         self._insist()
         if self._end is not None:
             self._delivery.answer(END, self._end, self._flow.sent)

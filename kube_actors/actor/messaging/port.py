@@ -92,7 +92,10 @@ class Port:
     # Called by the actor.
 
     def send(self, envelope: Envelope) -> None:
-        """Hand an envelope to the network; held while paused, lost once closed, never waits."""
+        """Send a packet to the network without waiting.
+
+        The packet is buffered while this actor is paused, and dropped once its port is closed.
+        """
         if self._held_in is not None:
             if len(self._held_out) < HELD_MAX:
                 self._held_out.append(envelope)
@@ -155,7 +158,7 @@ class Port:
         return number
 
     def close_stream(self, number: int) -> None:
-        """Unregister a stream's reader; later envelopes for it get a CANCEL in response."""
+        """Unregister a stream's reader. Later packets for that stream are answered with CANCEL."""
         self.readers.pop(number, None)
 
     async def receive(self) -> Delivery:

@@ -96,7 +96,11 @@ class Requests:
             writer.gone()
 
     def keep_alive(self, silent_since_s: float) -> bool:
-        """Send keepalives to readers and drop silent ones; return whether there were any."""
+        """Send a keepalive on each stream that this actor writes, and return whether there were
+        any.
+
+        A stream is dropped if its reader has been silent since before ``silent_since_s``.
+        """
         writers = list(self._ending.items())
         for key, delivery in list(self.open.items()):
             if delivery.writer is not None:

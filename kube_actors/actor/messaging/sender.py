@@ -29,7 +29,11 @@ class Sender(Protocol):
         """Send an envelope from this address; it is silently dropped once the port is closed."""
 
     async def let_others_run(self, *, always: bool = False) -> None:
-        """Yield to other tasks periodically, or now; for operations that did not block."""
+        """Yield to the event loop every so often, so that a busy actor cannot starve other tasks.
+
+        Operations that complete without blocking call this. With ``always``, it yields on this
+        call.
+        """
 
     def stream_opened(self) -> None:
         """Report that a stream has opened, so that keepalives are sent for it."""

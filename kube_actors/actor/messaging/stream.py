@@ -31,7 +31,7 @@ from kube_actors.actor.messaging.wire import decode, encode
 
 
 class Opener(Sender, Protocol):
-    """What a stream's reader needs from its actor's network endpoint to open and close it."""
+    """The interface through which a stream's reader registers with its actor's ``Port``."""
 
     def open_stream(self, reader: "StreamReader") -> int:
         """Register ``reader`` for a new stream and return the stream's number."""
@@ -134,7 +134,7 @@ class StreamReader:
             self._heard()
 
     def end(self, envelope: Envelope) -> None:
-        """Accept the end of the stream, or its failure."""
+        """Handle a packet in which the writer reports that the stream has ended or failed."""
         if envelope.amount == UNKNOWN:
             self._unknown = True
             return

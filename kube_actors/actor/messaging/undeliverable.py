@@ -41,7 +41,9 @@ def undeliverable(envelope: Envelope) -> Envelope | None:
 
 
 def failure(envelope: Envelope, error: ActorError) -> Envelope:
-    """Return the envelope that fails a call or stream with ``error``."""
+    """Build the error reply to ``envelope``, which makes the sender's call or stream raise
+    ``error``.
+    """
     return Envelope(FAIL, envelope.target, envelope.source, envelope.number, encode(error))
 
 

@@ -58,7 +58,9 @@ class PassivatedActor:
         self._cancelled = self._from_above = self._woken = False
 
     def begin(self, body: Body) -> None:
-        """Run the actor's function; when that returns, its tasks are cancelled."""
+        """Start running the actor's main function. When it returns, its other tasks are
+        cancelled.
+        """
         self._body = body
         self.wake()
 
@@ -68,7 +70,7 @@ class PassivatedActor:
             self._start(fn, args, name or "resting")
 
     def cancel(self) -> None:
-        """End the function and all tasks."""
+        """Cancel the actor's main function and all tasks that it spawned."""
         self._cancelled = True
         for task in self._running:
             task.cancel()
@@ -78,14 +80,14 @@ class PassivatedActor:
 
     @types.coroutine
     def wait(self) -> Generator[Any, Any, None]:
-        """Suspend the function and end its task; a new task resumes it when woken."""
+        """Suspend the actor's main function and release its task, until ``wake`` is called."""
         if not self._cancelled:
             yield _REST
         if self._cancelled:
             yield from anyio.sleep_forever().__await__()
 
     def wake(self) -> None:
-        """Resume the function if it is suspended here."""
+        """Resume the actor's main function in a new task, if it is suspended in ``wait``."""
         if self._body is not None and not self._woken:
             self._woken = True
             self._start(None, (), "resting")

@@ -223,7 +223,7 @@ class Supervisor:
 
     @property
     def runtime(self) -> Runtime:
-        """The actor system that its children run in."""
+        """The actor system in which this supervisor's children run."""
         return self._runtime
 
     def __contains__(self, address: str) -> bool:

@@ -57,12 +57,17 @@ class BareStream(ByteStream):
         self._inlet.put_off(receiving)
 
     async def send(self, item: bytes) -> None:
-        """Return when the kernel has all of it; raises BrokenResourceError."""
+        """Send bytes, and return once all are in the kernel's buffer. Raises
+        BrokenResourceError.
+        """
         if not self.send_nowait(item):
             await self.flush()
 
     def send_nowait(self, item: bytes) -> bool:
-        """Send without blocking; return False if ``flush`` must follow. Raises as ``send``."""
+        """Send as much of ``item`` as possible without blocking, and buffer the rest.
+
+        Returns False if the caller must then await ``flush``. Raises BrokenResourceError.
+        """
         self._unsent = bytes(self._unsent) + item
         self._push()
         self._sends += 1

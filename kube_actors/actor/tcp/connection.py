@@ -108,14 +108,17 @@ class Connection:
         return len(self._queue)
 
     def opened(self, name: str, incarnation: int) -> None:
-        """Record the peer's identity and raise the frame size limit to the configured one."""
+        """Mark the handshake as complete, and record the peer's name and process run ID.
+
+        From now on, frames up to the configured size limit are accepted.
+        """
         self.open = True
         self.peer = self.name = name
         self.incarnation = incarnation
         self._reader.frame_bytes_max = self._config.frame_bytes_max
 
     def send(self, envelope: Envelope) -> None:
-        """Queue an envelope; it leaves with whatever else is queued by then."""
+        """Queue a packet for the peer. Queued packets are sent together in one socket write."""
         if self.is_closed:
             return
         self._queue.append(envelope)
@@ -230,7 +233,7 @@ class Connection:
     # -- writing
 
     def flush(self) -> None:
-        """Send what is queued, as far as the socket takes it."""
+        """Write as many of the queued packets as the socket accepts without blocking."""
         self._scheduled = False
         while not self.is_closed and self._shaken and not self._unsent:
             data = self._gather()

@@ -26,7 +26,7 @@ class HandshakeRejected(Exception):
 
 @attrs.frozen
 class Hello:
-    """The first message that each end sends.
+    """The handshake message with which each process identifies itself on a new connection.
 
     ``incarnation`` distinguishes restarts of a process; ``schema`` maps message tags to digests.
     """
@@ -37,7 +37,7 @@ class Hello:
     protocol: int = PROTOCOL
 
     def to_bytes(self) -> bytes:
-        """Write it as JSON, as ``from_bytes`` reads it."""
+        """Serialize the handshake message as JSON."""
         return json.dumps(_HELLOS.write(self), separators=(",", ":")).encode()
 
     @classmethod
@@ -102,7 +102,7 @@ def certified_name(certificate: Mapping[str, Any] | None) -> str:
 
 
 def read_addresses(data: bytes) -> list[str]:
-    """Read a list of addresses; raises MalformedMessage."""
+    """Decode the JSON list of actor addresses that a peer announced. Raises MalformedMessage."""
     said = _json(data)
     if not isinstance(said, list) or not all(type(each) is str for each in said):
         raise MalformedMessage("a list of addresses that is none")
@@ -110,7 +110,7 @@ def read_addresses(data: bytes) -> list[str]:
 
 
 def write_addresses(addresses: Sequence[str]) -> bytes:
-    """Write a list of addresses as JSON, as ``read_addresses`` reads it."""
+    """Encode a list of actor addresses as JSON, to announce them to a peer."""
     return json.dumps(addresses).encode()
 
 

@@ -144,7 +144,10 @@ class TcpNetwork:
             self._announce(GONE, address)
 
     def send(self, envelope: Envelope) -> None:
-        """Deliver locally, or queue for the peer that has the address, or report Unreachable."""
+        """Send a packet to an actor in this process, or queue it for the peer that hosts the actor.
+
+        If no process has the address, the sender gets Unreachable.
+        """
         deliver = self._local.get(envelope.target)
         if deliver is not None:
             deliver(envelope)
@@ -156,14 +159,16 @@ class TcpNetwork:
             self._nobody(envelope)
 
     def flush(self) -> None:
-        """Write what is queued for every peer now, as far as the sockets take it."""
+        """Write the queued packets of all peers now, as far as that is possible without
+        blocking.
+        """
         self._due.run()
 
     # Inspection and control.
 
     @property
     def connected(self) -> tuple[str, ...]:
-        """The names of the processes it is connected to, sorted."""
+        """The sorted names of the peer processes that this process is connected to."""
         return tuple(sorted(self._open))
 
     def addresses_of(self, name: str) -> tuple[Address, ...]:
@@ -187,7 +192,7 @@ class TcpNetwork:
             peer.connection.close("cut on purpose")
 
     def statistics(self) -> TcpStatistics:
-        """Count connections and envelopes so far."""
+        """Return this network's counters of connections and of undelivered messages."""
         return attrs.evolve(self._counts)
 
     async def __aenter__(self) -> "TcpNetwork":

@@ -160,7 +160,7 @@ class Routes:
         return address in self._claims
 
     def holder(self, address: Address) -> Peer | None:
-        """Find the process that has an address; None when none has announced it."""
+        """Return the peer process that hosts an actor address, or None if no peer announced it."""
         claims = self._claims.get(address)
         return claims[0] if claims is not None else None
 
@@ -173,7 +173,10 @@ class Routes:
         return claims[0]
 
     def forget(self, peer: Peer, address: Address) -> None:
-        """Take a claim back; the next process that claims the address has it then."""
+        """Withdraw a peer's announcement of an actor address.
+
+        If another peer has also announced the address, messages are routed there from now on.
+        """
         peer.addresses.pop(address, None)
         claims = self._claims.get(address, [])
         if peer in claims:

@@ -48,6 +48,6 @@ class RateLimitedLog:
             logger.warning("%s: %s: %s", self._name, whom, text)
 
     def forget(self, whom: str) -> None:
-        """Reset the deduplication for a peer, after it has been connected."""
+        """Allow warnings about a peer to be logged again; called once the peer has connected."""
         for key in [key for key in self._said if key[0] == whom]:
             del self._said[key]

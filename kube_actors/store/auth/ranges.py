@@ -13,7 +13,7 @@ OPEN = b"\0"
 
 
 def interval_of(key: bytes, range_end: bytes) -> Interval:
-    """Return the key interval of a request or permission."""
+    """Convert an etcd key and range end to a half-open interval, whose end is None if unbounded."""
     if not range_end:
         return key, key + b"\0"
     return key, None if range_end == OPEN else range_end

@@ -44,9 +44,10 @@ class Tokens:
         return _signed(accounts.token_key, user, int(now_s))
 
     def asker(self, accounts: Accounts, message: OnBehalf, now_s: float) -> tuple[str, int]:
-        """Return the requesting user and the current auth revision; ``("", 0)`` if anonymous.
+        """Authenticate an etcd request, and return its user name and the current auth revision.
 
-        A token takes precedence over a certificate. Raises AccessRefused for an invalid token.
+        The result is ``("", 0)`` for an anonymous request. A token takes precedence over a
+        certificate. Raises AccessRefused for an invalid token.
         """
         if not accounts.enabled:
             return "", 0

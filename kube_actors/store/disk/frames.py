@@ -151,7 +151,7 @@ def read_frames(
 
 
 def written_bytes(data: bytes) -> int:
-    """Return where the zeros at the end of a file begin: most of a new segment is zeros."""
+    """Return the length of a WAL file's contents without the preallocated zeros at its end."""
     end = len(data)
     while end >= _SOME_ZEROS and data.endswith(_ZEROS, 0, end):
         end -= _SOME_ZEROS

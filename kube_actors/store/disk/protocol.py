@@ -89,13 +89,15 @@ class Recovered:
 
     @property
     def promised(self) -> bool:
-        """True if the member ever voted, stored or acknowledged anything."""
+        """True if the disk holds any Raft state: a term or vote, log entries, or a snapshot."""
         voted = self.hard_state != HardState()
         return bool(self.entries) or self.snapshot is not None or voted
 
 
 class Disk(Protocol):
-    """One member's log, hard state and newest snapshot."""
+    """The interface of a store member's durable storage: Raft log, hard state and newest
+    snapshot.
+    """
 
     @property
     def size_bytes(self) -> int:
@@ -120,7 +122,7 @@ class Disk(Protocol):
 
 @runtime_checkable
 class TimesSyncs(Protocol):
-    """A disk that counts how long its saves take, in seconds."""
+    """A disk that records the duration of its saves in a histogram, in seconds."""
 
     sync_seconds: Histogram
 

@@ -25,7 +25,7 @@ _BOOT = struct.Struct("<Q")
 
 
 class Kind(IntEnum):
-    """The first byte of a record. Values are on disk: they never change."""
+    """The type of a WAL record, stored in its first byte. The values must never change."""
 
     SEGMENT = 1
     HARD_STATE = 2
@@ -43,7 +43,7 @@ _NORMAL = EntryType.NORMAL.value
 
 @frozen
 class SegmentHead:
-    """The first record of a segment: its number and how large the file must be."""
+    """The header record of a WAL segment file, with the segment's number and expected size."""
 
     number: int
     size: int

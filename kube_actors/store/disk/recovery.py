@@ -32,7 +32,7 @@ TEMPORARY_SUFFIX = ".new"
 
 @frozen
 class Segment:
-    """One file of the log. ``last_index``: the highest entry in it, 0 for none."""
+    """One WAL segment file. ``last_index`` is the highest Raft index in it, or 0 if it has none."""
 
     number: int
     path: Path

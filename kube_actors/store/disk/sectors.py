@@ -27,7 +27,9 @@ class BadList(Exception):
 
 
 def blank_sectors(payload: bytes, begin: int) -> list[int]:
-    """Return the whole sectors of a payload that have at most one non-zero byte.
+    """Find the disk sectors of a WAL payload that could be mistaken for unwritten space.
+
+    These are the whole sectors with at most one non-zero byte.
 
     ``begin`` is the payload's file offset. Sectors are numbered from the one that contains it.
     """

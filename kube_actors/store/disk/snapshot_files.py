@@ -81,7 +81,10 @@ def read_newest_snapshot(directory: Path, log_id: int) -> StateSnapshot | None:
 
 
 def records_in_head(payload: bytes) -> list[Record]:
-    """Read what follows the metadata in a snapshot's first frame. Raises BadRecord."""
+    """Decode the records, such as the owner, that follow the metadata in a snapshot file's header.
+
+    ``payload`` is the content of the file's first frame. Raises BadRecord.
+    """
     try:
         return unpack_records(payload[len(_pack_metadata(_unpack_metadata(payload))) :])
     except struct.error as error:

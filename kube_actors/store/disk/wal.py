@@ -116,7 +116,7 @@ class WriteAheadLog:
         return contents
 
     def begin(self, mark: SnapshotMark | None) -> int:
-        """Record durably that the log was opened once more, and return the number of openings.
+        """Append a record that counts this opening of the WAL, and return the count so far.
 
         ``mark`` identifies the newest snapshot on disk. It is recorded too if the log lacks it.
         """

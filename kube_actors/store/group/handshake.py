@@ -203,7 +203,7 @@ class PeerHandshakes:
         )
 
     def end_founding(self) -> None:
-        """Turn off the fast first election once an election timeout has passed since startup.
+        """Stop the bootstrap shortcut for the first election, once an election timeout has passed.
 
         Until then, the voter with the lowest ID may campaign without waiting for Raft's timer.
         """

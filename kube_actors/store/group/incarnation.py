@@ -42,7 +42,7 @@ LIFE_BITS = 24
 
 
 def life_of(actor: Actor, recovered: Recovered) -> int:
-    """Return the run ID, which identifies this start of the member.
+    """Generate the run ID, a number that identifies this start of the store member.
 
     It is unique, and greater than the IDs of all earlier starts from this disk.
     """
@@ -125,7 +125,7 @@ class Incarnation:
 
     @property
     def missing(self) -> tuple[int, ...]:
-        """Return the initial members that have not yet confirmed that this one may start."""
+        """Return the IDs of the peers whose confirmation this member still needs to bootstrap."""
         if self.begun:
             return ()
         return tuple(one for one in self.founders if one not in (*self._said, self._member))

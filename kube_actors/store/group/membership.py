@@ -144,7 +144,7 @@ class Membership:
         self.check()
 
     def check(self) -> None:
-        """Set ``ended`` if the applied state shows that this member was removed."""
+        """Check whether this member was removed from the group, and set ``ended`` if so."""
         replica = self._replica
         if replica.roster.was_removed(replica.number):
             self.ended = True

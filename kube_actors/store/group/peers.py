@@ -149,7 +149,10 @@ class Peers:
         return True
 
     def quorum_without_leader(self, answered: Iterable[int]) -> bool:
-        """Check that no peer reports a leader and that a quorum has completed the handshake."""
+        """Check whether a quorum has completed the handshake and none of the peers knows a leader.
+
+        ``answered`` lists the peers that have completed it.
+        """
         return not any(self._greeted.values()) and self._quorum.is_met([self._member, *answered])
 
     @property

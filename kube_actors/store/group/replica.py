@@ -41,7 +41,9 @@ class Replica:
 
     @property
     def knows_group(self) -> bool:
-        """True once a membership is applied. A joining member first learns it from the log."""
+        """True once this member knows the group's voters. A joining member learns them from the
+        log.
+        """
         return bool(self.raft.config_as_of(self.applied.index).voters)
 
     def freezing(self) -> Steps[StateSnapshot]:

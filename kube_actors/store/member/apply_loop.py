@@ -139,7 +139,9 @@ class Applier:
         return freezing.snapshot
 
     def rested(self) -> None:
-        """Note that other tasks have just run, so applying may do a full share of work again."""
+        """Reset the limit on how much may be applied without yielding, after other tasks have
+        run.
+        """
         self.applied.state.keyspace.pace.begin()
 
     def _begin(self) -> None:
@@ -230,7 +232,10 @@ class Applier:
             pending.delivery.reply(answer)
 
     def lead(self, leads: bool) -> list[Delivery]:
-        """Handle gaining or losing leadership, and return the unanswered lease keep-alives."""
+        """Record whether this member is the leader, and restart lease tracking accordingly.
+
+        Returns the pending lease keep-alive requests, which the new leader must serve.
+        """
         self._leads = leads
         self.elsewhere.clear()
         self._own.clear()

@@ -13,7 +13,7 @@ from kube_actors.raft import Raft
 
 
 class CommitNotices:
-    """Sends followers the leader's commit index when no further entry comes to carry it.
+    """Sends the leader's commit index to followers when there is no new entry to piggyback it on.
 
     It does so once commits have paused for one to two times ``wait_s``. The callback ``pump`` sends
     Raft's outgoing messages.
@@ -42,7 +42,7 @@ class CommitNotices:
             self._news.set()
 
     async def run(self) -> None:
-        """Notify all followers whenever commits are followed by an idle period."""
+        """Run forever, sending the commit index to all followers whenever writes pause."""
         while True:
             self._quiet = True
             self._news = anyio.Event()

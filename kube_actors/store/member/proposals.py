@@ -118,7 +118,11 @@ class Proposals:
         return self._pending.pop(command.sequence, None)
 
     def settle(self, has_applied: Callable[[int, int, int], bool]) -> None:
-        """Fail proposals that an installed snapshot already contains: their results are unknown."""
+        """After installing a snapshot, fail the pending writes that it includes with
+        OutcomeUnknown.
+
+        They were applied on other members, so this member never saw their results.
+        """
         member, incarnation = self._member, self._incarnation
         applied = [one for one in self._pending if has_applied(member, incarnation, one)]
         for sequence in applied:
@@ -134,7 +138,11 @@ class Proposals:
                 self._queue.append(pending)
 
     def expire(self, taken_before: int) -> Iterator[tuple[Pending, bool]]:
-        """Remove and yield proposals accepted at or before a tick, with whether each was sent."""
+        """Remove and yield the pending writes that were accepted at or before tick
+        ``taken_before``.
+
+        Each comes with a flag that says whether it had been sent to Raft or the leader.
+        """
         while self._pending:
             pending = next(iter(self._pending.values()))
             if pending.taken_tick > taken_before:

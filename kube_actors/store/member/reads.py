@@ -1,7 +1,7 @@
 """Pending linearizable reads (ReadIndex): each waits for the leader's index, then for its apply.
 
-Reads that arrive together share one ReadIndex round. A round that times out is retried under a new
-context, and late replies to the old one are ignored.
+Reads that arrive together share one ReadIndex request (a "round"). A request that times out is
+retried under a new context, and late replies to the old one are ignored.
 """
 
 from collections.abc import Iterator
@@ -37,17 +37,19 @@ class Reads:
         self.count = 0
 
     def add(self, delivery: Delivery, tick: int) -> None:
-        """Queue a read for the next ReadIndex round; ``tick`` is when it started waiting."""
+        """Queue a linearizable read for the next ReadIndex request; ``tick`` is its arrival
+        time.
+        """
         self._new.append(WaitingRead(delivery, tick))
         self.count += 1
 
     @property
     def unasked(self) -> bool:
-        """True if any read waits for a ReadIndex round to start."""
+        """True if any queued read is not yet covered by a ReadIndex request."""
         return bool(self._new)
 
     def begin(self, tick: int) -> bytes:
-        """Start a round for all new reads and return its ReadIndex context."""
+        """Group all newly queued reads into one ReadIndex request, and return that request's ID."""
         self._round += 1
         context = b"%d.%d" % (self._incarnation, self._round)
         self._asked[context] = _Round(self._new, tick)
@@ -55,16 +57,18 @@ class Reads:
         return context
 
     def abandon(self, context: bytes) -> None:
-        """Cancel a round and requeue its reads."""
+        """Cancel the ReadIndex request with the ID ``context``, and queue its reads again."""
         self._new = self._asked.pop(context).reads + self._new
 
     def ask_again(self, asked_before: int) -> None:
-        """Requeue the reads of the rounds started at or before a tick."""
+        """Retry the reads whose ReadIndex request, sent by tick ``asked_before``, has had no
+        reply.
+        """
         for context in [c for c, one in self._asked.items() if one.asked_tick <= asked_before]:
             self.abandon(context)
 
     def confirm(self, context: bytes, index: int) -> None:
-        """Record the leader's reply: this round can be served once ``index`` is applied."""
+        """Record a ReadIndex reply: the reads of that request may run once ``index`` is applied."""
         found = self._asked.pop(context, None)
         if found is not None:
             self._confirmed.append((index, found.reads))
@@ -81,7 +85,7 @@ class Reads:
                 yield read.delivery
 
     def fail(self, taken_before: int, error: ActorError) -> None:
-        """Fail the reads accepted at or before a tick."""
+        """Fail with ``error`` all pending reads that arrived at or before tick ``taken_before``."""
         for reads in self._groups():
             late = [read for read in reads if read.taken_tick <= taken_before]
             if late:

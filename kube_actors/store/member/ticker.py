@@ -39,7 +39,9 @@ class Ticker:
         self._pump = pump
 
     async def run(self) -> None:
-        """Tick for as long as the member lives."""
+        """Run the member's timer loop until cancelled, ticking Raft and running the periodic
+        work.
+        """
         sleep, config = self._replica.actor.sleep, self._replica.config
         ticks = range(config.heartbeat_ticks)
         beat_s = config.tick_s * config.heartbeat_ticks

@@ -92,7 +92,11 @@ class Writer:
 
     @property
     def is_free(self) -> bool:
-        """True if an entry may be proposed: the disk is idle and no batching delay is running."""
+        """True if the leader may propose the next batch of writes now.
+
+        That is the case when no disk write is in progress and it is not waiting to batch more
+        requests.
+        """
         return not (self._gathering or self.busy)
 
     def held_up(self, ticks: int) -> bool:
@@ -100,7 +104,9 @@ class Writer:
         return self._writing and self._peers.ticks - self._began_tick >= ticks
 
     def accept(self, ready: Ready) -> None:
-        """Apply a Ready's committed entries if possible, and persist the rest.
+        """Process one batch of Raft's output: apply its committed entries and write its new state.
+
+        While a snapshot is being installed, applying is deferred.
 
         Its ``messages_after_persist`` are sent afterwards, or at once if neither it nor an earlier
         Ready needs a sync.
@@ -203,7 +209,7 @@ class Writer:
     # -- snapshots of this member's own state
 
     def snapshot_if_due(self) -> None:
-        """Begin to save a snapshot when the log has grown enough, or the state shrunk."""
+        """Start saving a snapshot if the log has grown enough or the data has shrunk enough."""
         replica, config = self._replica, self._replica.config
         applied = replica.applied.index
         if self._saving_snapshot or self._installing or applied <= self._snapshot_index:

@@ -92,7 +92,7 @@ class UserAdd:
 
 @message("store.user_delete")
 class UserDelete:
-    """Delete a user; its tokens are void."""
+    """A request to delete an etcd user, which also invalidates the user's tokens."""
 
     name: str
 
@@ -107,7 +107,7 @@ class UserChangePassword:
 
 @message("store.user_grant_role")
 class UserGrantRole:
-    """Give a user a role."""
+    """A request to grant a role to an etcd user."""
 
     name: str
     role: str
@@ -115,7 +115,7 @@ class UserGrantRole:
 
 @message("store.user_revoke_role")
 class UserRevokeRole:
-    """Take a role from a user."""
+    """A request to revoke a role from an etcd user."""
 
     name: str
     role: str

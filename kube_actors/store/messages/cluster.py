@@ -54,7 +54,7 @@ class AddMember:
 
 @message("store.remove_member")
 class RemoveMember:
-    """Remove a member for good; its process ends by itself when it learns of it."""
+    """A request to remove a member permanently. The member exits once it learns of its removal."""
 
     id: int
 

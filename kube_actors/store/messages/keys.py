@@ -26,7 +26,10 @@ class SortTarget(StrEnum):
 
 
 class SortOrder(StrEnum):
-    """The sort order of a range, as in etcd's RangeRequest. NONE may apply the limit first."""
+    """The sort order of a range read, as in etcd's RangeRequest.
+
+    With NONE, the limit may be applied before any sorting.
+    """
 
     NONE = "none"
     ASCEND = "ascend"
@@ -242,7 +245,7 @@ class Compact:
 
 @message("store.compacted")
 class Compacted(ActorError):
-    """The asked revision is older than ``compact_revision``: list again."""
+    """The requested revision was compacted: it is older than ``compact_revision``. List again."""
 
     compact_revision: int
 
@@ -252,7 +255,7 @@ class Compacted(ActorError):
 
 @message("store.future_revision")
 class FutureRevision(ActorError):
-    """The asked revision has not happened yet."""
+    """The requested revision is newer than the store's current revision."""
 
     revision: int
 

@@ -53,7 +53,7 @@ class LeaseState:
 
 @message("store.list_leases")
 class ListLeases:
-    """Ask for all leases; linearizable. Answered by ``Leases``."""
+    """A request for the IDs of all leases (a linearizable read). The response is ``Leases``."""
 
 
 @message("store.leases")

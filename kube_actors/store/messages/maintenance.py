@@ -35,7 +35,7 @@ class Alarms:
 
 @message("store.activate_alarm")
 class ActivateAlarm:
-    """Raise an alarm; answered by ``Alarms``."""
+    """A request to activate an alarm, such as NOSPACE. The response is ``Alarms``."""
 
     member: int
     kind: AlarmKind
@@ -52,7 +52,7 @@ class DisarmAlarm:
 
 @message("store.list_alarms")
 class ListAlarms:
-    """Ask which alarms are raised; answered by ``Alarms``."""
+    """A request for the list of active alarms. The response is ``Alarms``."""
 
 
 @message("store.status")
@@ -126,9 +126,10 @@ class GetSnapshot:
 
 @message("store.snapshot_part")
 class SnapshotPart:
-    """A piece of the snapshot file; ``remaining_bytes`` follow it, 0 with the last one.
+    """One chunk of a snapshot file that is being downloaded from a store member.
 
-    The pieces joined are the whole file, which ends in its own checksum.
+    ``remaining_bytes`` is the size of the chunks still to come, so it is 0 in the last one.
+    Concatenated, the chunks form the file, which ends with its own checksum.
     """
 
     remaining_bytes: int

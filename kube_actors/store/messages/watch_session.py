@@ -15,7 +15,7 @@ SESSION_WATCH = -1
 
 
 class SessionKind(StrEnum):
-    """The kind of a ``SessionItem``."""
+    """The kind of a notification on a multiplexed watch stream (see ``SessionItem``)."""
 
     CREATED = "created"
     EVENTS = "events"
@@ -60,7 +60,7 @@ class SessionItem:
 
 @message("store.shared_item")
 class SharedItem:
-    """One EVENTS or PROGRESS item addressed to several watches, in the order of ``watch_ids``.
+    """A watch notification (events or progress) for several watches that share one stream.
 
     Identical watches of one session see the same events, so these are sent only once.
     ``item.watch_id`` is the first of ``watch_ids``.
@@ -70,7 +70,7 @@ class SharedItem:
     item: SessionItem
 
     def items(self) -> list[SessionItem]:
-        """Return an item for each watch; they share the events."""
+        """Expand this shared notification into one per watch, without copying the events."""
         one = self.item
         kind, revision, events, fragment = one.kind, one.revision, one.events, one.fragment
         return [
@@ -99,14 +99,20 @@ class SessionOpen:
 
 @message("store.session_opened")
 class SessionOpened:
-    """Acknowledges a session request. ``watch_id`` is the affected watch, -1 for the session."""
+    """The response to a request that opens or cancels a watch on a multiplexed watch stream.
+
+    ``watch_id`` is the ID of that watch, or -1 in response to a progress request.
+    """
 
     watch_id: int
 
 
 @message("store.session_cancel")
 class SessionCancel:
-    """End one watch: its CANCELED item follows. Answered by ``SessionOpened`` with its id.
+    """A request to cancel one watch on a multiplexed watch stream.
+
+    The response is ``SessionOpened`` with the watch's ID. A CANCELED item then arrives on the
+    stream.
 
     Raises SessionNotFound, or InvalidRequest if the session has no such watch.
     """
@@ -117,10 +123,11 @@ class SessionCancel:
 
 @message("store.session_progress")
 class SessionProgress:
-    """Request a PROGRESS item for watch -1, sent once all watches are synced to one revision.
+    """A request for a progress notification that covers all watches on a multiplexed stream.
 
-    That revision is at least the member's at the time of the request. ``SessionOpened`` with -1 is
-    returned at once, and outstanding requests are coalesced. Raises SessionNotFound.
+    A PROGRESS item for watch -1 is sent once all watches are synced to one revision. That revision
+    is at least the member's at the time of the request. ``SessionOpened`` with -1 is returned at
+    once, and outstanding requests are coalesced. Raises SessionNotFound.
     """
 
     session: int

@@ -18,7 +18,10 @@ def padding_of(size: int) -> bytes:
 
 
 def without_padding(data: bytes) -> bytes:
-    """Take padding and digest off a file that was saved by etcdctl; any other is left alone."""
+    """Strip the padding and SHA-256 trailer from a snapshot file that was saved by etcdctl.
+
+    Any other data is returned unchanged.
+    """
     if len(data) % PAGE_BYTES != _DIGEST_BYTES or len(data) < PAGE_BYTES:
         return data
     padded = memoryview(data)[:-_DIGEST_BYTES]

@@ -62,7 +62,7 @@ class SavedSnapshot:
 
     @property
     def keys(self) -> int:
-        """How many keys exist at ``revision``; counted anew each time."""
+        """The number of keys in the saved snapshot. It is recomputed on every access."""
         return Keyspace.restore(self.state.keyspace).count(b"\0", b"\0")
 
 

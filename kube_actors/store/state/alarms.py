@@ -42,7 +42,7 @@ _ALWAYS = (
 
 
 class RaisedAlarms:
-    """The alarms by member and kind."""
+    """The store's active alarms (NOSPACE and CORRUPT), keyed by member and alarm kind."""
 
     def __init__(self, alarms: Iterable[Alarm] = ()) -> None:
         self._alarms = {(alarm.member, alarm.kind): alarm for alarm in alarms}
@@ -56,7 +56,9 @@ class RaisedAlarms:
         return any(k == kind and member in (None, m) for m, k in self._alarms)
 
     def activate(self, request: ActivateAlarm) -> Alarms:
-        """Raise an alarm; one that is raised already keeps its text. Returns the one in force."""
+        """Activate an alarm and return it. If it is already active, its original message is
+        kept.
+        """
         alarm = Alarm(request.member, request.kind, request.text)
         self._alarms.setdefault((request.member, request.kind), alarm)
         return Alarms((self._alarms[request.member, request.kind],))

@@ -55,7 +55,7 @@ class ChangeLog:
         return found
 
     def forget(self, revisions: int) -> None:
-        """Drop this many of the oldest revisions."""
+        """Drop the changes of the oldest revisions; ``revisions`` is how many revisions to drop."""
         del self._revisions[:revisions]
         self.first += revisions
 

@@ -97,7 +97,7 @@ def _page(state: FrozenState) -> RosterPage | GuardedPage:
 
 
 def encode_state(state: FrozenState) -> Iterator[bytes]:
-    """Yield the state in blocks of about a megabyte, smaller ones where values are small."""
+    """Serialize a snapshot of the store's state, yielding blocks of up to about a megabyte."""
     keyspace = state.keyspace
     parts: list[bytes] = [
         _HEAD.pack(
@@ -154,7 +154,7 @@ def decode_state(data: bytes) -> FrozenState:
 
 
 def decoding(data: bytes) -> Steps[FrozenState]:
-    """Run ``decode_state`` incrementally."""
+    """Decode a state snapshot like ``decode_state``, as a generator that lets other tasks run."""
     check_state_format(data)
     reader = _Reader(data)
     magic, revision, compact, first, leases, sessions, base, changes = reader.unpack(_HEAD)
@@ -206,7 +206,9 @@ class _Reader:
         return values
 
     def pauses(self, number: int) -> bool:
-        """Check whether to yield before decoding the ``number``-th version."""
+        """Check whether snapshot decoding should let other tasks run before key version
+        ``number``.
+        """
         if number % ITEMS_PER_STEP and self.at - self._paused_at < DECODED_BYTES:
             return False
         self._paused_at = self.at

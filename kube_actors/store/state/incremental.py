@@ -36,12 +36,14 @@ class WorkBudget:
         self.done = self.most = self._began_at = 0
 
     def begin(self) -> None:
-        """Start a new step, after other tasks have had a chance to run."""
+        """Reset the work budget, because other tasks have just had a chance to run."""
         self.most = max(self.most, self.done - self._began_at)
         self._began_at = self.done
 
     def is_over(self) -> bool:
-        """Check whether this step's work budget is used up."""
+        """Check whether the operation has used up its work budget and should let other tasks
+        run.
+        """
         return self.done - self._began_at >= ITEMS_PER_STEP
 
 

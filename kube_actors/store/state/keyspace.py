@@ -57,7 +57,9 @@ class Keyspace:
     # -- reading
 
     def newest(self, key: bytes) -> KeyValue | None:
-        """Return the key as the transaction being applied sees it, or None if it is absent."""
+        """Return a key's latest value, including the current transaction's writes; None if
+        absent.
+        """
         history = self._history.get(key)
         return history[-1] if history is not None and history[-1].version else None
 
@@ -165,7 +167,7 @@ class Keyspace:
     # -- writing, between two commits
 
     def put(self, key: bytes, value: Blob, lease: int) -> KeyValue | None:
-        """Write one key in the revision being made; return what it replaced."""
+        """Write a key in the current transaction, and return its previous version, if any."""
         self.pace.done += 1
         revision, place = self.revision + 1, len(self._pending)
         history = self._history.get(key)
@@ -193,7 +195,7 @@ class Keyspace:
         return previous
 
     def delete(self, key: bytes) -> KeyValue | None:
-        """Delete one key in the revision being made; return what it was, None if absent."""
+        """Delete a key in the current transaction, and return its previous version, if any."""
         previous = self.newest(key)
         if previous is None:
             return None
@@ -235,7 +237,7 @@ class Keyspace:
 
     @property
     def untrimmed(self) -> int:
-        """The number of revisions up to the compact revision that have memory left to free."""
+        """The number of compacted revisions whose memory has not been freed yet."""
         if self._clean_at == self.compact_revision:
             return 0
         older = max(0, min(self.compact_revision, self.revision + 1) - self._changes.first)
@@ -277,7 +279,10 @@ class Keyspace:
         return room - left
 
     def trimming(self) -> Steps[None]:
-        """Free all compacted history in steps. Further compactions may happen in between."""
+        """Free the memory of all compacted history, as a generator that lets other tasks run.
+
+        Further compactions may happen while it is suspended.
+        """
         while self.untrimmed:
             self.trim(TRIM_CHANGES)
             yield
@@ -300,9 +305,10 @@ class Keyspace:
     # -- the whole
 
     def freezing(self) -> Steps[FrozenKeyspace]:
-        """Build an immutable snapshot of the keyspace in steps, from references only.
+        """Take an immutable snapshot of the keyspace, as a generator that lets other tasks run.
 
-        Frees compacted history first. Nothing may be written or compacted between the steps.
+        It frees compacted history first, and copies only references. Nothing may be written or
+        compacted until it has finished.
         """
         yield from self.trimming()
         first, base = self._changes.first, list[KeyValue]()
@@ -325,7 +331,7 @@ class Keyspace:
 
     @classmethod
     def restoring(cls, frozen: FrozenKeyspace) -> "Steps[Keyspace]":
-        """Run ``restore`` incrementally."""
+        """Rebuild a keyspace from a snapshot, as a generator that lets other tasks run."""
         self = cls()
         self.revision = frozen.revision
         self.compact_revision = frozen.compact_revision

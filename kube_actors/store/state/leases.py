@@ -97,14 +97,16 @@ class Leases:
                 found.keys.pop(previous.key, None)
 
     def freeze(self) -> tuple[FrozenLease, ...]:
-        """Return the leases in the order of their granting, without their keys."""
+        """Return an immutable copy of all leases for a snapshot, oldest first and without keys."""
         return tuple(
             FrozenLease(lease.id, lease.ttl_s, lease.remaining_s) for lease in self._leases.values()
         )
 
     @classmethod
     def restore(cls, frozen: Iterable[FrozenLease]) -> "Leases":
-        """Rebuild from a snapshot; the caller attaches their keys."""
+        """Rebuild the lease table from a snapshot. The caller must then attach keys to the
+        leases.
+        """
         self = cls()
         for lease in frozen:
             self.grant(lease.id, lease.ttl_s).remaining_s = lease.remaining_s

@@ -44,7 +44,10 @@ def read_page(keyspace: Keyspace, request: Range) -> Ranged:
 
 
 def reading(keyspace: Keyspace, request: Range) -> Steps[Ranged]:
-    """Read a whole range in steps, including the current transaction's uncommitted writes."""
+    """Read a whole key range, as a generator that lets other tasks run.
+
+    The result includes the current transaction's uncommitted writes.
+    """
     keyspace.check_revision(request.revision)
     now = keyspace.revision + keyspace.dirty
     # A read at an explicit earlier revision does not see the transaction's own writes.

@@ -56,9 +56,9 @@ class State:
         return run(self.applying(command))
 
     def applying(self, command: Command) -> Steps[Answer | None]:
-        """Run ``apply`` incrementally, yielding during a large command.
+        """Apply a command like ``apply``, as a generator that yields during a large command.
 
-        Between steps, only ``keyspace.revision`` and older revisions may be read.
+        While it is suspended, other tasks may read only ``keyspace.revision`` and older revisions.
         """
         fresh = self.sessions.admit(
             command.member, command.incarnation, command.sequence, command.floor
@@ -114,7 +114,10 @@ class State:
         return run(self.freezing())
 
     def freezing(self) -> Steps[FrozenState]:
-        """Run ``freeze`` incrementally. Nothing may be applied between the steps."""
+        """Take an immutable snapshot of the state, as a generator that lets other tasks run.
+
+        No command may be applied until it has finished.
+        """
         keyspace = yield from self.keyspace.freezing()
         return FrozenState(
             keyspace,
@@ -132,7 +135,7 @@ class State:
 
     @classmethod
     def restoring(cls, frozen: FrozenState) -> "Steps[State]":
-        """Run ``restore`` incrementally."""
+        """Rebuild the state from a snapshot, as a generator that lets other tasks run."""
         self = cls()
         self.keyspace = yield from Keyspace.restoring(frozen.keyspace)
         self.leases = Leases.restore(frozen.leases)

@@ -90,7 +90,9 @@ class Roster:
 
     @property
     def identity(self) -> int:
-        """The ID that distinguishes this group from restored copies; -1 while not yet known."""
+        """The Raft group's ID, which differs for a group restored from a backup; -1 if not yet
+        known.
+        """
         return self.group if self.config.voters else -1
 
     @property
@@ -172,7 +174,10 @@ class Roster:
         return self.members()
 
     def freeze(self) -> FrozenRoster:
-        """Return an immutable snapshot. The configuration goes in the snapshot's metadata."""
+        """Return an immutable copy of the member list, for a snapshot.
+
+        The Raft configuration is not included, because it is stored in the snapshot's metadata.
+        """
         infos: Iterable[tuple[int, MemberInfo]] = sorted(self._infos.items())
         found = tuple(info for _, info in infos)
         started = tuple(sorted(self.started.items()))
@@ -180,7 +185,11 @@ class Roster:
 
     @classmethod
     def restore(cls, frozen: FrozenRoster) -> "Roster":
-        """Rebuild from a snapshot; its configuration is in the snapshot's metadata."""
+        """Rebuild the member list from a snapshot.
+
+        The Raft configuration is not restored here, because it is stored in the snapshot's
+        metadata.
+        """
         self = cls()
         self.group = frozen.group
         self._highest = frozen.highest

@@ -58,7 +58,7 @@ class Sessions:
         return session.incarnation if session is not None else 0
 
     def freeze(self) -> tuple[FrozenSession, ...]:
-        """Return a snapshot of the sessions, sorted by member and sequence number."""
+        """Return an immutable copy of the request deduplication state, for a snapshot."""
         return tuple(
             FrozenSession(member, one.incarnation, one.floor, tuple(sorted(one.applied)))
             for member, one in sorted(self._sessions.items())
@@ -66,7 +66,7 @@ class Sessions:
 
     @classmethod
     def restore(cls, frozen: Iterable[FrozenSession]) -> "Sessions":
-        """Rebuild from a snapshot: what was applied before it is not applied again."""
+        """Rebuild the request deduplication state from a snapshot."""
         self = cls()
         for one in frozen:
             session = self._sessions[one.member] = _Session(one.incarnation)

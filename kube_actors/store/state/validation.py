@@ -22,7 +22,10 @@ _Operation = Range | Put | DeleteRange | Txn
 
 
 def check_txn(config: MemberConfig, txn: Txn) -> None:
-    """Raise InvalidRequest if the transaction breaks a rule on some path."""
+    """Validate both branches of a transaction by etcd's rules, such as its size limits.
+
+    Raises InvalidRequest.
+    """
     size = _check_operations(config.txn_operations_max, txn)
     if size > config.request_bytes_max:
         raise InvalidRequest("request is too large")

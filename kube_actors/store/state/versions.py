@@ -50,7 +50,7 @@ def upto(versions: Sequence[KeyValue], revision: int) -> int:
 
 
 def superfluous(versions: Sequence[KeyValue], revision: int) -> int:
-    """Count the versions that no reader at or after ``revision`` can see."""
+    """Count how many of a key's oldest versions a compaction at ``revision`` can discard."""
     count = upto(versions, revision)
     return count - 1 if count and versions[count - 1].version else count
 

@@ -76,7 +76,7 @@ class Watcher(Protocol):
 
     @property
     def gone(self) -> bool:
-        """True if the reader has left."""
+        """True if the watch's client has closed its stream."""
 
     def send_nowait(self, watched: Watched) -> None:
         """Send events to the watch's client without waiting.
@@ -139,7 +139,9 @@ class Feeds:
         self.count += 1
 
     def leave(self, watcher: Watcher) -> None:
-        """Forget a watcher; no-op if that was done."""
+        """Unregister a watcher, so that it gets no more events. Does nothing if it is not
+        registered.
+        """
         feed = watcher.feed
         if watcher in feed.watchers:
             del feed.watchers[watcher]
@@ -381,7 +383,10 @@ class Feeds:
         return watcher.next_revision > self.keyspace.revision
 
     def settle(self, watcher: Watcher) -> None:
-        """Mark a caught-up watcher as synced, or park it if it starts at a future revision."""
+        """Start sending live events to a watcher that has caught up with the history.
+
+        A watcher that starts at a future revision is set aside until the store reaches it.
+        """
         if watcher.next_revision > self.keyspace.revision + 1:
             self._early.append(watcher)
         else:

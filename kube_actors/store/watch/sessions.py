@@ -127,12 +127,16 @@ class Session:
         self._wake()
 
     def ask_progress(self) -> None:
-        """Send a PROGRESS item for the whole session once no watch is behind."""
+        """Schedule a progress notification for the stream, sent once all its watches have caught
+        up.
+        """
         self._progress_wanted = True
         self._wake()
 
     def end(self) -> None:
-        """Drop all watches and queued items because the reader has left."""
+        """Drop all of this stream's watches and unsent notifications, because its client has
+        left.
+        """
         for watcher in list(self.watchers.values()):
             self._drop(watcher)
         self.controls.clear()
@@ -333,7 +337,7 @@ class WatchSessions:
             delivery.fail(error)
 
     def sweep(self) -> None:
-        """Remove the sessions whose reader has left."""
+        """Remove the multiplexed watch streams whose client has left."""
         for name, session in list(self._sessions.items()):
             if session.delivery.cancelled:
                 session.end()

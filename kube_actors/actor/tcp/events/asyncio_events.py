@@ -48,7 +48,7 @@ class AsyncioEvents:
             self._tasks.start_soon(_raise, error)
 
     def unwatch(self, sock: socket.socket) -> None:
-        """Take the socket out of the loop, both ways; no-op on a closed one."""
+        """Remove a socket's read and write callbacks; does nothing if the socket is closed."""
         descriptor = sock.fileno()
         if descriptor >= 0:
             self._loop.remove_reader(descriptor)

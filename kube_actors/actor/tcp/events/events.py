@@ -24,10 +24,10 @@ class Events(Protocol):
         """Run ``readable`` whenever there is something to read, until ``unwatch``."""
 
     def when_writable(self, sock: socket.socket, writable: Callback) -> None:
-        """Run ``writable`` once there is room to write."""
+        """Call ``writable`` once, as soon as the socket can be written to."""
 
     def unwatch(self, sock: socket.socket) -> None:
-        """Forget the socket, before it is closed."""
+        """Remove a socket's read and write callbacks. Call this before closing the socket."""
 
 
 class CallbackQueue:

@@ -24,7 +24,9 @@ class ReadWaiter:
         self._sock = sock
 
     async def receive(self, max_bytes: int) -> bytes:
-        """Wait for bytes, b"" at their end; raises OSError and ClosedResourceError."""
+        """Wait for data and return it, or b"" at end of file. Raises OSError,
+        ClosedResourceError.
+        """
         while True:
             await anyio.wait_readable(self._sock)
             if self._sock.fileno() < 0:
