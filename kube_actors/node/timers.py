@@ -27,6 +27,6 @@ class Timers:
             heapq.heappush(self._heap, (when, self._sequence, happen))
 
     def fire(self, now: float) -> None:
-        """Call everything that is due, in order."""
+        """Call the callbacks of all timers that are due at ``now``, earliest first."""
         while self._heap and self._heap[0][0] <= now:
             heapq.heappop(self._heap)[2]()

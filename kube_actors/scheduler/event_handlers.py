@@ -133,7 +133,7 @@ class EventHandlers:
         await self._changed.wait()
 
     def dismiss(self, uid: str) -> None:
-        """Forget a pod that needs no node any more."""
+        """Remove a pod from the scheduling queue, because it no longer needs a node."""
         self._queue.remove(uid)
         self._forget(uid)
 

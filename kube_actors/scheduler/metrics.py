@@ -32,7 +32,7 @@ class Attempts:
         metrics.before[_QUEUE] = self._tell_queue
 
     def decided(self, began_s: float) -> None:
-        """Count the time that it took to choose a node, or to find none."""
+        """Record the duration of the scheduling algorithm for one pod, started at ``began_s``."""
         duration_s = self._clock.monotonic() - began_s
         self._metrics.histogram(_ALGORITHM, (), SECONDS).observe(duration_s)
 

@@ -136,7 +136,7 @@ class SchedulingQueue:
             known.news_seen = -1
 
     def remove(self, uid: str) -> None:
-        """Forget a pod wherever it is; nothing happens if it is not here."""
+        """Remove a pod from whichever sub-queue holds it; do nothing if it is not queued."""
         waiting = self._waiting.pop(uid, None)
         self._trying.pop(uid, None)
         if waiting is not None:
@@ -158,7 +158,9 @@ class SchedulingQueue:
         return None
 
     def placed(self, uid: str) -> None:
-        """Record that a pod found a node, so that the next equivalent pod is retried."""
+        """Record that a pod was scheduled, so that the next unschedulable pod like it is
+        retried.
+        """
         if uid in self._waiting:
             self._leave(self._waiting[uid])
 

@@ -57,7 +57,7 @@ class QueueingHints:
         self._claims.add((namespace, name))
 
     def plugins(self, *names: str) -> None:
-        """Note that something has changed that these plugins read."""
+        """Record a cluster change that may help the pods that the named filter plugins rejected."""
         self._plugins.update(names)
 
     def concerns(self, plugins: frozenset[str]) -> bool:

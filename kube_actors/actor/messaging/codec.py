@@ -71,8 +71,7 @@ class Codec:
         self._compiling = threading.Lock()
 
     def encoder(self, cls: type) -> Encoder:
-        """Return the function that serializes the message class ``cls``, generating it on first
-        use.
+        """Return the function that serializes the message class ``cls``; generate it on first use.
 
         Raises MalformedMessage if ``cls`` is not a message class.
         """

@@ -266,8 +266,7 @@ class StreamWriter:
             self._wake()
 
     def keep_alive(self) -> None:
-        """Send the reader a keepalive with the last sequence number, so that it can detect lost
-        items.
+        """Send the reader a keepalive with the last sequence number, so that it can detect losses.
 
         If the stream has ended, the end-of-stream packet is resent instead.
         """

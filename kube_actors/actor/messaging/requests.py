@@ -96,8 +96,7 @@ class Requests:
             writer.gone()
 
     def keep_alive(self, silent_since_s: float) -> bool:
-        """Send a keepalive on each stream that this actor writes, and return whether there were
-        any.
+        """Send a keepalive on each stream that this actor writes; return whether there were any.
 
         A stream is dropped if its reader has been silent since before ``silent_since_s``.
         """

@@ -41,9 +41,7 @@ def undeliverable(envelope: Envelope) -> Envelope | None:
 
 
 def failure(envelope: Envelope, error: ActorError) -> Envelope:
-    """Build the error reply to ``envelope``, which makes the sender's call or stream raise
-    ``error``.
-    """
+    """Build the reply to ``envelope`` that makes the sender's call or stream raise ``error``."""
     return Envelope(FAIL, envelope.target, envelope.source, envelope.number, encode(error))
 
 

@@ -102,7 +102,9 @@ def signature(content: str, token: BootstrapToken) -> str:
 
 
 def clean(token: BootstrapToken, round_: Round) -> tuple[Effect, ...]:
-    """Delete an expired token, or requeue for its expiry."""
+    """Reconcile a bootstrap token Secret: delete it if it has expired, else requeue it until
+    then.
+    """
     if token.over(round_.now_s):
         return (Delete("Secret", token.namespace, token.name, token.uid),)
     return () if token.ends_s is None else (RequeueAfter(token.ends_s - round_.now_s),)

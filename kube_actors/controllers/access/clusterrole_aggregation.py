@@ -63,7 +63,7 @@ def gathering_keys(view: View, old: RoleRecord | None, new: RoleRecord | None) -
 
 
 def gather(view: View, key: Key) -> AggregationState | None:
-    """Compute one role's aggregated rules."""
+    """Collect an aggregating ClusterRole and the rules of all roles that its selectors match."""
     role = view.get("clusterroles", "", key)
     if role is None or not role.selectors:
         return None

@@ -48,7 +48,7 @@ def policy_keys(_view: View, _: PolicyRecord | None, new: PolicyRecord | None) -
 
 
 def gather(view: View, key: Key) -> PolicyRecord | None:
-    """Return the cached policy, or None."""
+    """Look up the ValidatingAdmissionPolicy for a work queue key in the cache; None if missing."""
     found: PolicyRecord | None = view.get(_PLURAL, "", key)
     return found
 

@@ -147,7 +147,9 @@ class _Judgement:
         return Tolerance(**shares)
 
     def by_metrics(self, scale: Scale) -> tuple[int, str, list[Effect]]:
-        """Return the proposed replica count, the deciding metric's name and events.
+        """Compute the replica count that an HPA's metrics call for; the highest proposal wins.
+
+        Returns the count, the name of the deciding metric, and the Events to record.
 
         Raises Stopped if no count can be computed.
         """

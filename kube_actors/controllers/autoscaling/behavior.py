@@ -78,7 +78,11 @@ def longest_s(behavior: Mapping[str, Any]) -> int:
 def stabilize(
     behavior: Mapping[str, Any], current: int, wanted: int, past: ScaleHistory, now_s: float
 ) -> Verdict:
-    """Apply the stabilization windows: use the recent recommendation nearest the current size."""
+    """Apply an HPA's stabilization windows to the recommended replica count ``wanted``.
+
+    The workload scales only as far as all recommendations within the window agree, which prevents
+    flapping.
+    """
     lowest = highest = wanted
     up_s = now_s - _window_s(behavior, "scaleUp", 0)
     down_s = now_s - _window_s(behavior, "scaleDown", DOWN_WINDOW_S)

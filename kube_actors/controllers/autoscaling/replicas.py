@@ -78,7 +78,10 @@ class Pods:
 def sort_pods(
     pods: Iterable[Object], readings: Mapping[str, Reading], resource: str, now_s: float
 ) -> Pods:
-    """Group pods as ready, starting or missing metrics; skip terminating and failed ones."""
+    """Group an HPA target's pods into ready ones, starting ones, and ones without metrics.
+
+    Terminating and failed pods are skipped.
+    """
     ready, starting, unmeasured = set(), set(), set()
     for pod in pods:
         name, status = pod["metadata"]["name"], pod.get("status") or {}

@@ -36,10 +36,16 @@ class View(Protocol):
         """
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
-        """Return the records indexed under ``value``, in a deterministic order."""
+        """Return the cached objects of a kind that an informer index lists under ``value``.
+
+        The order is deterministic.
+        """
 
     def count(self, kind: str, index: str, value: str) -> int:
-        """Count the records indexed under ``value``, in constant time."""
+        """Count the cached objects that the informer index ``index`` lists under ``value``.
+
+        This takes constant time.
+        """
 
     def values(self, kind: str) -> Sequence[Any]:
         """Return all records of a kind, in a deterministic order."""
@@ -51,12 +57,15 @@ class View(Protocol):
         """
 
     def was_deleted(self, uid: str) -> bool:
-        """Check whether this UID's deletion was seen since the store was last restored."""
+        """Check whether the controller has seen the object with this UID being deleted.
+
+        Deletions from before the store was last restored from a backup do not count.
+        """
 
 
 @frozen
 class Failure:
-    """The error from a key's last reconcile.
+    """An API error from the previous reconcile of a work queue key, passed to the next reconcile.
 
     ``verb`` is get, create, update, patch or delete; ``reason`` a Status reason or an actor error's
     name; ``attempts`` counts failed attempts in a row, from 1. ``others`` are the later failures of
@@ -129,7 +138,9 @@ class Round:
 
 @frozen
 class Watch:
-    """A watch on one kind; ``project`` reduces each object to a cache record.
+    """Declares one kind that a controller watches, and how its events become work queue keys.
+
+    ``project`` is a function that reduces each object to the compact record that is cached.
 
     A record has ``namespace``, ``name``, ``uid`` and ``resource_version`` (see ``records``).
 

@@ -57,7 +57,7 @@ class Create:
 
 @frozen
 class Update:
-    """Replace the whole object; a ``resourceVersion`` conflict (409) retries the key."""
+    """An effect that replaces a whole object. After a conflict (409), the reconcile is retried."""
 
     object: Object
     subresource: str = ""
@@ -141,7 +141,7 @@ class Independent:
 
 @frozen
 class Emit:
-    """Record an event."""
+    """An effect that records a Kubernetes Event."""
 
     regarding: Reference
     reason: str

@@ -114,7 +114,7 @@ class Shown(Protocol):
     """
 
     def updated(self, kind: str) -> bool:
-        """Check whether patches of a kind are sent as updates."""
+        """Check whether the controller must write this kind with updates instead of patches."""
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
         """Return the full cached object, or None if it is not cached.
@@ -146,7 +146,9 @@ class Outcome:
         return evolve(self.failures[0], others=tuple(self.failures[1:])) if self.failures else None
 
     def wake_after(self, delay_s: float) -> None:
-        """Requeue the key after ``delay_s``; the shortest requested delay wins."""
+        """Request another reconcile of the same key after ``delay_s``; the shortest request
+        wins.
+        """
         if self.requeue_after_s is None or delay_s < self.requeue_after_s:
             self.requeue_after_s = delay_s
 

@@ -68,13 +68,17 @@ class Expectations:
         return expires_s - now_s
 
     def forget(self, key: Key) -> None:
-        """Drop the expectations of ``key``."""
+        """Stop waiting for the cache to show the writes that were made for the work queue key."""
         self._expected.pop(key, None)
         self._expires_s.pop(key, None)
         self._waiting.pop(key, None)
 
     def saw(self, kind: str, resource_version: int, now_s: float) -> list[Key]:
-        """Record the cache's resource version for ``kind``; return the keys now unblocked."""
+        """Record how far the informer of ``kind`` has got, and return the keys that may now run.
+
+        These are the work queue keys whose earlier writes are all visible in the cache at
+        ``resource_version``.
+        """
         if resource_version > self._reached.get(kind, 0):
             self._reached[kind] = resource_version
         if not self._waiting:

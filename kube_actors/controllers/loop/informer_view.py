@@ -71,11 +71,14 @@ class InformerView:
         return self._asked(kind).get(namespace, name)
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
-        """Return the records indexed under ``value``; raises KeyError for an unknown index."""
+        """Return the cached objects that the informer index ``index`` lists under ``value``.
+
+        Raises KeyError for an unknown index.
+        """
         return self._asked(kind).indexed(index, value)
 
     def count(self, kind: str, index: str, value: str) -> int:
-        """Count the records indexed under ``value``."""
+        """Count the cached objects that the informer index ``index`` lists under ``value``."""
         return self._asked(kind).count(index, value)
 
     def values(self, kind: str) -> Sequence[Any]:
@@ -95,7 +98,7 @@ class InformerView:
         return self._by_resource[resource].get(namespace, name)
 
     def updated(self, kind: str) -> bool:
-        """Check whether patches of a kind are sent as updates (``Watch.updated``)."""
+        """Check whether the controller must write this kind with updates instead of patches."""
         return bool(self._updated) and BUILTIN.find(kind).group_resource in self._updated
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:

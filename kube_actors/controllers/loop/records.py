@@ -33,7 +33,7 @@ class Record:
 
     @property
     def guard(self) -> dict[str, str]:
-        """Return patch preconditions: the server rejects the patch if UID or version changed."""
+        """The UID and resourceVersion to put in a patch, so that it fails if the object changed."""
         return {"uid": self.uid, "resourceVersion": str(self.resource_version)}
 
 

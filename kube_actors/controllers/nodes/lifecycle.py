@@ -49,7 +49,11 @@ class NodeState:
 
 
 def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
-    """Mark a node without heartbeats dead; otherwise sync its taints and its pods' readiness."""
+    """Reconcile a Node: set its conditions to Unknown if its heartbeats have stopped.
+
+    Otherwise, update its taints to match its conditions, and mark its pods not ready if the node is
+    not ready.
+    """
     node = state.node
     if node.deleting:
         return ()
@@ -130,7 +134,7 @@ def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple
 
 
 def node_lifecycle(grace: Grace) -> Controller[NodeState]:
-    """Create the controller with its grace periods."""
+    """Create the node lifecycle controller; ``grace`` says how long heartbeats may be missing."""
 
     def gather(view: View, key: str) -> NodeState | None:
         node: NodeRecord | None = view.get("nodes", "", key)

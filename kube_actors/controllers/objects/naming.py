@@ -20,5 +20,5 @@ def safe_suffix(seed: str, length: int) -> str:
 
 
 def suffixed(base: str, suffix: str, length_max: int = 63) -> str:
-    """Join with a hyphen, cutting ``base`` to give at most ``length_max`` characters."""
+    """Return the name ``base-suffix``, truncating ``base`` to fit in ``length_max`` characters."""
     return f"{base[: length_max - len(suffix) - 1]}-{suffix}"

@@ -51,7 +51,7 @@ class PodRecord(Record):
 
     @property
     def active(self) -> bool:
-        """Return whether it counts as a replica: neither finished nor being deleted."""
+        """True if the pod counts as a replica: it is neither finished nor being deleted."""
         return not self.deleting and not self.finished
 
     @property
@@ -85,7 +85,10 @@ def ready_since_s(obj: Object) -> float | None:
 def availability_wait(
     pods: Iterable[PodRecord], min_ready_s: float, now_s: float
 ) -> tuple[RequeueAfter, ...]:
-    """Return a requeue for when the next pod becomes available, or () if none is waiting."""
+    """Return an effect that requeues the workload when its next pod passes ``minReadySeconds``.
+
+    Returns () if no ready pod is waiting to become available.
+    """
     waits = [
         since_s - now_s
         for pod in pods

@@ -58,7 +58,10 @@ def selecting(namespace: str, asked: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def selectors_for(view: View, kind: str, index: str, record: Any) -> list[Any]:
-    """Return the objects of ``kind`` whose selector may match a record's labels."""
+    """Use the label index to find objects, such as Services, whose selector may match ``record``.
+
+    The caller must still apply each selector.
+    """
     return [found for place in labelled(record) for found in view.indexed(kind, index, place)]
 
 

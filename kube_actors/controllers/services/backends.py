@@ -172,7 +172,7 @@ WATCHES = (
 
 
 def address_of(pod: BackendPod, family: str) -> str:
-    """Return the pod's address of a family, "" if it has none."""
+    """Return the pod's IP address of the given family (IPv4 or IPv6), or "" if it has none."""
     for ip in pod.ips:
         if (":" in ip) == (family == "IPv6"):
             return ip

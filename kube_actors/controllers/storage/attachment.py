@@ -39,7 +39,7 @@ _VOLUMES, _ATTACHMENTS = "persistentvolumes", "volumeattachments"
 
 @frozen
 class Mounting(Record):
-    """A pod, and the keys of the claims that it needs on its node."""
+    """A cached pod for the attach/detach controller: its node, and the PVCs that it needs there."""
 
     node: str
     claims: tuple[str, ...]

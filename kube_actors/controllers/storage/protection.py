@@ -50,7 +50,10 @@ class ClaimingPod(Record):
 
 @frozen
 class ProtectionState:
-    """A protected object, its finalizer, and whether the cache shows it in use."""
+    """The input for reconciling a protection finalizer: a PVC, PV or VolumeAttributesClass.
+
+    ``used`` is true if the cache shows that the object is still in use.
+    """
 
     kind: str
     finalizer: str
@@ -138,7 +141,7 @@ def _volume(view: View, key: str) -> ProtectionState | None:
 
 @frozen
 class Attributed(Record):
-    """A claim or a volume, and the VolumeAttributesClasses that it has or is about to have."""
+    """A cached PVC or PV with the names of its current and pending VolumeAttributesClasses."""
 
     classes: tuple[str, ...]
 

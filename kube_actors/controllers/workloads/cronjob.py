@@ -87,7 +87,11 @@ class CronState:
 
 @frozen
 class Timing:
-    """A CronJob's due run (or None), its next run time, and the number of missed runs."""
+    """The result of evaluating a CronJob's schedule at the current time.
+
+    ``due_s`` is the scheduled time of the run to start now, or None. ``next_s`` is the time of the
+    next run, and ``missed`` the number of missed runs.
+    """
 
     due_s: float | None
     next_s: float | None

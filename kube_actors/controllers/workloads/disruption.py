@@ -71,7 +71,7 @@ class ScaleRecord(Record):
 
 @readonly
 class BudgetPod(PodRecord):
-    """A pod, and its controller's apiVersion, kind and name."""
+    """A cached pod for the disruption controller, with its owner's apiVersion, kind and name."""
 
     controller: tuple[str, ...] = ()
 
@@ -242,7 +242,7 @@ def _disrupted(
 
 
 def gather(view: View, key: str) -> BudgetState | None:
-    """Collect a budget, its pods, and the scale their workloads want."""
+    """Collect a PodDisruptionBudget, its pods, and the desired replicas of their workloads."""
     namespace, name = split_key(key)
     record: BudgetRecord | None = view.get("poddisruptionbudgets", namespace, name)
     if record is None or record.selector is None:

@@ -45,7 +45,10 @@ class Allowance:
 
 
 class _Reading:
-    """A reader that fails past ``end``: tarfile reads headers and sparse maps without a limit."""
+    """Wraps a layer's tar stream, and raises BadImage when it is read past the offset ``end``.
+
+    This is needed because ``tarfile`` reads headers and sparse maps without a size limit.
+    """
 
     def __init__(self, archived: IO[bytes]) -> None:
         self._archived, self.end = archived, float(_HEADER_BYTES_MAX)

@@ -35,7 +35,7 @@ _Origin = tuple[str, str | None, int]
 
 
 class _Rejected(Exception):
-    """A server's final response was an error; other credentials may fare better."""
+    """A registry or token service responded with an error; other credentials may still work."""
 
     def __init__(self, status: int, message: str) -> None:
         super().__init__(message)

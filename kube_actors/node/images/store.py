@@ -180,7 +180,7 @@ class ImageStore:
         return None
 
     def manifest_digests(self, name: str) -> set[str]:
-        """Return the digests of the manifests and indexes known to lead to the named image."""
+        """Return the digests of the manifests and indexes that are known to resolve to an image."""
         if (image := self.open(name)) is None:
             return set()
         with closing(image):

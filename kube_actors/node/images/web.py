@@ -34,7 +34,7 @@ def quoted(text: str) -> str:
 
 
 def message() -> str:
-    """Read the mounted message each time: a ConfigMap may have changed."""
+    """Return the message to serve, rereading its file because the ConfigMap may have changed."""
     root = os.environ.get("KUBE_ACTORS_ROOT", ".")
     path = os.path.join(root, os.environ.get("MESSAGE_FILE", "etc/web/message").lstrip("/"))
     try:

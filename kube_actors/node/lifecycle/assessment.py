@@ -76,12 +76,12 @@ class Assessment:
 
     @property
     def running(self) -> bool:
-        """Check whether the container's latest run is running."""
+        """True if the latest instance of the container is running."""
         return self.run is not None and self.run.state is ContainerState.RUNNING
 
     @property
     def alive(self) -> bool:
-        """Check whether the container's latest run is created or running."""
+        """True if the latest instance of the container is created or running."""
         return self.run is not None and self.run.state is not ContainerState.EXITED
 
     @property
@@ -101,7 +101,7 @@ class Containers:
     round: int
 
     def of(self, *wanted: Role) -> list[Assessment]:
-        """Return the assessments of the containers that have one of these roles."""
+        """Return the next steps of the containers with the given roles, such as init or sidecar."""
         return [found for found in self.every if found.role in wanted]
 
 

@@ -1,7 +1,8 @@
 """Observed state of a pod: everything the kubelet knows apart from the API object.
 
-Actions and status depend only on the pod and an ``Observed``. Container runs that the runtime has
-lost are rebuilt from the last status, so a kubelet on an empty machine knows what ran before.
+Actions and status depend only on the pod and an ``Observed``. Container instances ("runs") that the
+runtime has lost are reconstructed from the pod's last status, so a kubelet that starts without any
+local state knows what ran before.
 """
 
 from collections.abc import Mapping, Sequence
@@ -72,8 +73,8 @@ class Resize:
 class Observed:
     """The kubelet's observed state of one pod.
 
-    - ``runs``: each container's runs, oldest first; ``stale``: containers whose runs predate the
-      sandbox.
+    - ``runs``: each container's instances, oldest first.
+    - ``stale``: containers whose instances predate the sandbox.
     - ``stopping``: the end of the grace period, by ID of each stopping container.
     - ``unsignalled``: stopping containers not yet signalled, and whether their preStop hook runs.
     - ``hooking``: IDs of live containers whose postStart hook has not succeeded.
@@ -112,7 +113,7 @@ class Observed:
     resize: Resize | None = None
 
     def newest(self, name: str) -> ContainerStatus | None:
-        """Return the container's last run, or None when it never had one."""
+        """Return the status of a container's latest instance, or None if it was never created."""
         runs = self.runs.get(name)
         return runs[-1] if runs else None
 

@@ -33,7 +33,10 @@ def roles(spec: Object) -> list[tuple[Container, Role]]:
 
 
 def definition_of(container: Container) -> str:
-    """Return the spec values whose change restarts a container: its image and some resources."""
+    """Return a fingerprint of the container spec fields whose change requires a restart.
+
+    These are the image, and the resources whose ``resizePolicy`` is ``RestartContainer``.
+    """
     definition: str = container.get("image", "")
     for policy in container.get("resizePolicy") or ():
         if policy["restartPolicy"] == "RestartContainer":
@@ -44,7 +47,7 @@ def definition_of(container: Container) -> str:
 
 
 def is_outdated(container: Container, run: ContainerStatus) -> bool:
-    """Check whether the container's spec has changed since this run started."""
+    """Check whether a container's spec has changed since its instance ``run`` was started."""
     return run.origin.definition not in ("", definition_of(container))
 
 

@@ -138,7 +138,11 @@ class Allocator:
         self._room.take(share)
 
     def allocated(self, entry: PodEntry, pod: Object) -> Object:
-        """Allocate a requested resize if it fits; return the pod with its allocated resources."""
+        """Admit an in-place resize of a pod if it fits on the node.
+
+        Returns the pod with the resources that are actually allocated to it, which are the old ones
+        while the resize is pending.
+        """
         held, before, spec = entry.share, entry.unresized, pod["spec"]
         entry.unresized = None
         if held is None or held.resources == resources_by_name(spec):

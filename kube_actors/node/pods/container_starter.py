@@ -115,7 +115,7 @@ class ContainerStarter:
         return list(found.values())
 
     async def start(self, entry: PodEntry, pod: Object, action: Start, ip: str) -> None:
-        """Create and start a run of the container."""
+        """Create and start a new instance of one of the pod's containers."""
         container = container_of(pod, action.name)
         try:
             config = await self._container_config(entry, pod, container, action, ip)

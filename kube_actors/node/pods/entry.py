@@ -20,7 +20,7 @@ _OTHER_LISTS = ("initContainers", "ephemeralContainers")
 
 @frozen
 class Reported:
-    """The latest pod from an API response, kept until the informer has caught up."""
+    """A pod as the API server returned it to the kubelet, kept until the informer catches up."""
 
     resource_version: int
     pod: bytes = field(repr=False)
@@ -86,9 +86,9 @@ class PodEntry:
     resolved: dict[Reference, Object] | None = None
 
     def seen(self, record: Record) -> bool:
-        """Store a version of the pod that the informer delivered, and return whether it is news.
+        """Store a pod update from the informer, and return whether the kubelet needs to act on it.
 
-        It is not if the kubelet already has that version, or a later one, from an API response.
+        It need not if it already has that version, or a later one, from an API response.
         """
         self.record = record
         reported = self.reported

@@ -33,7 +33,11 @@ class Events:
             self.tell(entry.reference(container), kind, reason, message)
 
     def announce(self, entry: PodEntry, pod: Object, status: Object) -> None:
-        """Record events for what is new in ``status``: waiting reasons, or an exceeded deadline."""
+        """Record the Events that a pod's new ``status`` calls for, compared with its current one.
+
+        These are for a container's new waiting reason, such as CrashLoopBackOff, and for an
+        exceeded ``activeDeadlineSeconds``.
+        """
         if status.get("reason") == "DeadlineExceeded" != (pod.get("status") or {}).get("reason"):
             self.record(entry, "Normal", "DeadlineExceeded", status["message"])
         old = container_statuses(pod)

@@ -16,7 +16,10 @@ from kube_actors.node.runtimes import ImageState, ImageStatus
 
 @frozen
 class PodCondition:
-    """The combined effect of the active faults on one pod. In ``unready``, "" is all containers."""
+    """The combined effect of the injected faults on one pod.
+
+    ``unready`` names the containers to report as not ready; "" stands for all of them.
+    """
 
     unready: tuple[str, ...] = ()
     start_delay_s: float = 0.0
@@ -28,9 +31,10 @@ ConditionOf = Callable[[str, str, Mapping[str, str]], PodCondition]
 
 
 class PodFaults:
-    """The pod faults of one node; it outlives the node's kubelets.
+    """Applies injected pod faults on one node, and keeps them across kubelet restarts.
 
-    ``condition_of`` is None while no fault is active, and nothing else here is called then.
+    ``condition_of`` is a function that returns the faults of a pod. It is None while no fault is
+    active, and the kubelet then skips fault handling.
     """
 
     __slots__ = ("_paused", "_pulled_at", "_queue", "_waiting_since", "condition_of")
@@ -43,7 +47,7 @@ class PodFaults:
         self._waiting_since: dict[tuple[str, str], float] = {}
 
     def attach(self, queue: PodQueue | None) -> None:
-        """Connect the queue of the kubelet that runs now."""
+        """Set the pod work queue of the running kubelet, so that a fault can trigger pod syncs."""
         self._queue = queue
         self.pause(self._paused)
 
@@ -57,13 +61,13 @@ class PodFaults:
             self._queue.look_at_all()
 
     def pause(self, paused: bool) -> None:
-        """Stop or continue the kubelet's timers and pod syncs, and with them its probes."""
+        """Pause or resume the kubelet's timers, pod syncs and probes."""
         self._paused = paused
         if self._queue is not None:
             self._queue.pause(paused)
 
     def overlay(self, entry: PodEntry, observed: Observed) -> Observed:
-        """Return the kubelet's observation of a pod as the faults change it."""
+        """Return a pod's observed state, altered to show injected faults such as unreadiness."""
         condition = self._condition(entry)
         probes, images = dict(observed.probes), dict(observed.images)
         problems = dict(observed.problems)
@@ -83,7 +87,10 @@ class PodFaults:
         return evolve(observed, probes=probes, images=images, problems=problems)
 
     def defers(self, entry: PodEntry, action: Action, now: float) -> bool:
-        """Record an action that the kubelet is about to take; True if it must not take it yet."""
+        """Check whether a slow-start fault delays the kubelet's next action for a pod.
+
+        Also records when image pulls and container starts were attempted, to time the faults.
+        """
         if isinstance(action, Pull):
             self._pulled_at[entry.uid, action.image.volume or action.name] = now
         elif isinstance(action, Start):

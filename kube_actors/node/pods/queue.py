@@ -53,7 +53,7 @@ class PodQueue:
         self.nudge()
 
     def pause(self, paused: bool) -> None:
-        """Stop all timers and syncs, or catch up with them."""
+        """Pause or resume all pod syncs and timers. On resuming, every pod is synced."""
         resumes, self.paused = self.paused and not paused, paused
         if resumes:
             self.look_at_all()

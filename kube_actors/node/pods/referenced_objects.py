@@ -102,7 +102,9 @@ class ReferencedObjects:
         raise ReferencesUnavailable("cannot read the ClusterTrustBundles")
 
     def trust(self, entry: PodEntry) -> Informer[Object]:
-        """Watch the ClusterTrustBundles for the pod from now on."""
+        """Start watching ClusterTrustBundles for a pod that mounts them, and return the
+        informer.
+        """
 
         def notify(old: object, new: object) -> None:
             for uid in list(self._trusting):

@@ -30,7 +30,11 @@ class Resizer:
         self._events = context.events
 
     async def apply(self, entry: PodEntry, pod: Object) -> None:
-        """Apply a pending resize; clear it once it is done and the status has shown it."""
+        """Apply a pod's pending in-place resize to the resource limits of its running containers.
+
+        The resize is cleared once it has succeeded and the pod's status has shown it as in
+        progress.
+        """
         resize = entry.resize
         if resize is None or entry.over:
             entry.resize = None

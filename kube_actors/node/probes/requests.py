@@ -90,9 +90,10 @@ def request_for(action: Mapping[str, Any], host: str, port: int, purpose: str) -
 
 
 def target_of(path: str) -> str:
-    """Return the request target for a ``path`` field, which is parsed as a URL reference.
+    """Convert an ``httpGet`` probe's ``path`` field to the target of the HTTP request line.
 
-    The query is sent as written. A value that does not parse is all path, and is escaped.
+    The field is parsed as a URL reference, and its query is sent as written. If it cannot be
+    parsed, the whole value is treated as a path and is escaped.
     """
     reference, _, fragment = path.partition("#")
     location, mark, query = reference.partition("?")

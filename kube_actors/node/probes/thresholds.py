@@ -100,7 +100,10 @@ def _eager_s(track: ProbeTrack) -> float:
 
 
 def record(track: ProbeTrack, spec: ProbeSpec, success: bool, began_at: float) -> ProbeTrack:
-    """Count one result, and plan the next probe one period after this one began."""
+    """Return a probe's state after one more result, with its next run scheduled.
+
+    The next run is normally one period after ``began_at``, the start of this one.
+    """
     in_a_row = track.in_a_row + 1 if track.last is success else 1
     next_at = began_at + spec.period_s
     if not success and is_early(track, spec):

@@ -382,7 +382,7 @@ class ContainerRuntime(Protocol):
         """Remove a container and its log if it has exited; otherwise do nothing."""
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
-        """The pod's containers with all kept attempts, oldest first."""
+        """Return the statuses of the pod's containers, oldest first, including exited instances."""
 
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
         """Run a command in the container for at most ``timeout_s``.

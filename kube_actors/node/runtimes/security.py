@@ -98,7 +98,7 @@ class User:
 
     @classmethod
     def of(cls, uid: int, gid: int, groups: Iterable[int]) -> "User":
-        """Create a ``User`` with ``gid`` as its first supplementary group, as engines do."""
+        """Create a ``User`` whose supplementary groups start with ``gid``, as CRI engines do."""
         return cls(uid, gid, tuple(dict.fromkeys((gid, *groups))))
 
 

@@ -33,7 +33,9 @@ class Session(Protocol):
         """
 
     async def write(self, data: bytes) -> int:
-        """Write to stdin, waiting for room, and return the byte count; discard all if it is closed.
+        """Write to the program's stdin, waiting while it is full, and return the bytes written.
+
+        If stdin is closed, the data is discarded.
 
         If cancelled, nothing has been written.
         """

@@ -43,7 +43,7 @@ def project_budget(budget: Object) -> Budget:
 
 
 class Budgets:
-    """All budgets, by namespace."""
+    """The scheduler's cache of PodDisruptionBudgets, by namespace."""
 
     def __init__(self) -> None:
         self._known: dict[str, dict[str, Budget]] = {}

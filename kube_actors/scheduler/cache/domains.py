@@ -140,17 +140,17 @@ class Tally:
                     yield from self.region.members[number]
 
     def open(self, number: int) -> None:
-        """Add a new, empty domain."""
+        """Start counting pods for a new topology domain, identified by ``number``."""
         if number == len(self.counts):
             self.counts.append(0)
         self._levels.setdefault(0, {})[number] = None
 
     def close(self, number: int) -> None:
-        """Remove an empty domain."""
+        """Stop counting pods for a topology domain that has become empty."""
         del self._levels[0][number]
 
     def add(self, slot: int, change: int) -> None:
-        """Add ``change`` to the pod count of a node's domain."""
+        """Add ``change`` to the pod count of the topology domain of the node at index ``slot``."""
         domain = self.region.domains[slot]
         if not domain:
             return

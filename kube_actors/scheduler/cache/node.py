@@ -68,7 +68,7 @@ class NodeState:
         self.memory = 0
 
     def count(self, pod: PodInfo, sign: int) -> None:
-        """Add (1) or remove (-1) a pod."""
+        """Add a pod to this node (``sign`` 1) or remove it (-1), and update the resource totals."""
         if sign > 0:
             self.pods[pod.uid] = pod
         else:

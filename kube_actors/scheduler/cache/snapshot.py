@@ -79,7 +79,7 @@ class Snapshot:
         self.version += 1
 
     def set_node(self, info: NodeInfo) -> None:
-        """Add or update a node; its pods that arrived before it are counted now."""
+        """Add or update a node in the cache, and count the pods that were seen on it before."""
         state = self.nodes.get(info.name)
         if state is None:
             slot = self._free_slots.pop() if self._free_slots else len(self.slots)
@@ -103,7 +103,7 @@ class Snapshot:
             self._count(pod, state, 1)
 
     def remove_node(self, name: str) -> None:
-        """Forget a node; its pods are kept, in case it comes back."""
+        """Remove a node from the cache. Its pods are remembered, in case the node comes back."""
         state = self.nodes.get(name)
         if state is None:
             return
@@ -136,7 +136,9 @@ class Snapshot:
         self._place(pod, node_name)
 
     def forget(self, uid: str) -> None:
-        """Take back an assumption whose binding failed; a confirmed pod stays."""
+        """Undo ``assume`` after a pod's binding failed. A pod that is confirmed as bound is
+        kept.
+        """
         if self._assumed.pop(uid, None) is not None:
             self._displace(uid)
 
@@ -203,7 +205,9 @@ class Snapshot:
         self.version += 1
 
     def remember(self, question: object, answer: object) -> None:
-        """Cache a result until the snapshot changes."""
+        """Cache the result ``answer`` under the key ``question``, until the cluster state
+        changes.
+        """
         self._said[question] = answer
 
     def recall(self, question: object) -> Any:

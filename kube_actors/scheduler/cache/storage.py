@@ -108,7 +108,7 @@ class Storage:
             self.promised.pop(name, None)
 
     def count(self, pod: PodInfo, change: int) -> None:
-        """Count a pod's claims as used (1) or released (-1)."""
+        """Update how many pods use each of this pod's PVCs, by ``change`` (1 or -1)."""
         for name in pod.volumes.claims:
             key = (pod.namespace, name)
             left = self.users.get(key, 0) + change

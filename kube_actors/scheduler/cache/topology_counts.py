@@ -100,7 +100,7 @@ class TopologyCounts:
             self.count(pod, slot, 1)
 
     def count(self, pod: PodInfo, slot: int, change: int) -> None:
-        """Add (1) or remove (-1) a pod."""
+        """Update the per-domain counts for a pod added to (1) or removed from (-1) a node."""
         key = (pod.company, pod.deleting)
         group = self._groups.get(key)
         if group is None:

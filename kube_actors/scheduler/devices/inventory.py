@@ -57,7 +57,7 @@ class Inventory:
             self._count(new.allocation, 1)
 
     def promise(self, key: Key, allocation: Object) -> None:
-        """Assume an allocation: mark its devices as taken."""
+        """Mark the devices of a ResourceClaim's allocation as taken, before it is written."""
         self.promised[key] = allocation
         self._count(allocation, 1)
 

@@ -12,7 +12,9 @@ class Rule(Protocol):
     """A node filter for one pod, valid until the snapshot changes."""
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Return those of the nodes that the rule allows, in their order."""
+        """Return the nodes that pass this filter, in order. Nodes are given by their cache
+        index.
+        """
         ...
 
     def refuse(self, slot: int) -> FilterFailure | None:
@@ -38,11 +40,13 @@ class EachNode:
     check: Callable[[NodeState], FilterFailure | None]
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Keep the nodes that pass."""
+        """Return the nodes that pass this filter, in order. Nodes are given by their cache
+        index.
+        """
         return [slot for slot in slots if self.refuse(slot) is None]
 
     def refuse(self, slot: int) -> FilterFailure | None:
-        """Check one node."""
+        """Return why the node at cache index ``slot`` fails this filter, or None if it passes."""
         node = self.nodes[slot]
         assert node is not None
         return self.check(node)

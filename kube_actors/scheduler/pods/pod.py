@@ -50,7 +50,7 @@ class PodInfo:
 
     @property
     def key(self) -> str:
-        """``namespace/name``, as events write it."""
+        """The pod's ``namespace/name``, as it appears in Events."""
         return f"{self.namespace}/{self.name}"
 
     @property

@@ -41,7 +41,7 @@ class Replica:
 
     @property
     def knows_group(self) -> bool:
-        """True once this member knows the group's voters. A joining member learns them from the
+        """True once this member knows the group's voters, which a joining one learns from the
         log.
         """
         return bool(self.raft.config_as_of(self.applied.index).voters)

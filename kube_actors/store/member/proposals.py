@@ -118,8 +118,7 @@ class Proposals:
         return self._pending.pop(command.sequence, None)
 
     def settle(self, has_applied: Callable[[int, int, int], bool]) -> None:
-        """After installing a snapshot, fail the pending writes that it includes with
-        OutcomeUnknown.
+        """Fail with OutcomeUnknown the pending writes that a just installed snapshot includes.
 
         They were applied on other members, so this member never saw their results.
         """
@@ -138,8 +137,7 @@ class Proposals:
                 self._queue.append(pending)
 
     def expire(self, taken_before: int) -> Iterator[tuple[Pending, bool]]:
-        """Remove and yield the pending writes that were accepted at or before tick
-        ``taken_before``.
+        """Remove and yield the pending writes accepted at or before tick ``taken_before``.
 
         Each comes with a flag that says whether it had been sent to Raft or the leader.
         """

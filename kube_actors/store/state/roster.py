@@ -90,9 +90,7 @@ class Roster:
 
     @property
     def identity(self) -> int:
-        """The Raft group's ID, which differs for a group restored from a backup; -1 if not yet
-        known.
-        """
+        """The Raft group's ID, which changes on a restore from backup; -1 if not yet known."""
         return self.group if self.config.voters else -1
 
     @property

@@ -139,9 +139,7 @@ class Feeds:
         self.count += 1
 
     def leave(self, watcher: Watcher) -> None:
-        """Unregister a watcher, so that it gets no more events. Does nothing if it is not
-        registered.
-        """
+        """Unregister a watcher, if it is registered, so that it gets no more events."""
         feed = watcher.feed
         if watcher in feed.watchers:
             del feed.watchers[watcher]

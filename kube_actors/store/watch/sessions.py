@@ -127,7 +127,7 @@ class Session:
         self._wake()
 
     def ask_progress(self) -> None:
-        """Schedule a progress notification for the stream, sent once all its watches have caught
+        """Schedule a progress notification, sent once all of the stream's watches have caught
         up.
         """
         self._progress_wanted = True

@@ -71,9 +71,7 @@ class Watches:
         return self._feeds.count
 
     def open(self, delivery: Delivery, request: Watch) -> None:
-        """Start serving a watch request, or fail it with Compacted if its start revision is too
-        old.
-        """
+        """Start serving a watch, or fail it with Compacted if its start revision is too old."""
         feeds, keyspace = self._feeds, self._feeds.keyspace
         start = request.start_revision or keyspace.revision + 1
         if start < keyspace.compact_revision:

@@ -15,7 +15,11 @@ from kube_actors.controllers.workloads.deployment.scaling import scaled_event
 
 
 def revision_effects(situation: RolloutState, round_: Round) -> list[Effect]:
-    """Sync the new ReplicaSet's revision and annotations, then the Deployment's revision."""
+    """Return the patches that update the revision annotations of a Deployment's rollout.
+
+    The new ReplicaSet's revision and other annotations are updated first, then the Deployment's
+    revision.
+    """
     new, deployment = situation.new, situation.deployment
     if new is None:
         return []

@@ -143,7 +143,10 @@ def wanted_annotations(
 
 
 def scale_annotations(strategy: Strategy) -> dict[str, str]:
-    """Return the annotations that record the Deployment size a ReplicaSet was scaled for."""
+    """Return the ``desired-replicas`` and ``max-replicas`` annotations for a ReplicaSet.
+
+    They record the size that its Deployment had when the ReplicaSet was last scaled.
+    """
     return {
         DESIRED_REPLICAS: str(strategy.replicas),
         MAX_REPLICAS: str(strategy.total_max),

@@ -67,7 +67,7 @@ def total(sizes: Sequence[Size]) -> int:
 
 
 def new_size(strategy: Strategy, new: Size | None, old: Sequence[Size]) -> int:
-    """Return how large the new ReplicaSet may become now."""
+    """Return the replica count to which a rollout may scale the new ReplicaSet within maxSurge."""
     current = 0 if new is None else new.replicas
     if not strategy.rolling or current > strategy.replicas:
         return strategy.replicas

@@ -195,7 +195,10 @@ def creation_failure(deployment: Object, name: str, failure: Failure, round_: Ro
 
 
 def recheck_after_s(deployment: Object, status: dict[str, Any], round_: Round) -> float | None:
-    """Return the delay until the progress deadline check; None if no deadline is running."""
+    """Return the seconds until a Deployment must be checked for ``progressDeadlineSeconds``.
+
+    Returns None if it has no deadline, is paused, or has completed or already timed out.
+    """
     progressing = find_condition(status.get("conditions"), "Progressing")
     if not has_deadline(deployment) or progressing is None:
         return None

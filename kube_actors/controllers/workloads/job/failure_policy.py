@@ -21,7 +21,7 @@ class Verdict:
 
     @property
     def counted(self) -> bool:
-        """Return whether the failure uses up a retry."""
+        """True if the pod's failure counts toward the Job's ``backoffLimit``."""
         return self.action != "Ignore"
 
 

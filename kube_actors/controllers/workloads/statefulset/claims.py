@@ -61,7 +61,7 @@ def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
 
 
 def claim_failures(plan: Plan, round_: Round) -> Iterator[Emit]:
-    """Report each pod whose claims could not be created in the last attempt."""
+    """Yield a FailedCreate event for each pod whose PVCs the last reconcile failed to create."""
     errors: dict[str, list[str]] = {}
     for each in round_.failures("create", kind="PersistentVolumeClaim"):
         pod = f"{plan.owner.name}-{ordinal_of(each.name)}"

@@ -55,7 +55,7 @@ class Plan:
 
     @property
     def ordered(self) -> bool:
-        """Return whether each pod waits for those before it (``OrderedReady``, the default)."""
+        """True if the pod management policy is ``OrderedReady``, so that pods start one by one."""
         return bool(self.spec.get("podManagementPolicy", "OrderedReady") == "OrderedReady")
 
     @property
@@ -73,7 +73,7 @@ class Plan:
 
     @property
     def partition(self) -> int:
-        """The first ordinal that is updated."""
+        """The lowest pod ordinal that a rolling update replaces (``rollingUpdate.partition``)."""
         return self.first + int((self.rolling or {}).get("partition", 0))
 
     @property

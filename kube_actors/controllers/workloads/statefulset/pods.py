@@ -24,7 +24,10 @@ def deletion(plan: Plan, pod: PodRecord) -> Delete:
 
 
 def named(pod: PodRecord) -> list[Effect]:
-    """Restore a pod's name and index labels, which let a Service select a single pod."""
+    """Return a patch that restores a StatefulSet pod's name and index labels, if they are wrong.
+
+    The labels let a Service select a single pod.
+    """
     if pod.labels.get(POD_NAME) == pod.name or pod.deleting:
         return []
     labels = {POD_NAME: pod.name, POD_INDEX: str(ordinal_of(pod.name))}

@@ -1,4 +1,4 @@
-"""One run of a container in the engine, and the log that the engine writes for it."""
+"""One container instance in a CRI engine such as containerd, and its log file."""
 
 from contextlib import suppress
 from pathlib import Path

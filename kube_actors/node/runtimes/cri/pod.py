@@ -1,4 +1,4 @@
-"""One sandbox in the engine."""
+"""The kubelet's record of one pod sandbox in a CRI engine such as containerd."""
 
 from attrs import Factory, define
 

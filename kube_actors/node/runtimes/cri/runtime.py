@@ -149,7 +149,9 @@ class CriRuntime:
         return self._pods[pod_uid].status if pod_uid in self._pods else None
 
     def containers(self, pod_uid: str) -> Sequence[protocol.ContainerStatus]:
-        """Return the pod's runs as they were last seen."""
+        """Return the statuses of the pod's container instances, as of the last poll of the
+        engine.
+        """
         return [c.status for c in self._containers.values() if c.config.pod_uid == pod_uid]
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, protocol.ContainerStats]:

@@ -110,7 +110,10 @@ class Cgroup:
                 raise
 
     def ended(self) -> None:
-        """Clear an exited container's CPU quota, which in v1 would block lowering the pod's."""
+        """Clear the CPU quota of an exited container's cgroup.
+
+        With cgroups v1, that quota would otherwise prevent lowering the pod's quota.
+        """
         for cpu in self._made[1:]:
             with suppress(OSError):
                 (cpu / "cpu.cfs_quota_us").write_text("-1")

@@ -187,7 +187,9 @@ class ProcessGroup:
                 os.kill(pid, number)
 
     def inner_inputs(self) -> list[str]:
-        """Return the /proc paths of the children's stdin, if the leader is a proxy like runc."""
+        """Return the /proc paths of the contained programs' stdin, if they run under runc or
+        crun.
+        """
         return [f"/proc/{child}/fd/0" for child in (_children(self.pid) if self.stands_in else ())]
 
     def kill(self) -> None:

@@ -148,7 +148,7 @@ class ProcessRuntime:
         return pod.status if pod else None
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
-        """Return the pod's runs in the order in which they were created."""
+        """Return the statuses of the pod's container instances, oldest first."""
         pod = self._pods.get(pod_uid)
         return [each.status for each in pod.containers] if pod else []
 

@@ -57,7 +57,10 @@ class ProcessInput:
             os.set_blocking(self._end, False)
 
     async def write(self, data: bytes) -> int:
-        """Write to stdin once it has room and return the count; discard all if it is closed."""
+        """Write to the process's stdin, waiting while it is full, and return the bytes written.
+
+        If stdin is closed, the data is discarded and counts as written.
+        """
         while self._end >= 0:
             try:
                 return os.write(self._end, data)

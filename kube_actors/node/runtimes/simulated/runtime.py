@@ -139,16 +139,18 @@ class SimulatedRuntime:
     # Queries
 
     def sandboxes(self) -> Sequence[SandboxStatus]:
-        """Return all pods in the order in which they were run."""
+        """Return the statuses of all pod sandboxes, in the order in which they were created."""
         return [pod.status for pod in self._pods.values()]
 
     def sandbox(self, pod_uid: str) -> SandboxStatus | None:
-        """Return the pod's sandbox: STARTING for as long as its script says."""
+        """Return the status of the pod's sandbox, or None; it is STARTING for a scripted time."""
         pod = self._pods.get(pod_uid)
         return pod.status if pod is not None else None
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
-        """Return the pod's runs that were not removed, oldest first."""
+        """Return the statuses of the pod's container instances that were not removed, oldest
+        first.
+        """
         pod = self._pods.get(pod_uid)
         return [container.status for container in pod.containers] if pod is not None else ()
 

@@ -33,7 +33,7 @@ class Stage:
         return self.delay_s + (rng.uniform(0.0, self.jitter_s) if self.jitter_s else 0.0)
 
     def fails(self, rng: random.Random) -> bool:
-        """Decide randomly whether it fails; ``rng`` is used only if ``failure_rate`` is above 0."""
+        """Decide randomly whether this step fails; ``rng`` is unused if ``failure_rate`` is 0."""
         return self.failure_rate > 0.0 and rng.random() < self.failure_rate
 
 

@@ -13,7 +13,11 @@ SCRIPTED, REQUESTED = "scripted", "requested"
 
 
 def simulated_usage(pod: dict[str, Any]) -> tuple[str, dict[str, tuple[float, int]]]:
-    """Return the usage's source (scripted or requested), and cores and bytes per container."""
+    """Return a simulated pod's CPU (cores) and memory (bytes) usage for each container.
+
+    The first item of the result says where the figures come from: "scripted" for annotations, or
+    "requested" for the containers' requests.
+    """
     annotations = pod["metadata"].get("annotations") or {}
     said = {
         resource: annotations[ANNOTATION_PREFIX + resource]

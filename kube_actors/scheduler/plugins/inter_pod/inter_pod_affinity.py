@@ -32,7 +32,7 @@ class AffinityFilter:
     first: bool
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Keep the nodes that satisfy the affinity term."""
+        """Filter the node indexes in ``slots`` to those that satisfy the pod affinity term."""
         domains, counts = self.tally.region.domains, self.tally.counts
         if self.first:
             return [slot for slot in slots if domains[slot]]
@@ -61,12 +61,14 @@ class AntiAffinityFilter:
     misfit: FilterFailure
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Keep the nodes whose domain has no counted pod."""
+        """Filter the node indexes in ``slots`` to those with no conflicting pod in their domain."""
         domains, counts = self.tally.region.domains, self.tally.counts
         return [slot for slot in slots if not counts[domains[slot]]]
 
     def refuse(self, slot: int) -> FilterFailure | None:
-        """Return the failure if the node's domain has a counted pod."""
+        """Return the filter failure if the node's topology domain has a conflicting pod, else
+        None.
+        """
         return None if self.keep([slot]) else self.misfit
 
     def allowed(self, nodes: int) -> Iterator[int] | None:

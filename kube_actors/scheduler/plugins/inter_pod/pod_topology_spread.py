@@ -35,7 +35,9 @@ class Spread:
     most: int
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Keep nodes in a domain that is not too full."""
+        """Filter the node indexes in ``slots`` to those on which the pod stays within
+        ``maxSkew``.
+        """
         domains, counts, most = self.tally.region.domains, self.tally.counts, self.most
         return [slot for slot in slots if (at := domains[slot]) and counts[at] <= most]
 

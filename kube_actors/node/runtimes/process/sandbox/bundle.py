@@ -134,7 +134,7 @@ class BundlePlace:
         return group
 
     def is_made(self) -> bool:
-        """Check whether the runtime has started the program."""
+        """Check whether runc or crun has started the container's program, by its PID file."""
         return (self._directory / "pid").exists()
 
     def has_ended(self, runtime: ProcessGroup) -> bool:

@@ -64,7 +64,10 @@ class PodNamespaces:
 
     @property
     def alive(self) -> bool:
-        """Check whether a pause process is not yet reaped; it exits last in its namespace."""
+        """Check whether any of the pod's pause processes has not been reaped yet.
+
+        A pause process is the last to exit in its PID namespace.
+        """
         return any(each.pidfd >= 0 for each in self._holders.values())
 
     def start(self, config: ContainerConfig, order: dict[str, Any], stdin: Stdin) -> ProcessGroup:

@@ -66,7 +66,10 @@ def appear_as(uid: int, gid: int) -> None:
 
 
 def call_itself(name: str) -> None:
-    """Set the process name and command line that ``ps`` shows; ``name`` must fit the old line."""
+    """Set the process name and command line that ``ps`` shows for this process.
+
+    ``name`` must not be longer than the original command line, which it overwrites.
+    """
     with open("/proc/self/stat") as file:
         start, end = map(int, file.read().rpartition(")")[2].split()[_ARGUMENTS])
     ctypes.memset(start, 0, end - start)
