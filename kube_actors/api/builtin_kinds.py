@@ -168,7 +168,7 @@ def _metrics(**more: Any) -> dict[str, Any]:
     moment = {"type": "string", "format": "date-time"}
     return {
         "type": "object",
-        "description": "What was used on average in a window that ended at a timestamp.",
+        "description": "Average resource usage over the window that ended at the timestamp.",
         "properties": {"timestamp": moment, "window": {"type": "string"}, **more},
     }
 

@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 import attrs
 
 from kube_actors.api import Kind, Object, errors
-from kube_actors.api.cel import Lengthy, in_one_piece
+from kube_actors.api.cel import InlineBudgetExceeded, run_within_budget
 from kube_actors.apiserver.cache import Form, ResourceCache, as_of
 from kube_actors.apiserver.custom import Conversion
 from kube_actors.apiserver.metrics import WaitTimer
@@ -99,15 +99,15 @@ class Call:
         if self.kind.custom and unchanged(*self.server.served.pin(self.kind)) != self.pins[0]:
             raise KindChanged(self.server.cache.revision)
 
-    async def caught_up(self, judged_at: int) -> bool:
+    async def caught_up(self, checked_at: int) -> bool:
         """Wait until the watch cache has all acknowledged writes; return whether it was behind.
 
-        It was behind if its revision is now above ``judged_at``. The cache may lack a recent write,
-        for example one through another master, so this is called before a request is rejected on
-        cached state.
+        It was behind if its revision is now above ``checked_at``. The cache may lack a recent
+        write, for example one through another master, so this is called before a request is
+        rejected on cached state.
         """
         await self.server.read_index.wait()
-        return self.server.cache.revision > judged_at
+        return self.server.cache.revision > checked_at
 
     async def confirmed(self, decide: Callable[[], T]) -> T:
         """Run the check ``decide`` on cached state, and retry it if a stale cache made it fail.
@@ -173,6 +173,6 @@ class Call:
         if self.heavy or (stored and is_heavy(stored)):
             return await self.server.side_thread.run(work)
         try:
-            return in_one_piece(work, PIECE_COST_MAX)
-        except Lengthy:
+            return run_within_budget(work, PIECE_COST_MAX)
+        except InlineBudgetExceeded:
             return await self.server.side_thread.run(work)

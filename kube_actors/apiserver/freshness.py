@@ -48,6 +48,6 @@ def stale_text(error: Exception) -> str:
     if isinstance(error, NoQuorum):
         return (
             "this read may be stale: the cluster is read-only, "
-            f"{error.answering} of {error.members} store members answer"
+            f"{error.answering} of {error.members} store members respond"
         )
     return f"this read may be stale: the store does not answer: {error}"

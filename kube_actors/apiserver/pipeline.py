@@ -156,7 +156,7 @@ def _fault(request: Request, target: Target, error: Exception) -> errors.StatusE
     """Log an unexpected exception and return the error for the client."""
     missing = shortage(error)
     if missing:
-        text = f"this apiserver has no more {missing}"
+        text = f"this apiserver has run out of {missing}"
         _log.error("%s %s failed: %s", request.method, request.path, text)
         return errors.service_unavailable(text, retry_after_s=1)
     _tell(request, target, error)
@@ -358,19 +358,19 @@ def _store_error(error: ActorError) -> errors.StatusError:
     if isinstance(error, NoQuorum):
         return errors.service_unavailable(
             f"the cluster is read-only: {error.answering} of {error.members} store members "
-            "answer and a majority is needed; nothing was written"
+            "respond and a majority is needed; nothing was written"
         )
     if isinstance(error, NoSpace):
         return errors.service_unavailable(
             "the store is over its quota: deletions and reads are served, nothing was written; "
-            "make room, then `kube-actors store disarm` (etcd: `etcdctl alarm disarm`)"
+            "free space, then run `kube-actors store disarm` (etcd: `etcdctl alarm disarm`)"
         )
     if isinstance(error, Corrupt):
         return errors.service_unavailable(
             f"the store is stopped, its members disagree: {error.text}; nothing was written"
         )
     if isinstance(error, OutcomeUnknown):
-        return errors.timeout(f"the write was proposed but its fate is unknown: {error.text}")
+        return errors.timeout(f"the write may or may not have been applied: {error.text}")
     if isinstance(error, Compacted):
         return errors.expired(f"the revision was compacted at {error.compact_revision}")
     if isinstance(error, InvalidRequest):

@@ -194,7 +194,7 @@ def pod_unready_reason(pod: Object) -> str:
 def summary(obj: Object | None) -> str:
     """Summarize an object's phase and conditions for a timeout message."""
     if obj is None:
-        return "it is not there"
+        return "it does not exist"
     status = obj.get("status") or {}
     parts = [f"phase {status['phase']}"] if "phase" in status else []
     for each in status.get("conditions") or ():

@@ -34,7 +34,7 @@ def object_path(kind: Kind, namespace: str | None, name: str, subresource: str =
     if not isinstance(name, str):
         raise TypeError(f"the name of an object of {kind.plural} is a string, not {name!r}")
     if not name:
-        raise ValueError(f"resource name may not be empty: which of the {kind.plural} is meant?")
+        raise ValueError(f"resource name may not be empty: name one of the {kind.plural}")
     if "/" in name:
         raise ValueError(f"invalid resource name {name!r}: [may not contain '/']")
     return path_of(kind, namespace, name, subresource)

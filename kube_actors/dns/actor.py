@@ -28,9 +28,9 @@ _ASKED, _FOUND, _KEPT = (
     f"coredns_cache_{each}" for each in ("requests_total", "hits_total", "entries")
 )
 MEANINGS = read_help_texts(f"""\
-{_ASKED} Questions that came over UDP.
-{_FOUND} Questions whose answer was known.
-{_KEPT} Answers that are known.""")
+{_ASKED} DNS queries received over UDP.
+{_FOUND} DNS queries served from the response cache.
+{_KEPT} Entries in the DNS response cache.""")
 GROUPS = ("system:serviceaccounts", "system:serviceaccounts:kube-system", "system:authenticated")
 
 

@@ -32,11 +32,11 @@ def parse_endpoints(
     """
     listed = addresses.split(",") if isinstance(addresses, str) else list(addresses)
     if (certificate is None) != (key is None):
-        raise InvalidAddress("a client certificate and its key go together: give both")
+        raise InvalidAddress("a client certificate and its key must be given together")
     found = [_parse(each.strip()) for each in listed]
     secure = [each for each in found if each[2]]
     if not secure and (authority is not None or certificate is not None):
-        raise InvalidAddress(f"certificates are for https, not for {listed[0]}")
+        raise InvalidAddress(f"certificates require an https URL, not {listed[0]}")
     context = client_tls(authority, certificate, key) if secure else None
     return tuple(
         Endpoint(host, port, context if is_secure else None) for host, port, is_secure in found
@@ -113,5 +113,7 @@ def _parse(address: str) -> tuple[str, int, bool]:
     except ValueError:
         host, port = None, None
     if not host or parts.scheme not in ("http", "https") or parts.path not in ("", "/"):
-        raise InvalidAddress(f"an etcd is http://HOST:PORT or https://HOST:PORT, not {address!r}")
+        raise InvalidAddress(
+            f"an etcd URL must be http://HOST:PORT or https://HOST:PORT, not {address!r}"
+        )
     return host, port or CLIENT_PORT, parts.scheme == "https"

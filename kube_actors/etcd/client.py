@@ -155,7 +155,7 @@ class Session:
             if await self.verify() == offset:
                 break
             if method in _WRITES:
-                raise GrpcError(Code.ABORTED, "the etcd was restored while the write was under way")
+                raise GrpcError(Code.ABORTED, "etcd was restored while the write was in progress")
         from_etcd(answer, offset)
         return answer
 

@@ -58,7 +58,7 @@ class ClientCertificates:
         issuer = _name_in(authority)
         if other_authority is not None:
             if _name_in(other_authority) == issuer:
-                raise ValueError(f"{authority} and {other_authority} have one name: {issuer}")
+                raise ValueError(f"{authority} and {other_authority} have the same name: {issuer}")
             context.load_verify_locations(other_authority)
         return cls(context, issuer, frozenset(subjects))
 

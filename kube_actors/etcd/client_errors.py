@@ -120,5 +120,5 @@ _REFUSALS: dict[str, Callable[[int], ActorError]] = {
     failures.FUTURE_REVISION: FutureRevision,
     failures.LEASE_NOT_FOUND: LeaseNotFound,
     failures.NO_SPACE: lambda _: NoSpace(),
-    failures.CORRUPT: lambda _: Corrupt("the etcd says that its members disagree"),
+    failures.CORRUPT: lambda _: Corrupt("etcd reports that its members' data is inconsistent"),
 }

@@ -74,7 +74,7 @@ def engine(
         InvalidAddress: A URL or PEM file is invalid, or only half of a pair was given.
     """
     if (user is None) != (password is None):
-        raise InvalidAddress("a user and a password go together: give both")
+        raise InvalidAddress("a user and a password must be given together")
     known = EtcdUser(user, password) if user is not None and password is not None else None
     endpoints = parse_endpoints(addresses, authority=authority, certificate=certificate, key=key)
     dial = ReloadingDial(authority, certificate, key)

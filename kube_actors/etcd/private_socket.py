@@ -42,7 +42,7 @@ def _make_room(path: Path) -> None:
     except FileNotFoundError:
         return
     if not stat.S_ISSOCK(mode):
-        raise FileExistsError(errno.EEXIST, "there is a file of this name", str(path))
+        raise FileExistsError(errno.EEXIST, "the path exists and is not a socket", str(path))
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.setblocking(False)
         try:
@@ -52,4 +52,4 @@ def _make_room(path: Path) -> None:
             return
         except BlockingIOError:
             pass
-    raise OSError(errno.EADDRINUSE, "another process listens there", str(path))
+    raise OSError(errno.EADDRINUSE, "another process is listening on it", str(path))

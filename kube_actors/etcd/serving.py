@@ -77,16 +77,16 @@ def etcd_server(
     """Build a gRPC server with all etcd services."""
     store = StoreClient(actor, members, learn=True)
     administration = Administration(actor, store)
-    visitors = Authenticator(store)
+    authenticator = Authenticator(store)
     origin = Origin(store, actor.clock, cluster_id)
     methods = {
-        **KvService(visitors, origin).methods(),
-        **WatchService(store, visitors, origin).methods(),
-        **LeaseService(visitors, origin).methods(),
-        **ClusterService(administration, visitors, origin).methods(),
-        **MaintenanceService(administration, visitors, origin).methods(),
-        **AuthService(store, visitors, origin, entropy).methods(),
-        **ConcurrencyService(store, visitors, origin).methods(),
+        **KvService(authenticator, origin).methods(),
+        **WatchService(store, authenticator, origin).methods(),
+        **LeaseService(authenticator, origin).methods(),
+        **ClusterService(administration, authenticator, origin).methods(),
+        **MaintenanceService(administration, authenticator, origin).methods(),
+        **AuthService(store, authenticator, origin, entropy).methods(),
+        **ConcurrencyService(store, authenticator, origin).methods(),
         **HealthService(origin).methods(),
     }
     return GrpcServer(methods, to_grpc, guard=LeaderGuard(origin).run)

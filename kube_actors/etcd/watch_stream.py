@@ -60,7 +60,7 @@ async def _open(client: EtcdClient, request: Watch, session: Session) -> "_Strea
             call.cancel()
             raise
         return stream
-    raise GrpcError(Code.DEADLINE_EXCEEDED, f"no watch within {session.timeout_s:g} s")
+    raise GrpcError(Code.DEADLINE_EXCEEDED, f"watch not created within {session.timeout_s:g} s")
 
 
 class _Stream:
@@ -145,11 +145,11 @@ class _Stream:
             if self.call.received_bytes != received:
                 behind_s = 0.0
             elif self._session.abandoned:
-                raise GrpcError(Code.UNAVAILABLE, "the member has failed another request")
+                raise GrpcError(Code.UNAVAILABLE, "another request to this member failed")
             elif self._is_behind():
                 behind_s += CHECK_S
                 if behind_s >= self._session.timeout_s:
-                    raise GrpcError(Code.UNAVAILABLE, "the watch does not deliver what was written")
+                    raise GrpcError(Code.UNAVAILABLE, "the watch has stalled behind newer writes")
 
     def _is_behind(self) -> bool:
         history = self._session.history

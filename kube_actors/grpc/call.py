@@ -160,7 +160,7 @@ class Call:
         while link.waiting(self.stream) > BACKLOG_BYTES and not self._gone:
             await self._changed.wait()
         if self._gone:
-            raise self.error or GrpcError(Code.CANCELLED, "the call is over")
+            raise self.error or GrpcError(Code.CANCELLED, "the call has ended")
         self.send_nowait(*pieces)
 
     @property

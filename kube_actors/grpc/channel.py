@@ -119,7 +119,7 @@ class Subchannel:
                 call.cancel()
         if len(messages) != 1:
             count = "several messages" if messages else "no message"
-            raise GrpcError(Code.INTERNAL, f"the call was answered with {count}")
+            raise GrpcError(Code.INTERNAL, f"the response to a unary call has {count}")
         return messages[0]
 
     async def begin(self, path: str, timeout_s: float | None, metadata: Headers | None) -> Call:

@@ -135,7 +135,7 @@ class Connection:
             try:
                 data = await self._stream.receive(READ_BYTES)
             except GONE as error:
-                self._close(f"the connection is gone: {_said(error)}")
+                self._close(f"the connection was lost: {_said(error)}")
                 return
             self._heard_s = anyio.current_time()
             try:
@@ -157,7 +157,7 @@ class Connection:
                 await self._stream.send(data)
             except GONE as error:
                 # The reading task learns of it by itself, unless the peer only stopped reading.
-                self._close(f"the connection is gone: {_said(error)}")
+                self._close(f"the connection was lost: {_said(error)}")
                 await anyio.aclose_forcefully(self._stream)
                 return
             for call in list(self._calls.values()):
@@ -282,7 +282,7 @@ class Connection:
 
     def _leave_with(self, leaving: GoAwayReceived) -> None:
         self.retire()
-        self.fault = f"the peer is leaving (HTTP/2 code {leaving.code})"
+        self.fault = f"the peer sent GOAWAY (HTTP/2 code {leaving.code})"
         error = GrpcError(Code.UNAVAILABLE, self.fault, received=False)
         for stream, call in list(self._calls.items()):
             if self._client and stream > leaving.last_stream:

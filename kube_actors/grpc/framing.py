@@ -61,7 +61,7 @@ class MessageReader:
 
 def _refused_flags(flags: int) -> GrpcError:
     if flags == 1:
-        return GrpcError(Code.UNIMPLEMENTED, "grpc: compressed messages are not understood")
+        return GrpcError(Code.UNIMPLEMENTED, "grpc: compressed messages are not supported")
     return GrpcError(Code.INTERNAL, f"grpc: received unexpected payload format {flags}")
 
 

@@ -202,7 +202,7 @@ class GrpcServer:
                     return
                 certificate = secured.extra(TLSAttribute.peer_certificate) or {}
                 if tls.verify_mode is ssl.CERT_REQUIRED and not admits(certificate):
-                    _log.warning("hung up on %r: not let in", common_name(certificate))
+                    _log.warning("rejected the client certificate of %r", common_name(certificate))
                     await anyio.aclose_forcefully(secured)
                     return
                 await self._dispatch(secured, common_name(certificate), http1)
@@ -233,7 +233,7 @@ class GrpcServer:
         if not self._crowded:
             self._crowded = True
             _log.warning(
-                "%d connections are open, as many as may be: more are hung up on",
+                "the limit of %d open connections is reached: new ones are rejected",
                 self._connections,
             )
 

@@ -76,7 +76,7 @@ def resolve(
         # explicit http://, which operators under simulation need.
         user, plugin = Section(user.document, user.keys, {}), None
     elif authority and cluster.fields.get("insecure-skip-tls-verify"):
-        problem = "insecure-skip-tls-verify and a certificate authority exclude each other"
+        problem = "insecure-skip-tls-verify and a certificate authority are mutually exclusive"
         raise cluster.error(problem, "insecure-skip-tls-verify")
     elif user.fields.get("auth-provider") is not None:
         problem = "auth-provider is not supported: use an exec plugin, or `kubectl proxy`"
@@ -135,7 +135,7 @@ def _validate_user(user: Section) -> None:
     if content(user, "client-certificate") and not content(user, "client-key"):
         raise user.error("a client certificate needs client-key-data or client-key")
     if user.fields.get("exec") is not None and user.fields.get("auth-provider") is not None:
-        raise user.error("auth-provider and exec exclude each other", "auth-provider")
+        raise user.error("auth-provider and exec are mutually exclusive", "auth-provider")
     for name in ("as-uid", "as-groups", "as-user-extra"):
         if user.fields.get(name) and not user.text("as"):
             raise user.error(f"{name} needs `as`, the user to impersonate", name)

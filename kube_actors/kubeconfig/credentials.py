@@ -42,7 +42,7 @@ class Credentials:
         """Adopt the token or certificate that an exec plugin printed. Raises BadKubeconfig."""
         issued = plugin.parse(exit_code, output)
         if issued.key_pair and not self._present(issued.key_pair):
-            raise plugin.error(f"printed what is {_BAD_PAIR}")
+            raise plugin.error(f"printed invalid credentials: {_BAD_PAIR}")
         self._issued, self._token = issued, issued.token
 
     def headers(self) -> list[tuple[str, str]]:

@@ -75,7 +75,7 @@ class ExecPlugin:
         except (AttributeError, LookupError, RecursionError, TypeError, ValueError):
             raise self.error("printed no ExecCredential") from None
         if printed.get("apiVersion", expected) != expected:
-            raise self.error(f"printed another apiVersion than {expected}")
+            raise self.error(f"printed an apiVersion other than {expected}")
         if bool(key) != bool(certificate):
             raise self.error("printed only a certificate or a key, not both")
         if not (token or key) or not token.isprintable():

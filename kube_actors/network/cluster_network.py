@@ -130,7 +130,7 @@ class ClusterNetwork:
         """Run a command such as ``ip`` or ``nft`` in a network namespace, and return its output.
 
         ``number`` identifies the namespace, and ``lines`` go to the command's stdin. The command
-        runs to completion even if the caller is cancelled. Raises OSError. Raises OSError.
+        runs to completion even if the caller is cancelled. Raises OSError.
         """
         tool, *arguments = command.split()
         return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
@@ -178,7 +178,9 @@ class ClusterNetwork:
         if flags & socket.MSG_CTRUNC:
             raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
         if not answer.isdigit():
-            raise OSError(answer.decode() or "the process that held the pods' network has ended")
+            raise OSError(
+                answer.decode() or "the process that holds the network namespaces has exited"
+            )
         return descriptors[0] if descriptors else int(answer)
 
 

@@ -27,7 +27,7 @@ def find_tools(*names: str) -> dict[str, str]:
     path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     tools = {name: shutil.which(name, path=path) or "" for name in names or _PACKAGES}
     if missing := [_PACKAGES[name] for name, found in tools.items() if not found]:
-        raise NoNetwork(f"a network of pods needs the packages {', '.join(dict.fromkeys(missing))}")
+        raise NoNetwork(f"pod networking needs the packages {', '.join(dict.fromkeys(missing))}")
     return tools
 
 

@@ -16,7 +16,7 @@ def main() -> int:
     try:
         library = ctypes.CDLL("libnftables.so.1")
     except OSError:
-        sys.exit("there is no libnftables")
+        sys.exit("libnftables was not found")
     library.nft_ctx_new.restype = ctypes.c_void_p
     # The library does not say which its socket is: it takes the lowest free number.
     os.close(number := os.dup(0))

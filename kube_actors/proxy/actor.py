@@ -38,7 +38,7 @@ GROUPS = ("system:authenticated",)
 NODE_GROUPS = ("system:nodes", "system:authenticated")
 _SYNC = "kubeproxy_sync_proxy_rules_duration_seconds"
 MEANINGS = {
-    _SYNC: "Time to open and route the ports of services anew after a change.",
+    _SYNC: "Time taken to sync the proxy's listeners and rules after a Service change.",
     **REQUEST_MEANINGS,
 }
 SYNC_SECONDS = tuple(0.001 * 2**power for power in range(15))

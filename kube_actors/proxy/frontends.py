@@ -100,7 +100,7 @@ class Frontends:
                 self._refused(frontend, known, error)
 
         if frontend.protocol == "SCTP":
-            bound(OSError('SCTP is carried only among the pods of the network "namespaces"'))
+            bound(OSError('SCTP is supported only between pods, with the network "namespaces"'))
             return
         balancer = Balancer(self._random)
         if frontend.protocol == "UDP":

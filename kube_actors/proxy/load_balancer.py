@@ -132,7 +132,7 @@ async def _announce(client: Client, events: EventRecorder, service: Object) -> N
     if not (status.get("loadBalancer") or {}).get("ingress"):
         ingress = {"ingress": [{"ip": _ingress(_address(spec)), "ipMode": "VIP"}]}
         for field in filter(spec.get, ("loadBalancerIP", "loadBalancerSourceRanges")):
-            text = f"{field} is not followed: the address is for all programs of this machine"
+            text = f"{field} is ignored: the load balancer is open to all local programs"
             warn("NotEnforced", text)
         with suppress(StatusError, ActorError):
             await client.update_status({**service, "status": {**status, "loadBalancer": ingress}})

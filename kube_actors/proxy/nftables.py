@@ -54,7 +54,7 @@ async def try_nftables(node: NodeNetwork) -> None:
         await node.fabric.nft(number, commands)
     except OSError as error:
         raise NoNetwork(
-            "the kernel does not take a node's rules; they need nf_tables with the families ip, "
+            "the kernel rejects a node's rules; they need nf_tables with the families ip, "
             f"ip6 and inet, and its nat, masq, ct, numgen and reject ({str(error)[:100]})"
         ) from None
     finally:

@@ -16,7 +16,7 @@ async def test_without_a_quorum_reads_say_that_they_may_be_stale_and_writes_are_
         read = await w.ask("GET", f"{MAPS}/a")
         assert read.status == 200
         assert read.warnings == (
-            "this read may be stale: the cluster is read-only, 1 of 3 store members answer",
+            "this read may be stale: the cluster is read-only, 1 of 3 store members respond",
         )
         assert (await w.ask("GET", MAPS)).warnings == read.warnings
         for method, path, body in (
@@ -26,7 +26,7 @@ async def test_without_a_quorum_reads_say_that_they_may_be_stale_and_writes_are_
         ):
             refused = await w.ask(method, path, body)
             assert (refused.status, refused.body["reason"]) == (503, "ServiceUnavailable")
-            assert "1 of 3 store members answer" in refused.body["message"]
+            assert "1 of 3 store members respond" in refused.body["message"]
         store.read_only = False
         assert (await w.ask("GET", f"{MAPS}/a")).warnings == ()
 

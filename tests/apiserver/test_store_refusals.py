@@ -28,7 +28,7 @@ class RefusingStore(MemoryStore):
     ("refusal", "status", "reason", "text"),
     [
         (NoSpace(), 503, "ServiceUnavailable", "over its quota: deletions and reads are served"),
-        (NoSpace(), 503, "ServiceUnavailable", "then `kube-actors store disarm`"),
+        (NoSpace(), 503, "ServiceUnavailable", "then run `kube-actors store disarm`"),
         (
             Corrupt("store/2 differs at revision 7"),
             503,
@@ -38,8 +38,8 @@ class RefusingStore(MemoryStore):
         (InvalidRequest("permission denied"), 500, "InternalError", "permission denied"),
         (InvalidRequest("request is too large"), 413, "RequestEntityTooLarge", "is too large"),
         (Overloaded("etcd"), 503, "ServiceUnavailable", "too many requests, nothing was written"),
-        (NoQuorum(1, 3), 503, "ServiceUnavailable", "1 of 3 store members answer"),
-        (OutcomeUnknown("it fell silent"), 504, "Timeout", "its fate is unknown: it fell silent"),
+        (NoQuorum(1, 3), 503, "ServiceUnavailable", "1 of 3 store members respond"),
+        (OutcomeUnknown("it fell silent"), 504, "Timeout", "not have been applied: it fell silent"),
     ],
 )
 async def test_a_refused_write_says_why_and_what_to_do(

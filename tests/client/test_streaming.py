@@ -92,7 +92,7 @@ async def test_http_reaches_a_pod_and_its_log_is_followed(way: str, tmp_path: Pa
             assert b"".join([each async for each in log]) == b"one\ntw"
         if way == "channel":
             assert (await ask(client, "pod/proxy", headers={"x-status": "404"}))[0] == 404
-            with pytest.raises(StatusError, match="only over HTTP"):
+            with pytest.raises(StatusError, match="upgrades require HTTP"):
                 await ask(client, "pod/proxy", headers={"x-status": "101", "upgrade": "h2c"})
             with pytest.raises(StatusError, match="pods/proxy"):
                 await ask(client.acting_as("ann", ()), "pod/proxy")

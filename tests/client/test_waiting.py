@@ -47,7 +47,7 @@ def test_a_condition_reads_as_kubectl_reads_it(
 
 
 def test_a_summary_says_what_is_in_the_way() -> None:
-    assert summary(None) == "it is not there"
+    assert summary(None) == "it does not exist"
     conditions = [READY, {"type": "Available", "status": "False", "message": "0 of 2"}]
     assert summary({"status": {"phase": "Pending", "conditions": conditions}}) == (
         "phase Pending, Ready=True, Available=False (0 of 2)"
@@ -163,7 +163,7 @@ async def test_waiting_in_vain_says_how_things_stand() -> None:
         assert str(caught.value) == (
             "timed out after 5 s waiting for Ready on pods/a: phase Pending"
         )
-        with pytest.raises(TimeoutError, match="it is not there"):
+        with pytest.raises(TimeoutError, match="it does not exist"):
             await wait_for(client, "pods/b", "create", timeout_s=5)
         for number in (1, 2, 3):
             world.kill(number)

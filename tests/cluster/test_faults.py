@@ -204,7 +204,7 @@ async def test_rules_at_the_door_end_with_their_block_or_with_everything_else() 
     async with simulated() as cluster:
         with cluster.faults.add(FaultRule("delay"), FaultRule("status", name="mine")) as added:
             assert added.names == ("delay-1", "mine")
-            with pytest.raises(ValueError, match="there is a rule 'mine'"):
+            with pytest.raises(ValueError, match="the rule 'mine' already exists"):
                 cluster.faults.add(FaultRule("status", name="mine"))
             assert list(cluster.app.faults.standing) == ["delay-1", "mine"]
         assert not cluster.app.faults.standing

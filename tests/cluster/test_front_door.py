@@ -162,7 +162,7 @@ async def test_an_empty_token_is_no_token_at_the_debug_door(header: bytes) -> No
     ("body", "said"),
     [
         (b"{nonsense", "not JSON: "),
-        (b'{"verb": "kill", "verb": "heal"}', 'not JSON: the name "verb" stands twice'),
+        (b'{"verb": "kill", "verb": "heal"}', 'not JSON: the name "verb" appears twice'),
         (b"[1]", "expected an object, got [1]"),
         (b"", "verb: it is missing"),
         (b'{"verb": "kill", "targets": "leader"}', 'targets: expected a list, got "leader"'),

@@ -71,7 +71,7 @@ def test_what_was_applied_is_on_record_without_its_secret(up: Up, tmp_path: Path
         ),
         (
             ("--audit-log-path", "-", "--audit-policy-file", "good.yaml"),
-            "the audit log is a file: name one instead of -",
+            "the audit log path must be a file, not -",
         ),
     ],
 )

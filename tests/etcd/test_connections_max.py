@@ -36,7 +36,7 @@ async def test_one_too_many_is_hung_up_on(caplog: pytest.LogCaptureFixture) -> N
             assert await served(port) is None
             warned = [each for each in caplog.records if each.levelno == logging.WARNING]
             assert len(warned) == 1
-            assert "2 connections are open" in caplog.text
+            assert "the limit of 2 open connections" in caplog.text
             await one.aclose()
             three = await served(port)
             while three is None:

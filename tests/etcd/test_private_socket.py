@@ -26,7 +26,7 @@ async def test_nobody_else_may_connect_from_the_first_moment(
 async def test_what_a_dead_process_left_is_replaced_and_nothing_else(tmp_path: Path) -> None:
     path = tmp_path / "s"
     async with await listen_privately(path):
-        with pytest.raises(OSError, match="another process listens there"):
+        with pytest.raises(OSError, match="another process is listening on it"):
             await listen_privately(path)
     assert path.is_socket()
     async with await listen_privately(path), await anyio.connect_unix(path):

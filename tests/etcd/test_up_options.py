@@ -44,15 +44,18 @@ main()
             "is for this machine only: use https://0.0.0.0:2379",
         ),
         (("--store", "http://127.0.0.1:1"), "--store takes etcd=http://HOST:PORT"),
-        (("--store", "etcd=127.0.0.1:1"), "an etcd is http://HOST:PORT or https://HOST:PORT"),
-        (("--store", "etcd=http://h:1/path"), "an etcd is http://HOST:PORT"),
+        (
+            ("--store", "etcd=127.0.0.1:1"),
+            "an etcd URL must be http://HOST:PORT or https://HOST:PORT",
+        ),
+        (("--store", "etcd=http://h:1/path"), "an etcd URL must be http://HOST:PORT"),
         (
             ("--store", "etcd=http://127.0.0.1:1", "--store-cert", __file__),
-            "a client certificate and its key go together",
+            "a client certificate and its key must be given together",
         ),
         (
             ("--store", "etcd=http://127.0.0.1:1", "--store-cacert", __file__),
-            "certificates are for https",
+            "certificates require an https URL",
         ),
         (
             ("--store", "etcd=https://127.0.0.1:1", "--store-cacert", __file__),

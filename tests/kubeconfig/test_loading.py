@@ -176,7 +176,7 @@ def test_a_user_becomes_headers(server: str, user: Any, headers: Any) -> None:
         ({"certificate-authority-data": "DATA+OMITTED!"}, {}, "line 11: .*not valid base64"),
         ({"certificate-authority-data": "YQ=="}, {}, "line 11: .*no certificate"),
         ({"certificate-authority-data": "YQ==", "certificate-authority": "a"}, {}, "both"),
-        ({"certificate-authority-data": "YQ==", "insecure-skip-tls-verify": True}, {}, "exclude"),
+        ({"certificate-authority-data": "YQ==", "insecure-skip-tls-verify": True}, {}, "exclusive"),
         ({}, {"token": ["SECRET"]}, r"line 14: users\[0\].user.token must be a string"),
         ({}, {"token": "SECRET\nx: y"}, "line 14: .*line break"),
         ({}, {"token": "SECRET", "username": "u"}, "more than one authentication method"),
@@ -233,7 +233,7 @@ def test_a_plugin_is_told_of_the_cluster_and_found_beside_its_file(tmp_path: Pat
     told = json.loads(plugin.env["KUBERNETES_EXEC_INFO"])["spec"]["cluster"]
     assert told == {"server": "https://a", "proxy-url": "http://p", "config": {"audience": "x"}}
     for printed, error in (
-        ({"apiVersion": f"{V1}beta1", "status": {"token": "t"}}, "another apiVersion"),
+        ({"apiVersion": f"{V1}beta1", "status": {"token": "t"}}, "an apiVersion other than"),
         ({"status": {"clientKeyData": "k"}}, "not both"),
         ({"status": {}}, "valid token or"),
     ):

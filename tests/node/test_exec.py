@@ -59,7 +59,7 @@ async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis()
         assert (done.returncode, done.stdout.strip()) == (2, b"hi")
         with pytest.raises(StatusError, match="container x is not valid"):
             await cluster.client.exec("default", "a", ["ls"], container="x")
-        with pytest.raises(TypeError, match="list of words"):
+        with pytest.raises(TypeError, match="list of strings"):
             await cluster.client.exec("default", "a", "ls -l")
         cluster.chaos("kill", "node/node-1")
         with pytest.raises(StatusError, match="error dialing backend: nobody answers at"):

@@ -69,7 +69,7 @@ JSON = st.recursive(
             "names.a: expected an integer, a string or null, got 1.5",
         ),
         ('{"seedCount": 1, "quick": 1}', "quick: expected true or false, got 1"),
-        ('{"seedCount": 1, "seedCount": 1}', 'not JSON: the name "seedCount" stands twice in one'),
+        ('{"seedCount": 1, "seedCount": 1}', 'not JSON: the name "seedCount" appears twice in one'),
     ],
 )
 def test_what_is_wrong_is_named_with_its_path(text: str, says: str) -> None:

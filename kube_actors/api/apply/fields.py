@@ -156,7 +156,7 @@ def read(given: object) -> Fields:
     Path elements with an unknown prefix are dropped. Raises ``MalformedFields``.
     """
     if not isinstance(given, dict):
-        raise MalformedFields("a set of fields is an object")
+        raise MalformedFields("a field set must be an object")
     made: Fields = {}
     for step, below in given.items():
         if step == SELF:
@@ -181,5 +181,5 @@ def _known_step(step: str) -> str | None:
     except ValueError as error:
         raise MalformedFields(f"{step}: {error}") from None
     if sort == "k:" and not isinstance(value, dict):
-        raise MalformedFields(f"{step}: keys are an object")
+        raise MalformedFields(f"{step}: the keys must be an object")
     return sort + orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()

@@ -23,7 +23,13 @@ from kube_actors.api.cel.functions import (
     joined,
     parse_version,
 )
-from kube_actors.api.cel.program import Environment, Lengthy, Outcome, Program, in_one_piece
+from kube_actors.api.cel.program import (
+    Environment,
+    InlineBudgetExceeded,
+    Outcome,
+    Program,
+    run_within_budget,
+)
 from kube_actors.api.cel.types import BOOL, DYN, NULL, STRING, Struct, Type, list_of
 from kube_actors.api.cel.validations import Findings, Validations
 from kube_actors.api.cel.values import Made
@@ -42,7 +48,7 @@ __all__ = [
     "Findings",
     "Issue",
     "JSON_PATCH",
-    "Lengthy",
+    "InlineBudgetExceeded",
     "Made",
     "NULL",
     "Outcome",
@@ -59,7 +65,7 @@ __all__ = [
     "declared",
     "device_selector",
     "device_value",
-    "in_one_piece",
+    "run_within_budget",
     "joined",
     "list_of",
     "parse_version",

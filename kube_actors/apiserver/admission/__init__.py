@@ -14,7 +14,7 @@ from kube_actors.apiserver.admission.chain import (
 from kube_actors.apiserver.admission.expressions import MatchConditionError
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
 from kube_actors.apiserver.admission.keyed_lock import KeyedLock
-from kube_actors.apiserver.admission.limit_ranger import judge as judge_limits
+from kube_actors.apiserver.admission.limit_ranger import validate as validate_limits
 from kube_actors.apiserver.admission.matching import CONNECT, AdmissionRequest
 from kube_actors.apiserver.admission.namespace_lifecycle import refuse_immortal
 from kube_actors.apiserver.admission.node import (
@@ -38,7 +38,7 @@ __all__ = [
     "admit_create",
     "admit_update",
     "changeable",
-    "judge_limits",
+    "validate_limits",
     "refuse_immortal",
     "restrict_delete",
     "restrict_signing",

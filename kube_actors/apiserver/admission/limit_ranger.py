@@ -62,7 +62,7 @@ def _filled(
     return {**container, "resources": resources} if resources else container
 
 
-def judge(
+def validate(
     cache: WatchCache,
     namespace: str,
     kind: Kind,
@@ -78,8 +78,8 @@ def judge(
         return
     of_pods = kind.plural == "pods"
     if old is not None:
-        judged = "resize" if of_pods else ""
-        if subresource != judged or old["metadata"].get("deletionTimestamp"):
+        checked = "resize" if of_pods else ""
+        if subresource != checked or old["metadata"].get("deletionTimestamp"):
             return
     check = _of_pod if of_pods else _of_claim
     for limits in _ranges(cache, namespace):

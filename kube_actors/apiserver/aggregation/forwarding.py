@@ -200,5 +200,5 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
 def _on_one_line(value: str) -> str:
     """Return a header value; raises ``StatusError`` 400 if it has control characters."""
     if any(char < " " or char == "\x7f" for char in value):
-        raise errors.bad_request("a name or header with control characters is not passed on")
+        raise errors.bad_request("cannot forward a name or header with control characters")
     return value

@@ -30,7 +30,7 @@ class AuditFlags:
         """Load the policy and open the log; raises InvalidConfiguration or OSError."""
         if str(self.log_path) == "-":
             raise InvalidConfiguration(
-                "the audit log is a file: name one instead of - (/dev/stdout is one)"
+                "the audit log path must be a file, not -: use /dev/stdout for that"
             )
         policy = load_policy(self.policy_file)
         limits = LogLimits(

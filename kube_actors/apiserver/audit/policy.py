@@ -86,7 +86,7 @@ def _check_rule(rule: PolicyRule, path: str) -> None:
     for number, url in enumerate(rule.non_resource_urls):
         place = f"{path}.nonResourceURLs[{number}]"
         if url != "*" and not url.startswith("/"):
-            raise Malformed(place, f"expected * or what begins with /, got {shown(url)}")
+            raise Malformed(place, f"expected * or a path that begins with /, got {shown(url)}")
         if "*" in url[:-1]:
             raise Malformed(place, f"* may only be the last character, got {shown(url)}")
     if rule.non_resource_urls and (rule.resources or rule.namespaces):
@@ -98,4 +98,4 @@ def _check_rule(rule: PolicyRule, path: str) -> None:
             text = f"expected an API group without its version, got {shown(each.group)}"
             raise Malformed(f"{place}.group", text)
         if each.resource_names and not each.resources:
-            raise Malformed(f"{place}.resourceNames", "they need at least one of resources")
+            raise Malformed(f"{place}.resourceNames", "requires at least one entry in resources")

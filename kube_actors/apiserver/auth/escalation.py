@@ -95,7 +95,7 @@ def _confirm(authorizer: Authorizer, user: User, grant: Grant, rules: Any) -> No
     if (count := count_atoms(rules)) > _ATOMS_MAX:
         detail = (
             f'user "{user.name}" is attempting to grant {count} permissions; more than '
-            f"{_ATOMS_MAX} are not compared with those held, and take the right to escalate or bind"
+            f"{_ATOMS_MAX} are too many to check, and require the escalate or bind permission"
         )
         raise errors.forbidden(grant.kind, _name(grant), detail)
     missing = uncovered(authorizer.rules_held(user, grant.namespace), rules)

@@ -109,7 +109,7 @@ class Signer:
     def _check_signature(self, token: str) -> dict[str, Any]:
         try:
             if "=" in token:
-                raise ValueError("padded, which a compact JWS never is")
+                raise ValueError("a compact JWS must not have base64 padding")
             claims = orjson.loads(_JWS.decode(token, self.key.public_key(), [_ALGORITHM]))
         except (ValueError, PyJWTError):
             raise InvalidToken("malformed token or signature") from None

@@ -125,7 +125,7 @@ async def run_api_services(server: Server) -> None:
                     await _tell(server, entry.name, await _conditions(server, remote))
         except (ActorError, errors.StatusError) as error:
             # No quorum, or repeated conflicts: the next round retries.
-            _log.debug("API services wait: %r", error)
+            _log.debug("APIService reconciliation will be retried: %r", error)
             failed = True
         await anyio.sleep(_REST_S)
         with anyio.move_on_after(CHECK_S if failed or server.api_services.registered else math.inf):

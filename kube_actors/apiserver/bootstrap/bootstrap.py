@@ -52,7 +52,7 @@ async def run_bootstrap(server: Server) -> None:
             await _point_to_here(server)
             return
         except ActorError as error:
-            _log.debug("bootstrap waits: %r", error)
+            _log.debug("bootstrap will be retried: %r", error)
             await anyio.sleep(_RETRY_S)
 
 
@@ -191,7 +191,7 @@ async def _complete_policy(server: Server) -> bool:
             done = await change(server, template.kind, template.namespace, template.name, decide)
         except errors.StatusError as error:
             # It was deleted or keeps changing: start another pass.
-            _log.debug("bootstrap looks again: %s", error)
+            _log.debug("bootstrap rechecks the default objects: %s", error)
             return True
         await server.cache.wait_revision(done.revision)
         gone = gone or plan.delete

@@ -58,7 +58,7 @@ async def run_flow_control(server: Server) -> None:
             await _tell(server)
         except (ActorError, errors.StatusError) as error:
             # No quorum, or repeated conflicts: the next round retries.
-            _log.debug("priority and fairness waits: %r", error)
+            _log.debug("flow control reconciliation will be retried: %r", error)
         await anyio.sleep(_REST_S)
         with anyio.move_on_after(INTERVAL_S):
             await news.event.wait()

@@ -63,7 +63,7 @@ async def relocate(server: Server) -> bool:
                 stored["spec"]["cidrs"] = list(ranges)
             await _commit(server, marker, [_replace(marker, stored)])
         except ActorError as error:
-            _log.debug("relocation waits: %r", error)
+            _log.debug("IP range relocation will be retried: %r", error)
             await anyio.sleep(_RETRY_S)
     return moved
 

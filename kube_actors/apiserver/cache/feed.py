@@ -50,7 +50,7 @@ async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None
                     await _take_in(cache, watched)
                     revision = max(revision, watched.revision)
         except (Compacted, FutureRevision) as error:
-            _log.warning("the watch cache starts over: %r", error)
+            _log.warning("the watch cache is relisting: %r", error)
             revision = 0
         except InvalidRequest as error:
             # For example a wrong password or a missing permission, which retrying does not fix.
@@ -58,7 +58,7 @@ async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None
                 refused = error.text
                 _log.warning("the store refuses this apiserver: %s", refused)
         except ActorError as error:
-            _log.debug("the store watch broke: %r", error)
+            _log.debug("the store watch failed: %r", error)
         await anyio.sleep(pause_s)
         pause_s = min(pause_s * 2, _BACKOFF_S[1])
 

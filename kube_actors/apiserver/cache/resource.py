@@ -56,7 +56,7 @@ class ResourceCache:
         self._ring_max = ring_max
         self._buffer_max = buffer_max
         self._bytes_max = bytes_max
-        self._audiences: dict[Bucket, dict[Hashable, WatcherGroup]] = {}
+        self._groups: dict[Bucket, dict[Hashable, WatcherGroup]] = {}
         self._watcher_count = 0
         self._followers: list[CacheEventHandler] = []
         self._indexes: dict[str, Index] = {}
@@ -139,11 +139,11 @@ class ResourceCache:
 
     def end_watches(self) -> None:
         """End every watch after its buffered events, so that clients reconnect."""
-        for audience in self._everybody():
-            audience.dismiss()
+        for group in self._all_groups():
+            group.dismiss()
 
-    def _everybody(self) -> list[WatcherGroup]:
-        return [each for bucket in self._audiences.values() for each in bucket.values()]
+    def _all_groups(self) -> list[WatcherGroup]:
+        return [each for bucket in self._groups.values() for each in bucket.values()]
 
     def follow(self, follower: CacheEventHandler) -> None:
         """Register ``follower`` to be called on every later change."""
@@ -183,9 +183,9 @@ class ResourceCache:
             ring[-_ENCODED_KEPT - 1].forget()
         if self._watcher_count:
             for bucket in self._buckets(change):
-                if audiences := self._audiences.get(bucket):
-                    for audience in list(audiences.values()):
-                        audience.offer(change, woken)
+                if groups := self._groups.get(bucket):
+                    for group in list(groups.values()):
+                        group.offer(change, woken)
 
     def _buckets(self, change: Change) -> list[Bucket]:
         subject = change.subject
@@ -237,7 +237,7 @@ class ResourceCache:
             # Changes are offered to watchers at once, but fields are known only after webhook
             # conversion, so they are filtered later.
             late, selection = selection, selection.without_fields()
-        audience = WatcherGroup(
+        group = WatcherGroup(
             selection, bookmarks=bookmarks, buffer_max=self._buffer_max, bytes_max=self._bytes_max
         )
         initial: list[News] = []
@@ -250,9 +250,9 @@ class ResourceCache:
             initial.insert(0, ("BOOKMARK", initial_end))
         first = self if since is None else then
         present = [] if first is None else first.within(selection)
-        bucket = self._audiences.setdefault(selection.bucket(), {})
-        audience = bucket.setdefault(_wishes(audience), audience)
-        watcher = Watcher(audience, form, self._left, late)
+        bucket = self._groups.setdefault(selection.bucket(), {})
+        group = bucket.setdefault(_group_key(group), group)
+        watcher = Watcher(group, form, self._left, late)
         self._watcher_count += 1
         watcher.begin(present, initial)
         return watcher
@@ -260,19 +260,19 @@ class ResourceCache:
     def bookmark(self, bookmark: Bookmark) -> None:
         """Send a BOOKMARK event to every watcher that set ``allowWatchBookmarks``."""
         woken: dict[Listener, None] = {}
-        for audience in self._everybody():
-            audience.offer_bookmark(bookmark, woken)
+        for group in self._all_groups():
+            group.offer_bookmark(bookmark, woken)
         for watcher in woken:
             watcher.wake()
 
-    def _left(self, audience: WatcherGroup) -> None:
+    def _left(self, group: WatcherGroup) -> None:
         self._watcher_count -= 1
-        if not audience:
-            key = audience.selection.bucket()
-            del self._audiences[key][_wishes(audience)]
-            if not self._audiences[key]:
-                del self._audiences[key]
+        if not group:
+            key = group.selection.bucket()
+            del self._groups[key][_group_key(group)]
+            if not self._groups[key]:
+                del self._groups[key]
 
 
-def _wishes(audience: WatcherGroup) -> Hashable:
-    return audience.selection, audience.selection.read, audience.bookmarks
+def _group_key(group: WatcherGroup) -> Hashable:
+    return group.selection, group.selection.read, group.bookmarks

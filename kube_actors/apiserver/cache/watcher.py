@@ -42,17 +42,17 @@ class Watcher:
 
     def __init__(
         self,
-        audience: WatcherGroup,
+        group: WatcherGroup,
         form: Form,
         left: Callable[[WatcherGroup], None],
         late: Selection | None = None,
     ) -> None:
         self.closed = False
         self.wake: Callable[[], None] = _nobody
-        self._audience, self._form, self._left, self._late = audience, form, left, late
+        self._group, self._form, self._left, self._late = group, form, left, late
         self._present: list[Entry] = []
         self._own: Sequence[News] = ()
-        audience.join(self)
+        group.join(self)
 
     def begin(self, present: list[Entry], initial: Sequence[News]) -> None:
         """Set what the watch sends before any change: the objects ``present``, then ``initial``.
@@ -67,8 +67,8 @@ class Watcher:
         """End the watch; already buffered events can still be read."""
         if not self.closed:
             self.closed = True
-            self._own = [*self._own, *self._audience.leave(self)]
-            self._left(self._audience)
+            self._own = [*self._own, *self._group.leave(self)]
+            self._left(self._group)
             wake, self.wake = self.wake, _nobody
             wake()
 
@@ -81,7 +81,7 @@ class Watcher:
                 news: Sequence[News] = self._next_present()
             elif self._own:
                 news, self._own = self._own[:_BATCH_MAX], self._own[_BATCH_MAX:]
-            elif self.closed or not (news := self._audience.take(self, _BATCH_MAX)):
+            elif self.closed or not (news := self._group.take(self, _BATCH_MAX)):
                 return []
             if events := await self._events(news):
                 return events
@@ -89,7 +89,7 @@ class Watcher:
     def _next_present(self) -> list[News]:
         """Filter the next batch of initial objects; the result may be empty."""
         batch: list[News] = []
-        size, selection = 0, self._audience.selection
+        size, selection = 0, self._group.selection
         for _ in range(min(_BATCH_MAX, len(self._present))):
             entry = self._present.pop()
             if selection.everything or selection.matches(entry):
@@ -111,7 +111,7 @@ class Watcher:
                 return [_error(error)]
             if self._late is not None:
                 items = list(_chosen(self._late, items))
-        return self._audience.encode(items, self._form)
+        return self._group.encode(items, self._form)
 
     def _looked_into(self, items: Sequence[News]) -> Iterator[Entry]:
         for kind, item in items:

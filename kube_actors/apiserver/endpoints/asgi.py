@@ -66,7 +66,7 @@ _PROXIES_MAX = 64
 def create_app(server: Server, *, faults: FaultRuleSet | None = None) -> AsgiApp:
     """Return the API of ``server`` as an ASGI app, with the fault injection rules of ``faults``."""
     rules = FaultRuleSet(anyio.current_time) if faults is None else faults
-    traffic, rota, pieces = InFlightLimiter(server), WakeQueue(), WatchChunkCache()
+    limiter, wake_queue, pieces = InFlightLimiter(server), WakeQueue(), WatchChunkCache()
 
     async def app(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -78,17 +78,17 @@ def create_app(server: Server, *, faults: FaultRuleSet | None = None) -> AsgiApp
         elif scope["type"] != "http":
             raise ValueError(f"unsupported ASGI scope {scope['type']!r}")
         headers = _first(scope["headers"])
-        visit = InFlightRequest(traffic, scope["method"], headers, receive)
+        tracked = InFlightRequest(limiter, scope["method"], headers, receive)
         try:
             request = _read(scope, headers)
             if rules.standing or rules.listeners:
-                injector = Injector(rules, server, visit.bring)
+                injector = Injector(rules, server, tracked.bring)
                 answer = await handle(server, request, injector.bring)
                 send = injector.answered(request, answer, as_messages(scope, answer, send))
             else:
-                answer = await handle(server, request, visit.bring)
+                answer = await handle(server, request, tracked.bring)
                 send = as_messages(scope, answer, send)
-            visit.answered(unfinished=isinstance(answer, ChunkedResponse))
+            tracked.answered(unfinished=isinstance(answer, ChunkedResponse))
             answer = laid_out(answer, request)
             if takes_gzip(headers.get(b"accept-encoding", b"")):
                 answer = compressed(answer)
@@ -96,17 +96,19 @@ def create_app(server: Server, *, faults: FaultRuleSet | None = None) -> AsgiApp
                 await hold(answer, scope, receive, send)
             elif isinstance(answer, WatchResponse):
                 gone = DisconnectScope(scope, receive)
-                await _send_watch(answer, request, visit, gone, send, rules, server, pieces, rota)
+                await _send_watch(
+                    answer, request, tracked, gone, send, rules, server, pieces, wake_queue
+                )
             elif isinstance(answer, ProxyResponse):
                 await relay(answer, scope["type"], receive, send)
             elif isinstance(answer, StreamResponse):
-                await _send_stream(answer, visit, DisconnectScope(scope, receive), send)
+                await _send_stream(answer, tracked, DisconnectScope(scope, receive), send)
             else:
-                await _give(answer, visit, send)
+                await _give(answer, tracked, send)
         except errors.StatusError as error:
-            await _send(send, error_response(error), visit)
+            await _send(send, error_response(error), tracked)
         finally:
-            visit.leave()
+            tracked.leave()
 
     return app
 
@@ -180,8 +182,8 @@ def _credentials(scope: Scope, headers: Mapping[bytes, bytes]) -> Credentials:
     return Credentials(user, bearer if user is None else None, impersonated(scope["headers"]))
 
 
-def _headers(answer: AnyAnswer, visit: InFlightRequest) -> list[tuple[bytes, bytes]]:
-    headers = [(b"content-type", answer.content_type.encode("latin-1")), *visit.headers]
+def _headers(answer: AnyAnswer, tracked: InFlightRequest) -> list[tuple[bytes, bytes]]:
+    headers = [(b"content-type", answer.content_type.encode("latin-1")), *tracked.headers]
     headers.extend(_warnings(() if isinstance(answer, StreamResponse) else answer.warnings))
     headers.extend((n.encode("latin-1"), v.encode("latin-1")) for n, v in answer.headers)
     return headers
@@ -200,15 +202,15 @@ def _quoted(text: str) -> str:
 
 
 async def _give(
-    answer: ApiServerResponse | ChunkedResponse, visit: InFlightRequest, send: Send
+    answer: ApiServerResponse | ChunkedResponse, tracked: InFlightRequest, send: Send
 ) -> None:
     """Send a finite response; raises ``StatusError`` 429 before its first byte."""
     if isinstance(answer, ApiServerResponse):
-        visit.hold(len(answer.body))
-        await _send(send, answer, visit)
+        tracked.hold(len(answer.body))
+        await _send(send, answer, tracked)
     else:
-        visit.hold(answer.held_bytes)
-        await _start(send, answer, visit)
+        tracked.hold(answer.held_bytes)
+        await _start(send, answer, tracked)
         for number, piece in enumerate(answer.pieces, 1):
             body = await answer.rewrite(piece) if answer.rewrite else piece
             await send({"type": "http.response.body", "body": body, "more_body": True})
@@ -218,17 +220,17 @@ async def _give(
         await send({"type": "http.response.body", "body": b""})
 
 
-async def _send(send: Send, answer: ApiServerResponse, visit: InFlightRequest) -> None:
-    headers = _headers(answer, visit)
+async def _send(send: Send, answer: ApiServerResponse, tracked: InFlightRequest) -> None:
+    headers = _headers(answer, tracked)
     headers.append((b"content-length", b"%d" % len(answer.body)))
     await send({"type": "http.response.start", "status": answer.status, "headers": headers})
     await send({"type": "http.response.body", "body": answer.body})
 
 
 async def _start(
-    send: Send, answer: ChunkedResponse | WatchResponse | StreamResponse, visit: InFlightRequest
+    send: Send, answer: ChunkedResponse | WatchResponse | StreamResponse, tracked: InFlightRequest
 ) -> None:
-    headers = _headers(answer, visit)
+    headers = _headers(answer, tracked)
     if b"cache-control" not in dict(headers):
         headers.append((b"cache-control", b"no-cache, private"))
     await send({"type": "http.response.start", "status": 200, "headers": headers})
@@ -237,19 +239,19 @@ async def _start(
 async def _send_watch(
     answer: WatchResponse,
     request: Request,
-    visit: InFlightRequest,
+    tracked: InFlightRequest,
     gone: DisconnectScope,
     send: Send,
     rules: FaultRuleSet,
     server: Server,
     pieces: WatchChunkCache,
-    rota: WakeQueue,
+    wake_queue: WakeQueue,
 ) -> None:
     watcher, whole, sleeper = answer.watcher, True, running_library().parking()
-    watcher.wake = partial(rota.wake, sleeper)
+    watcher.wake = partial(wake_queue.wake, sleeper)
     try:
         # Flush the headers at once: clients wait for them before they consider the watch open.
-        await _start(send, answer, visit)
+        await _start(send, answer, tracked)
         await send({"type": "http.response.body", "body": b"", "more_body": True})
         async with gone as cancel_scope:
             # One cancel scope for both timeout and disconnect, since there are thousands of
@@ -257,11 +259,11 @@ async def _send_watch(
             cancel_scope.deadline = anyio.current_time() + answer.timeout_s
             while (events := await watcher.next_batch()) or not watcher.closed:
                 if not events:
-                    await rota.sleep(sleeper)
+                    await wake_queue.sleep(sleeper)
                     continue
                 whole = ended = False
                 if rules.standing or rules.listeners:
-                    subject = watched(request, visit.who)
+                    subject = watched(request, tracked.who)
                     steps = plan(rules, subject, events)
                     trace = partial(trace_events, rules, server.cache, subject)
                     ended = await _take_steps(steps, answer.content_type, send, trace)
@@ -310,7 +312,7 @@ async def _take_steps(
 
 
 async def _send_stream(
-    answer: StreamResponse, visit: InFlightRequest, gone: DisconnectScope, send: Send
+    answer: StreamResponse, tracked: InFlightRequest, gone: DisconnectScope, send: Send
 ) -> None:
     started = cut = False
     try:
@@ -319,16 +321,16 @@ async def _send_stream(
                 async for chunk in chunks:
                     if not started:
                         started = True
-                        await _start(send, answer, visit)
+                        await _start(send, answer, tracked)
                     await send({"type": "http.response.body", "body": chunk, "more_body": True})
             if not started:
-                await _start(send, answer, visit)
+                await _start(send, answer, tracked)
             await send({"type": "http.response.body", "body": b""})
     except* errors.StatusError as group:
         error, cut = group.exceptions[0], started
         assert isinstance(error, errors.StatusError)
         if not started:
-            await _send(send, error_response(error), visit)
+            await _send(send, error_response(error), tracked)
     except* OSError:
         pass
     if cut:

@@ -55,8 +55,8 @@ _PROGRAMS = {
 }
 _SWEEP_S = 5.0
 _BUSY = errors.too_many_requests("the apiserver has too many requests in flight")
-_ONE_PORT = errors.bad_request("a stream on a channel goes to one port of a pod")
-_NOT_A_CALL = errors.bad_request("a watch, a command or a proxy is opened as a stream, not called")
+_ONE_PORT = errors.bad_request("a port-forward from an actor must name exactly one port")
+_NOT_A_CALL = errors.bad_request("watch, exec and proxy requests must be streams, not calls")
 _Answered = ApiServerResponse | StreamResponse | WatchResponse | SessionResponse | ProxyResponse
 
 
@@ -77,7 +77,7 @@ class ChannelServer:
         self._opened = 0
         self._streams_of: Counter[str] = Counter()
         self._calls_of: Counter[str] = Counter()
-        self._talks = ChannelSessions()
+        self._sessions = ChannelSessions()
         self._watches = ChannelWatches(actor)
         actor.spawn(self._watches.run, name="watches")
 
@@ -85,7 +85,7 @@ class ChannelServer:
         """Start serving an actor's API request in a new task, or reply 429 if overloaded."""
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
             if isinstance(delivery.message, SessionInput | SessionSize):
-                self._actor.spawn(self._talks.take, delivery)
+                self._actor.spawn(self._sessions.take, delivery)
             else:
                 # An unanswered message would stay in memory for as long as its sender likes.
                 delivery.fail(
@@ -144,7 +144,7 @@ class ChannelServer:
     async def _handle(self, delivery: Delivery) -> _Answered:
         message, node = delivery.message, self._node_of(delivery)
         if node and not _is_of_node(message, node):
-            detail = f"{delivery.source} acts for the node {node}, not as {message.user!r}"
+            detail = f"{delivery.source} may act only for the node {node}, not as {message.user!r}"
             return error_response(errors.forbidden(None, "", detail))
         answer = await handle(self._server, to_request(message, delivery.source))
         if isinstance(answer, SessionResponse) and answer.dial and len(answer.ports) != 1:
@@ -187,7 +187,7 @@ class ChannelServer:
             with anyio.CancelScope() as scope:
                 self._streams[ticket] = (delivery, scope)
                 if isinstance(answer, SessionResponse):
-                    await self._talks.hold(answer, delivery, ticket)
+                    await self._sessions.hold(answer, delivery, ticket)
                 elif isinstance(answer, ProxyResponse):
                     await _relay(answer, writer)
                 else:
@@ -211,7 +211,7 @@ async def _copy(answer: StreamResponse, writer: StreamWriter) -> None:
 async def _relay(answer: ProxyResponse, writer: StreamWriter) -> None:
     async with answer.relayed as there:
         if there.status == 101:
-            raise errors.bad_request("a connection is upgraded only over HTTP")
+            raise errors.bad_request("connection upgrades require HTTP")
         headers = tuple((n.decode("latin-1"), v.decode("latin-1")) for n, v in there.headers)
         await writer.send(ResponseHead(there.status, headers))
         while there.pieces is not None:

@@ -36,7 +36,7 @@ class FairShareLimiter:
     def give_back(self, user: str, amount: int = 1) -> None:
         """Release ``amount`` of the capacity that a user reserved with ``take``."""
         left = self._held.get(user, 0) - amount
-        assert left >= 0, "more was given back than was taken"
+        assert left >= 0, "more capacity was released than was reserved"
         if left:
             self._held[user] = left
         else:

@@ -34,11 +34,11 @@ class InFlightLimiter:
 
     def __init__(self, server: Server) -> None:
         self.config = config = server.config
-        self.reception = FlowController(server)
-        self.pace = FlowPacer()
+        self.flow_control = FlowController(server)
+        self.pacer = FlowPacer()
         self.bodies = FairShareLimiter(config.bodies_bytes_max)
         self.answers = FairShareLimiter(config.answers_bytes_max)
-        self.lasting = FairShareLimiter(config.long_running_max)
+        self.long_running = FairShareLimiter(config.long_running_max)
 
 
 class InFlightRequest:
@@ -53,9 +53,9 @@ class InFlightRequest:
         "_flow",
         "_lasts",
         "_length",
+        "_limiter",
         "_method",
         "_receive",
-        "_traffic",
         "_turn",
         "headers",
         "who",
@@ -63,12 +63,12 @@ class InFlightRequest:
 
     def __init__(
         self,
-        traffic: InFlightLimiter,
+        limiter: InFlightLimiter,
         method: str,
         headers: Mapping[bytes, bytes],
         receive: Receive,
     ) -> None:
-        self._traffic = traffic
+        self._limiter = limiter
         self._method = method
         # Keep only this header, since a watch holds this object for a long time.
         self._length = headers.get(b"content-length", b"")
@@ -87,23 +87,23 @@ class InFlightRequest:
 
         Raises ``StatusError`` 400, 413 or 429.
         """
-        traffic = self._traffic
+        limiter = self._limiter
         self.who = user.name
-        flow = traffic.reception.flow(user, target)
+        flow = limiter.flow_control.flow(user, target)
         self.headers = flow.headers
         if target.is_long_running:
-            self._lasts = traffic.lasting.take(self.who, owed=flow.level == EXEMPT)
+            self._lasts = limiter.long_running.take(self.who, owed=flow.level == EXEMPT)
             if not self._lasts:
                 raise errors.too_many_requests(_LASTING)
         if self._method not in ("GET", "HEAD"):
-            limit = traffic.config.body_bytes_max
+            limit = limiter.config.body_bytes_max
             if user.name == ANONYMOUS.name:
-                limit = min(limit, traffic.config.anonymous_body_bytes_max)
+                limit = min(limit, limiter.config.anonymous_body_bytes_max)
             request.body = await self._read(limit)
             # Classify again: the priority level may have been deleted meanwhile.
-            flow = traffic.reception.flow(user, target)
-        self._turn = await traffic.reception.enter(flow, target)
-        await traffic.pace.begin(flow.key, exempt=flow.level == EXEMPT)
+            flow = limiter.flow_control.flow(user, target)
+        self._turn = await limiter.flow_control.enter(flow, target)
+        await limiter.pacer.begin(flow.key, exempt=flow.level == EXEMPT)
         self._flow = flow.key
         return request
 
@@ -111,11 +111,11 @@ class InFlightRequest:
         """Return the whole body; raises ``StatusError`` 400, 413 or 429."""
         if self._length.isdigit() and int(self._length) > limit:
             raise errors.too_large(f"limit is {limit}")
-        bodies, chunks = self._traffic.bodies, []
+        bodies, chunks = self._limiter.bodies, []
         while True:
             message = await self._receive()
             if message["type"] == "http.disconnect":
-                raise errors.bad_request("the body ended before it was whole")
+                raise errors.bad_request("the request body is incomplete")
             chunk = message.get("body", b"")
             size = len(chunk)
             if self._body + size > limit:
@@ -134,13 +134,13 @@ class InFlightRequest:
         the event loop, so it counts against its flow's share of the loop until ``leave``.
         """
         if self._turn is not None:
-            self._traffic.reception.leave(self._turn)
+            self._limiter.flow_control.leave(self._turn)
             self._turn = None
         if self._flow and not unfinished:
-            self._traffic.pace.end(self._flow)
+            self._limiter.pacer.end(self._flow)
             self._flow = ""
         if self._body:
-            self._traffic.bodies.give_back(self.who, self._body)
+            self._limiter.bodies.give_back(self.who, self._body)
             self._body = 0
 
     def hold(self, size: int) -> None:
@@ -150,7 +150,7 @@ class InFlightRequest:
         rejected, because the write has happened.
         """
         owed = self._method not in ("GET", "HEAD")
-        if not self._traffic.answers.take(self.who, size, owed=owed):
+        if not self._limiter.answers.take(self.who, size, owed=owed):
             raise errors.too_many_requests(_STALLED)
         self._answer = size
 
@@ -158,8 +158,8 @@ class InFlightRequest:
         """Release all remaining reservations."""
         self.answered()
         if self._lasts:
-            self._traffic.lasting.give_back(self.who)
+            self._limiter.long_running.give_back(self.who)
             self._lasts = False
         if self._answer:
-            self._traffic.answers.give_back(self.who, self._answer)
+            self._limiter.answers.give_back(self.who, self._answer)
             self._answer = 0

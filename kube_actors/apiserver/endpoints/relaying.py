@@ -38,7 +38,7 @@ async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) 
                 elif kind == "websocket":
                     await tunnel(there, receive, send)
                 else:
-                    raise errors.service_unavailable("only a WebSocket is upgraded through a proxy")
+                    raise errors.service_unavailable("the proxy supports only WebSocket upgrades")
             tasks.cancel_scope.cancel()
     except ExceptionGroup as group:
         # An OSError: the client left while something was being sent to it.

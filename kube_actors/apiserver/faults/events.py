@@ -55,7 +55,7 @@ def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> li
     for event, subject in zip(events, subjects, strict=True):
         copies = 1
         possible = partial(_possible, event, last_of[subject.namespace, subject.name] is subject)
-        for standing in book.striking(subject, possible, of_events=True):
+        for standing in book.triggered(subject, possible, of_events=True):
             match standing.rule.fault:
                 case "hold-event":
                     steps.append(Step(tuple(ready), held))

@@ -68,7 +68,7 @@ class Injector:
         subject = await self._subject(request, user, target)
         self._asked = subject = attrs.evolve(subject, revision=server.cache.revision)
         possible = partial(is_possible, target=target, query=request.query, server=server)
-        for standing in self._book.striking(subject, possible):
+        for standing in self._book.triggered(subject, possible):
             if standing.rule.fault == "stale-read":
                 self._as_of = stale_revision(standing.rule, target, request.query, server) or 0
                 request = attrs.evolve(request, as_of=self._as_of)

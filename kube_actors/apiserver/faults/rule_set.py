@@ -59,7 +59,7 @@ class ActiveRule:
         self._gate: anyio.Event | None = None
         self._labels = labels
 
-    def strikes(self, subject: Subject, now_s: float, possible: Possible) -> bool:
+    def triggers(self, subject: Subject, now_s: float, possible: Possible) -> bool:
         """Return whether to inject this rule's fault into a request or watch event, and count it.
 
         ``subject`` describes the request or event. ``possible`` checks whether the fault can apply
@@ -145,7 +145,7 @@ class FaultRuleSet:
         added: dict[str, ActiveRule] = {}
         for rule in rules:
             if rule.name in self.standing or rule.name in added:
-                text = f"there is a rule {rule.name!r}: heal it first, or name this one another way"
+                text = f"the rule {rule.name!r} already exists: heal it first, or use another name"
                 raise ValueError(text)
             try:
                 labels = parse_label_selector(rule.labels)
@@ -177,7 +177,7 @@ class FaultRuleSet:
         for name in wanted:
             if name not in self.standing:
                 there = ", ".join(self.standing) or "none"
-                raise ValueError(f"there is no rule {name!r}: there are {there}")
+                raise ValueError(f"there is no rule {name!r}; the active rules are: {there}")
         for name in wanted:
             self.standing.pop(name).heal()
         if wanted:
@@ -187,7 +187,7 @@ class FaultRuleSet:
         """Remove all rules; the record of the faults that they injected is kept."""
         self.heal(tuple(self.standing))
 
-    def striking(
+    def triggered(
         self, subject: Subject, possible: Possible, *, of_events: bool = False
     ) -> Iterator[ActiveRule]:
         """Yield the fault rules that trigger on a request or watch event, in the order added.
@@ -198,7 +198,7 @@ class FaultRuleSet:
             now_s = self._now()
             if each.healed or each.of_events != of_events:
                 continue
-            if each.strikes(subject, now_s, possible):
+            if each.triggers(subject, now_s, possible):
                 hit = (each.rule.name, each.rule.fault, round(now_s, 3))
                 self._hits.append(FaultHit(*hit, **_who_and_what(subject)))
                 self.trace(subject, fault=each.rule.fault, rule=each.rule.name)

@@ -145,7 +145,7 @@ class Seats:
             self._waiting -= 1
             self._take(level, turn.width)
             turn.seated = True
-            assert turn.called is not None, "a waiting request needs a name"
+            assert turn.called is not None, "a queued request must have a callback"
             turn.called()
 
 

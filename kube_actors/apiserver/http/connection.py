@@ -138,7 +138,7 @@ class _Connection:
             except PEER_FAULTS:
                 pass
         if self._scope.cancelled_caught and self._reader.in_head and not self.busy:
-            self.problem = BadRequest(408, "the request's head took too long")
+            self.problem = BadRequest(408, "timed out reading the request headers")
         if self.problem is not None and not self.started and not self.gone:
             await self._refuse(self.problem)
 
@@ -197,7 +197,7 @@ class _Connection:
         if not exchange.finished:
             if self.gone or self.problem is not None:
                 return False
-            _log.error("the application left %r unanswered", request.target)
+            _log.error("the application sent no response to %r", request.target)
             return await self._fail()
         if exchange.keep_alive:
             self.started = False
@@ -307,7 +307,7 @@ class _Connection:
         except BadRequest as problem:
             self.problem = problem
             return False
-        self.problem = BadRequest(408, "the request's body took too long")
+        self.problem = BadRequest(408, "timed out reading the request body")
         return False
 
     async def write(self, data: bytes) -> None:

@@ -115,7 +115,7 @@ class Exchange:
             self._status = message["status"]
             self._headers = message.get("headers", ())
         elif kind == "http.response.body":
-            assert self._status, "a body needs a started response"
+            assert self._status, "a response body was sent before its headers"
             assert not self.finished, "the response was already finished"
             await self._send_body(message.get("body", b""), message.get("more_body", False))
         elif kind == HALF_A_HEAD:

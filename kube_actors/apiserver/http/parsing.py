@@ -167,13 +167,13 @@ class RequestReader:
             current.length = int(value)
         elif name == b"transfer-encoding":
             if value.lower() != b"chunked":
-                self._refuse(501, "only the transfer coding chunked is implemented")
+                self._refuse(501, "only the chunked transfer encoding is supported")
             current.chunked = True
         elif name == b"upgrade":
             current.upgrade = value.decode("latin-1").lower()
         elif name == b"expect":
             if value.lower() != b"100-continue":
-                self._refuse(417, "only the expectation 100-continue is understood")
+                self._refuse(417, "the only supported Expect value is 100-continue")
             current.expects_continue = True
 
     def on_headers_complete(self) -> None:
@@ -185,9 +185,9 @@ class RequestReader:
         current.method = parser.get_method().decode("ascii")
         current.version = parser.get_http_version()
         if current.version not in _VERSIONS:
-            self._refuse(400, "malformed HTTP request: only HTTP/1.0 and HTTP/1.1 are spoken")
+            self._refuse(400, "malformed HTTP request: only HTTP/1.0 and HTTP/1.1 are supported")
         if current.version == "1.0" and current.chunked:
-            self._refuse(400, "malformed HTTP request: HTTP/1.0 knows no Transfer-Encoding")
+            self._refuse(400, "malformed HTTP request: Transfer-Encoding requires HTTP/1.1")
         if current.version == "1.1" and not self._hosts:
             self._refuse(400, "malformed HTTP request: missing Host header")
         if parser.should_upgrade() and current.has_body:
@@ -233,5 +233,5 @@ def _malformed(error: httptools.HttpParserError) -> BadRequest:
     """Map a parser error to 501 for an unsupported transfer coding, else 400 (RFC 9112, 6.1)."""
     text = str(error)
     if "`Transfer-Encoding`" in text:
-        return BadRequest(501, "only the transfer coding chunked is implemented")
+        return BadRequest(501, "only the chunked transfer encoding is supported")
     return BadRequest(400, f"malformed HTTP request: {text}")

@@ -204,7 +204,7 @@ async def _handle(
         _log.debug("a connection ended early: %s", error)
     except* MemoryError:
         # Closing this connection frees its memory; the others keep running.
-        _log.error("a connection was cut: there is no memory for it")
+        _log.error("a connection was dropped: out of memory")
     finally:
         drain.leave(ticket)
         await anyio.aclose_forcefully(raw)

@@ -190,7 +190,7 @@ class WebSocket:
         self._size += len(part.data)
         if self._size > self._limit:
             self._messages.append(_disconnect(_TOO_BIG))
-            await self.close(_TOO_BIG, f"a message may have {self._limit} bytes")
+            await self.close(_TOO_BIG, f"a message may have at most {self._limit} bytes")
             self._gone = True
         elif part.message_finished:
             parts, self._parts, self._size = self._parts, [], 0

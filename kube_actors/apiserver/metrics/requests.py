@@ -19,10 +19,10 @@ apiserver_audit_error_total Events that could not be written to the audit log.
 apiserver_audit_event_total Events written to the audit log.
 apiserver_compactions_failed_total Compactions of the store that failed.
 apiserver_current_inflight_requests Requests in flight, excluding watches.
-apiserver_flowcontrol_current_executing_seats Seats taken, by priority level.
-apiserver_flowcontrol_current_inqueue_requests Requests that wait for a seat, by priority level.
-apiserver_flowcontrol_dispatched_requests_total Requests that were given their seats.
-apiserver_flowcontrol_nominal_limit_seats The share of all seats that a priority level has.
+apiserver_flowcontrol_current_executing_seats Seats in use, by priority level.
+apiserver_flowcontrol_current_inqueue_requests Requests waiting in a queue, by priority level.
+apiserver_flowcontrol_dispatched_requests_total Requests admitted by API Priority and Fairness.
+apiserver_flowcontrol_nominal_limit_seats Nominal concurrency limit of each priority level.
 apiserver_flowcontrol_rejected_requests_total Requests rejected because no seat was free.
 apiserver_longrunning_requests Watches that are open.
 apiserver_request_duration_seconds Request latency, excluding watches.
@@ -38,7 +38,7 @@ apiserver_watch_cache_revision The store's revision that the watch cache has rea
 etcd_request_duration_seconds Store request latency, by operation and resource.
 etcd_request_errors_total Store requests that failed or timed out.
 etcd_requests_total Requests to the store, by operation and resource.
-kubernetes_build_info The version of Kubernetes whose API this is; always 1.""")
+kubernetes_build_info The Kubernetes version that is served, as labels; always 1.""")
 
 SECONDS = (
     *(0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0),
@@ -139,10 +139,10 @@ class RequestCounts:
             )
             durations = None
             if verb != "watch":
-                name, judged = "apiserver_request_duration_seconds", (labels[0], *labels[2:])
+                name, sli_labels = "apiserver_request_duration_seconds", (labels[0], *labels[2:])
                 durations = (
                     self._metrics.histogram(name, labels, SECONDS),
-                    self._metrics.histogram(_SLI, judged, SECONDS[2:]),
+                    self._metrics.histogram(_SLI, sli_labels, SECONDS[2:]),
                 )
             found = self._alike[key] = _Alike(labels, durations)
             if verb in ("get", "list"):

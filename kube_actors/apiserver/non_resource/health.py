@@ -44,10 +44,10 @@ async def _quorum(server: Server) -> Check:
     try:
         status = await server.store.status()
     except ActorError as error:
-        return Check("store-quorum", f"no store member answers: {error}")
+        return Check("store-quorum", f"no store member responds: {error}")
     if not status.read_only:
         return Check("store-quorum", str(server.read_index.stalled(status.revision) or ""))
-    problem = f"READ-ONLY: {status.answering} of {status.members} store members answer"
+    problem = f"READ-ONLY: {status.answering} of {status.members} store members respond"
     return Check("store-quorum", problem)
 
 

@@ -133,7 +133,7 @@ class IdTokens:
         try:
             page = await self._fetch(issuer.discovery_url or issuer.url.rstrip("/") + _PAGE)
             if page["issuer"] != issuer.url:
-                raise ValueError(f"it calls itself {page['issuer']!r}")
+                raise ValueError(f"its discovery document names the issuer {page['issuer']!r}")
             if not page["jwks_uri"].startswith("https://"):
                 raise ValueError("its keys are not served by HTTPS")
             found = list(_signing_keys(await self._fetch(page["jwks_uri"])))

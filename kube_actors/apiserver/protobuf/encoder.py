@@ -58,7 +58,7 @@ def message(obj: dict[str, Any]) -> bytes:
     """
     name = type_name(obj["apiVersion"], obj["kind"])
     if name is None:
-        text = f"{obj['kind']} of {obj['apiVersion']} has no protobuf"
+        text = f"{obj['kind']} of {obj['apiVersion']} has no protobuf encoding"
         raise MalformedProtobuf(text)
     return _serialize(name, _values(name, obj))
 

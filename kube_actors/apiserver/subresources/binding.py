@@ -11,7 +11,7 @@ from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.request import ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import Plan, Stored, change
-from kube_actors.apiserver.verbs import changed_as_sent, check_namespace, judged_as_sent
+from kube_actors.apiserver.verbs import check_namespace, mutate_body, validate_body
 
 _PODS = BUILTIN.find("pods")
 _BINDING = Kind(
@@ -34,7 +34,7 @@ async def bind(call: Call) -> ApiServerResponse:
     if call.name and (aim := body.get("target") or {}).get("kind") == "Node":
         own = body.get("metadata") or {}
         body = {**body, "metadata": topology.labelled(call.server.cache, own, aim.get("name", ""))}
-    body = await changed_as_sent(call, _BINDING, body)
+    body = await mutate_body(call, _BINDING, body)
     target = body.get("target") or {}
     node, metadata = target.get("name", ""), body.get("metadata") or {}
     name = call.name or metadata.get("name", "")
@@ -50,7 +50,7 @@ async def bind(call: Call) -> ApiServerResponse:
     causes += metadata_annotations(metadata.get("annotations") or {}, "metadata.annotations")
     if causes:
         raise errors.invalid(_BINDING, name, causes)
-    await judged_as_sent(call, body)
+    await validate_body(call, body)
     timestamp = call.server.clock.timestamp()
 
     async def decide(stored: Stored) -> Plan:

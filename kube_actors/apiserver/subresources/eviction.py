@@ -21,11 +21,11 @@ from kube_actors.apiserver.request import ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
     DeleteOptions,
-    changed_as_sent,
     check_namespace,
     delete_object,
-    judged_as_sent,
+    mutate_body,
     options_from,
+    validate_body,
 )
 
 _EVICTION = Kind(
@@ -49,11 +49,11 @@ async def evict(call: Call) -> ApiServerResponse:
     """Evict a pod and respond 201; raises ``StatusError`` 404, 409, 429 or 500."""
     body = decode_part(call.request, _EVICTION, call.warnings)
     check_namespace(call, body)
-    body = await changed_as_sent(call, _EVICTION, body)
+    body = await mutate_body(call, _EVICTION, body)
     if (body.get("metadata") or {}).get("name") != call.name:
         raise errors.bad_request("name in URL does not match name in Eviction object")
     options = options_from(body.get("deleteOptions") or {})
-    await judged_as_sent(call, body)
+    await validate_body(call, body)
     for attempt in range(_ATTEMPTS):
         pod = await _read(call)
         if not _is_harmless(pod):

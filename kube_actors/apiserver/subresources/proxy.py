@@ -177,7 +177,7 @@ def _of_service(call: Call, service: Object, port: str) -> _Place:
 def _of_node(call: Call, node: Object, port: str) -> _Place:
     addresses = _addresses(node)
     if not addresses:
-        raise errors.service_unavailable(f'no address is known of node "{call.name}"')
+        raise errors.service_unavailable(f'no address is known for node "{call.name}"')
     number = _number(port)
     if is_simulated_node(addresses[0], node["metadata"]):
         raise _simulated(f"node {node['metadata']['name']}")

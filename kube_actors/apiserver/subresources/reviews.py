@@ -15,7 +15,7 @@ from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.request import AnyAnswer, User
-from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
+from kube_actors.apiserver.verbs import mutate_body, validate_body
 
 _SPECIAL, _ESCAPED = r"([\\,=])", r"\\\1"
 _PARSERS = {"fieldSelector": parse_field_selector, "labelSelector": parse_label_selector}
@@ -26,15 +26,15 @@ def find_review(kind: Kind) -> Handler | None:
     """Return the handler for a review kind, or None for any other kind."""
     if kind.group not in ("authorization.k8s.io", "authentication.k8s.io"):
         return None
-    judge = _JUDGES.get(kind.plural)
-    if judge is None:
+    evaluate = _EVALUATORS.get(kind.plural)
+    if evaluate is None:
         return None
 
     async def handler(call: Call) -> AnyAnswer:
         obj = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
-        obj = await changed_as_sent(call, call.kind, obj)
-        await judged_as_sent(call, obj)
-        status = judge(call, obj)
+        obj = await mutate_body(call, call.kind, obj)
+        await validate_body(call, obj)
+        status = evaluate(call, obj)
         if not isinstance(status, dict):
             status = await status
         return call.answer_body(orjson.dumps({**obj, "status": status}), 201)
@@ -187,7 +187,7 @@ async def _token(call: Call, obj: Object) -> dict[str, Any]:
 
 
 _Status = dict[str, Any]
-_JUDGES: dict[str, Callable[[Call, Object], _Status | Awaitable[_Status]]] = {
+_EVALUATORS: dict[str, Callable[[Call, Object], _Status | Awaitable[_Status]]] = {
     "localsubjectaccessreviews": _local_access,
     "selfsubjectaccessreviews": _self_access,
     "selfsubjectreviews": _self_subject,

@@ -24,10 +24,10 @@ from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
     APPLY,
     PATCH_TYPES,
-    changed_as_sent,
     checked_name,
     configuration,
     decode_patch,
+    mutate_body,
     plan_change,
     plan_update,
     writer,
@@ -167,7 +167,7 @@ async def _replicas(call: Call, scale: Any, old: Object) -> int:
     """
     sent: Object = {"metadata": {}, "status": {"replicas": 0}, **typed_scale(scale)}
     checked_name(call, sent := {**sent, "metadata": {**sent["metadata"]}})
-    wanted = await changed_as_sent(call, SCALE, sent, scale_of(call.kind, old))
+    wanted = await mutate_body(call, SCALE, sent, scale_of(call.kind, old))
     checked_name(call, wanted := {**wanted, "metadata": {**(wanted.get("metadata") or {})}})
     check_uid(call.kind, call.name, wanted, old["metadata"]["uid"])
     check_version(call.kind, wanted["metadata"].get("resourceVersion"), old, needed=False)

@@ -17,7 +17,7 @@ from kube_actors.apiserver.auth import Attributes, audiences, service_account_cl
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.request import ApiServerResponse
-from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
+from kube_actors.apiserver.verbs import mutate_body, validate_body
 
 _KIND = Kind(
     group="authentication.k8s.io",
@@ -45,11 +45,11 @@ async def request_token(call: Call) -> ApiServerResponse:
     body = decode_part(call.request, _KIND, call.warnings)
     metadata = {"name": call.name, "namespace": call.namespace, **(body.get("metadata") or {})}
     asked = {"expirationSeconds": _DEFAULT_S, **(body.get("spec") or {})}
-    body = await changed_as_sent(call, _KIND, {**body, "metadata": metadata, "spec": asked})
+    body = await mutate_body(call, _KIND, {**body, "metadata": metadata, "spec": asked})
     spec = dict(body.get("spec") or {})
     expires_s = spec.get("expirationSeconds")
     expires_s = _DEFAULT_S if expires_s is None else expires_s
-    await judged_as_sent(call, body)
+    await validate_body(call, body)
     check_request(call.namespace, call.name, body.get("metadata") or {}, expires_s)
     await server.read_index.wait()
     entry = server.cached(call.kind).get(call.namespace, call.name)

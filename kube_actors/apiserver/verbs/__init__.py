@@ -1,6 +1,6 @@
 """Handlers for the API verbs, one file each. Each turns an authorized request into a response."""
 
-from kube_actors.apiserver.verbs.admission import changed_as_sent, connected, judged_as_sent
+from kube_actors.apiserver.verbs.admission import connected, mutate_body, validate_body
 from kube_actors.apiserver.verbs.components import get_component, list_components
 from kube_actors.apiserver.verbs.creation import check_namespace, create
 from kube_actors.apiserver.verbs.deletion import delete, delete_collection, delete_object
@@ -42,10 +42,10 @@ __all__ = [
     "delete_object",
     "get",
     "get_component",
-    "changed_as_sent",
+    "mutate_body",
     "get_usage",
     "is_dry_run",
-    "judged_as_sent",
+    "validate_body",
     "list_components",
     "list_objects",
     "list_usage",

@@ -97,7 +97,7 @@ async def refuse_taking(call: "Call", old: Object) -> None:
     services = call.server.cache.resource("", "services")
     entry = services.get(parent.get("namespace", ""), parent["name"])
     if entry is not None and ip in _ips(entry.decode()["spec"]):
-        detail = f"it belongs to the Service {entry.namespace}/{entry.name}, and goes with it"
+        detail = f"it belongs to the Service {entry.namespace}/{entry.name}; delete that instead"
         raise errors.forbidden(call.kind, ip, detail)
 
 

@@ -96,7 +96,7 @@ async def _store_problem(server: Server) -> str:
     try:
         status = await server.store.status()
     except ActorError as error:
-        return f"no store member answers: {error}"
+        return f"no store member responds: {error}"
     if status.read_only:
-        return f"read-only: {status.answering} of {status.members} store members answer"
+        return f"read-only: {status.answering} of {status.members} store members respond"
     return ""

@@ -48,7 +48,7 @@ async def create(call: Call) -> ApiServerResponse:
 async def create_instead(call: Call, given: Object, *, applied: bool = False) -> Stored:
     """Create the object that an update or apply names, because it does not exist yet.
 
-    The user needs the ``create`` permission too. Its resourceVersion is ignored. Raises
+    The user needs the ``create`` permission too. The object's resourceVersion is ignored. Raises
     ``StatusError``.
     """
     target, server = call.target, call.server
@@ -78,7 +78,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             obj = await call.aside(partial(_tracked, call, obj, field_manager.writer(call)))
         obj = await _prepared(call, obj)
         placed = await call.confirmed(partial(allocation.on_create, call, obj))
-        await admitting.judged(call, "CREATE", obj)
+        await admitting.validate(call, "CREATE", obj)
         value = await call.value(obj)
         key = object_key(
             call.storage.group, call.storage.plural, call.namespace, obj["metadata"]["name"]

@@ -78,7 +78,7 @@ async def delete_object(
         check_preconditions(call.kind, old, options)
         await allocation.refuse_taking(call, old)
         if not call.target.subresource and not _is_crd_cleanup(call):
-            await admission.judged(call, "DELETE", None, old)
+            await admission.validate(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
         gone = finished(call.kind, new)
         # Watchers must see a pod's deletionTimestamp before its removal, even with no grace period.

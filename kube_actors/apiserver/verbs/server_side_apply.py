@@ -94,7 +94,7 @@ def configuration(call: Call, kind: Kind) -> Object:
         raise errors.bad_request(f"error decoding patch: {error}") from None
     wanted = decoded.value
     if not isinstance(wanted, dict):
-        raise errors.bad_request("error decoding patch: a configuration is an object")
+        raise errors.bad_request("error decoding patch: an apply configuration must be an object")
     if decoded.duplicates and validation != "Ignore":
         twice = ", ".join(f'key "{path}" already set in map' for path in decoded.duplicates)
         if validation == "Strict":

@@ -133,7 +133,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
             await call.aside(partial(warnings_on_write, call.kind, new, old), stored)
         )
     placed = await call.confirmed(partial(allocation.on_update, call, new, old))
-    await admitting.judged(call, "UPDATE", new, old)
+    await admitting.validate(call, "UPDATE", new, old)
     if finished(call.kind, new):
         return delete_now(call, old, await call.value(new, stored))
     if not placed.writes and call.is_current(stored) and is_same(call.kind, old, new):
@@ -178,7 +178,7 @@ def patcher(call: Call) -> Callable[[Object], Object]:
     fields = decode_patch(body)
     if kind == PATCH_TYPES[1]:
         if not isinstance(fields, dict):
-            raise errors.bad_request("error decoding patch: a merge patch is an object")
+            raise errors.bad_request("error decoding patch: a merge patch must be an object")
         return lambda old: merge_patch(old, fields)
     return lambda old: strategic_merge_patch(old, fields, call.kind)
 

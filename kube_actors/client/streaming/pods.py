@@ -354,7 +354,7 @@ def _path(namespace: str, pod: str, subresource: str) -> str:
 
 def _words(command: Sequence[str]) -> list[str]:
     if isinstance(command, str):
-        raise TypeError(f"a command is a list of words, as in {['sh', '-c', command]}")
+        raise TypeError(f"a command must be a list of strings, as in {['sh', '-c', command]}")
     return list(command)
 
 

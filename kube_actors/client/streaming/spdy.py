@@ -106,7 +106,7 @@ class Framer:
             first, second = _HEAD.unpack_from(buffer)
             length, last = second & (_FIN - 1), bool(second & _FIN)
             if first & _CONTROL and (first >> 16 != _VERSION_3 >> 16 or length > CONTROL_BYTES_MAX):
-                raise SpdyProtocolError(f"a control frame {first:#x} of {length} bytes")
+                raise SpdyProtocolError(f"invalid control frame {first:#x} of {length} bytes")
             body = bytes(buffer[_HEAD.size : _HEAD.size + length])
             if len(body) < length:
                 if body and not first & _CONTROL:
@@ -145,7 +145,7 @@ class Framer:
             texts.append(block[begin:at].decode("latin-1"))
         whole = at == len(block) < CONTROL_BYTES_MAX and not self._inflater.eof
         if not whole or len(texts) != 2 * int.from_bytes(block[:4]):
-            raise SpdyProtocolError("headers that are too long, or not as long as they say")
+            raise SpdyProtocolError("the headers are too long or have the wrong length")
         return {name.lower(): value for name, value in zip(texts[::2], texts[1::2], strict=True)}
 
     def reply(self, stream: int) -> bytes:

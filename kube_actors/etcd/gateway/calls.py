@@ -58,7 +58,9 @@ async def run_call(
             with anyio.fail_after(None if bidirectional else REQUEST_TIMEOUT_S):
                 first = await requests.next()
         except TimeoutError:
-            await _reject(transport, GrpcError(Code.CANCELLED, "the request's body took too long"))
+            await _reject(
+                transport, GrpcError(Code.CANCELLED, "timed out reading the request body")
+            )
         except GrpcError as error:
             await _reject(transport, error)
         else:

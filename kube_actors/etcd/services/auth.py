@@ -60,10 +60,10 @@ class AuthService:
     """The etcdserverpb.Auth service. It hashes passwords, so that none reaches the Raft log."""
 
     def __init__(
-        self, store: StoreClient, visitors: Authenticator, origin: Origin, entropy: Entropy
+        self, store: StoreClient, authenticator: Authenticator, origin: Origin, entropy: Entropy
     ) -> None:
         self._store = store
-        self._visitors = visitors
+        self._authenticator = authenticator
         self._origin = origin
         self._entropy = entropy
         self._passwords = Passwords(entropy)
@@ -88,12 +88,12 @@ class AuthService:
         }
 
     async def _change(self, name: str, request: Any, peer: Peer) -> Any:
-        await self._visitors.ask(peer, CHANGES[name](request))
+        await self._authenticator.ask(peer, CHANGES[name](request))
         return await self._origin.fill(getattr(pb, f"Auth{name.removeprefix('Auth')}Response")())
 
     async def enable(self, request: Any, peer: Peer) -> Any:
         """Handle AuthEnable, which requires a user ``root`` with the role ``root``."""
-        await self._visitors.ask(peer, AuthEnable(self._entropy(TOKEN_KEY_BYTES)))
+        await self._authenticator.ask(peer, AuthEnable(self._entropy(TOKEN_KEY_BYTES)))
         return await self._origin.fill(pb.AuthEnableResponse())
 
     async def status(self, request: Any, peer: Peer) -> Any:
@@ -124,35 +124,35 @@ class AuthService:
     async def add_user(self, request: Any, peer: Peer) -> Any:
         """Handle UserAdd. A user who authenticates by certificate needs no password."""
         # Check permissions before the expensive hashing.
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         password = b""
         if not request.options.no_password:
             password = await self._passwords.hashed(request.password)
-        await self._visitors.ask(peer, UserAdd(request.name, password))
+        await self._authenticator.ask(peer, UserAdd(request.name, password))
         return await self._origin.fill(pb.AuthUserAddResponse())
 
     async def change_password(self, request: Any, peer: Peer) -> Any:
         """Handle UserChangePassword. An empty password disables password login."""
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         password = UNUSABLE
         if request.password:
             password = await self._passwords.hashed(request.password)
-        await self._visitors.ask(peer, UserChangePassword(request.name, password))
+        await self._authenticator.ask(peer, UserChangePassword(request.name, password))
         return await self._origin.fill(pb.AuthUserChangePasswordResponse())
 
     async def user(self, request: Any, peer: Peer) -> Any:
         """Handle UserGet: return a user's roles."""
-        user = await self._visitors.ask(peer, GetUser(request.name))
+        user = await self._authenticator.ask(peer, GetUser(request.name))
         return await self._origin.fill(pb.AuthUserGetResponse(roles=user.roles))
 
     async def users(self, request: Any, peer: Peer) -> Any:
         """Handle UserList: return the user names in order."""
-        found = await self._visitors.ask(peer, ListUsers())
+        found = await self._authenticator.ask(peer, ListUsers())
         return await self._origin.fill(pb.AuthUserListResponse(users=found.names))
 
     async def role(self, request: Any, peer: Peer) -> Any:
         """Handle RoleGet: return a role's permissions."""
-        role = await self._visitors.ask(peer, GetRole(request.role))
+        role = await self._authenticator.ask(peer, GetRole(request.role))
         answer = pb.AuthRoleGetResponse()
         for one in role.permissions:
             answer.perm.add(permType=_KINDS.index(one.kind), key=one.key, range_end=one.range_end)
@@ -160,7 +160,7 @@ class AuthService:
 
     async def roles(self, request: Any, peer: Peer) -> Any:
         """Handle RoleList: return the role names in order."""
-        found = await self._visitors.ask(peer, ListRoles())
+        found = await self._authenticator.ask(peer, ListRoles())
         return await self._origin.fill(pb.AuthRoleListResponse(roles=found.names))
 
 

@@ -34,10 +34,10 @@ class ClusterService:
     """Implements etcd's Cluster service, which lists and changes the group's members."""
 
     def __init__(
-        self, administration: Administration, visitors: Authenticator, origin: Origin
+        self, administration: Administration, authenticator: Authenticator, origin: Origin
     ) -> None:
         self._administration = administration
-        self._visitors = visitors
+        self._authenticator = authenticator
         self._origin = origin
 
     def methods(self) -> Methods:
@@ -85,7 +85,7 @@ class ClusterService:
 
     async def _change(self, peer: Peer, request: Change) -> Any:
         """Change the membership; report rejections with etcd's messages, which clients match."""
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         try:
             return await self._administration.group(request)
         except MembershipRefused as error:

@@ -67,9 +67,9 @@ _TRANSIENT = (*_ELECTING, ActorCrashed, Compacted, DeadlineExceeded, Unreachable
 class ConcurrencyService:
     """Implements etcd's Lock and Election services, for distributed locks and leader election."""
 
-    def __init__(self, store: StoreClient, visitors: Authenticator, origin: Origin) -> None:
+    def __init__(self, store: StoreClient, authenticator: Authenticator, origin: Origin) -> None:
         self._store = store
-        self._visitors = visitors
+        self._authenticator = authenticator
         self._origin = origin
 
     def methods(self) -> Methods:
@@ -98,7 +98,7 @@ class ConcurrencyService:
     async def unlock(self, request: Any, peer: Peer) -> Any:
         """Delete the key that Lock returned; it is no error if the key is gone."""
         with _client_errors():
-            done = await self._visitors.ask(peer, Txn((), (DeleteRange(request.key),)))
+            done = await self._authenticator.ask(peer, Txn((), (DeleteRange(request.key),)))
         return await self._origin.fill(pb.UnlockResponse(), done.revision)
 
     async def campaign(self, request: Any, peer: Peer) -> Any:
@@ -132,13 +132,13 @@ class ConcurrencyService:
         """
         leader = _leader_key(request)
         with _client_errors():
-            done = await self._visitors.ask(peer, _removal(leader.key, leader.rev))
+            done = await self._authenticator.ask(peer, _removal(leader.key, leader.rev))
         return await self._origin.fill(pb.ResignResponse(), done.revision)
 
     async def leader(self, request: Any, peer: Peer) -> Any:
         """Return the leader's key and value; fails if there is no candidate."""
         with _client_errors():
-            found = await self._visitors.ask(peer, _oldest(request.name))
+            found = await self._authenticator.ask(peer, _oldest(request.name))
         if not found.kvs:
             raise GrpcError(Code.UNKNOWN, NO_LEADER)
         return await self._leader_response(found.kvs[0], found.revision)
@@ -168,7 +168,7 @@ class ConcurrencyService:
     ) -> None:
         """Send each value of the current leader, or of the next one, until its key is deleted."""
         oldest = _oldest(name)
-        found: Ranged = await self._visitors.ask(peer, oldest)
+        found: Ranged = await self._authenticator.ask(peer, oldest)
         if found.kvs:
             leader, revision = found.kvs[0], found.revision
         else:
@@ -189,11 +189,11 @@ class ConcurrencyService:
         return await self._origin.fill(response, revision)
 
     async def _session(self, peer: Peer, lease: int) -> int:
-        return lease or int((await self._visitors.ask(peer, LeaseGrant(SESSION_TTL_S, 0))).id)
+        return lease or int((await self._authenticator.ask(peer, LeaseGrant(SESSION_TTL_S, 0))).id)
 
     async def _proclaim(self, peer: Peer, key: bytes, rev: int, lease: int, value: bytes) -> int:
         update = Txn((_created_at(key, rev),), (Put(key, Blob(value), lease),))
-        done = await self._visitors.ask(peer, update)
+        done = await self._authenticator.ask(peer, update)
         if not done.succeeded:
             raise GrpcError(Code.UNKNOWN, NOT_LEADER)
         return int(done.revision)
@@ -209,7 +209,7 @@ class ConcurrencyService:
         )
         # Shielded: a call cancelled here would leave a key that nobody knows of.
         with anyio.move_on_after(WRITE_TIMEOUT_S, shield=True):
-            done = await self._visitors.ask(peer, entry)
+            done = await self._authenticator.ask(peer, entry)
             return done.responses[-1].kvs[0], done.revision
         raise OutcomeUnknown(f"{key!r} was not written in time")
 
@@ -222,7 +222,7 @@ class ConcurrencyService:
         try:
             while await _retrying(lambda: self._outlast_predecessor(peer, name, own)):
                 pass
-            found: Ranged = await _retrying(lambda: self._visitors.ask(peer, Range(own.key)))
+            found: Ranged = await _retrying(lambda: self._authenticator.ask(peer, Range(own.key)))
         except BaseException:
             await self._leave(peer, name, own)
             raise
@@ -235,7 +235,7 @@ class ConcurrencyService:
 
         Each waiter watches one key, so a release wakes one of them.
         """
-        found: Ranged = await self._visitors.ask(peer, _predecessor(name, own))
+        found: Ranged = await self._authenticator.ask(peer, _predecessor(name, own))
         if found.kvs:
             await self._next_event(Watch(found.kvs[0].key, b"", found.revision + 1, no_put=True))
         return bool(found.kvs)

@@ -31,8 +31,8 @@ from kube_actors.store.messages import (
 class KvService:
     """Implements etcd's KV service: Range, Put, DeleteRange, Txn and Compact."""
 
-    def __init__(self, visitors: Authenticator, origin: Origin) -> None:
-        self._visitors = visitors
+    def __init__(self, authenticator: Authenticator, origin: Origin) -> None:
+        self._authenticator = authenticator
         self._origin = origin
 
     def methods(self) -> Methods:
@@ -48,7 +48,7 @@ class KvService:
     async def range(self, request: Any, peer: Peer) -> Any:
         """Handle Range, at the current or a past revision. Raises GrpcError where etcd does."""
         check_range(request)
-        ranged = await self._visitors.ask(peer, range_of(request))
+        ranged = await self._authenticator.ask(peer, range_of(request))
         answer = pb.RangeResponse()
         fill_ranged(answer, ranged)
         return await self._origin.fill(answer, ranged.revision)
@@ -57,7 +57,7 @@ class KvService:
         """Handle Put as a transaction of one operation; a missing lease has its own error."""
         check_put(request)
         try:
-            done = await self._visitors.ask(peer, Txn((), (put_of(request),)))
+            done = await self._authenticator.ask(peer, Txn((), (put_of(request),)))
         except InvalidRequest:
             await self._check_lease(request.lease, peer)
             raise
@@ -69,13 +69,13 @@ class KvService:
 
     async def _check_lease(self, lease: int, peer: Peer) -> None:
         """Raise LeaseNotFound if the lease is missing; etcd's Put reports that error first."""
-        if lease and (await self._visitors.ask(peer, LeaseTimeToLive(lease))).ttl_s < 0:
+        if lease and (await self._authenticator.ask(peer, LeaseTimeToLive(lease))).ttl_s < 0:
             raise LeaseNotFound(lease)
 
     async def delete_range(self, request: Any, peer: Peer) -> Any:
         """Handle DeleteRange as a transaction; the revision grows only if a key is deleted."""
         check_delete(request)
-        done = await self._visitors.ask(peer, Txn((), (delete_of(request),)))
+        done = await self._authenticator.ask(peer, Txn((), (delete_of(request),)))
         answer = pb.DeleteRangeResponse()
         deleted = done.responses[0]
         assert isinstance(deleted, DeleteDone)
@@ -85,12 +85,12 @@ class KvService:
     async def txn(self, request: Any, peer: Peer) -> Any:
         """Handle Txn: evaluate the comparisons, then run one of the two branches atomically."""
         check_txn(request)
-        done = await self._visitors.ask(peer, txn_of(request))
+        done = await self._authenticator.ask(peer, txn_of(request))
         answer = pb.TxnResponse()
         fill_txn(answer, done)
         return await self._origin.fill(answer, done.revision)
 
     async def compact(self, request: Any, peer: Peer) -> Any:
         """Handle Compact. Raises GrpcError for an already compacted or a future revision."""
-        await self._visitors.ask(peer, Compact(request.revision))
+        await self._authenticator.ask(peer, Compact(request.revision))
         return await self._origin.fill(pb.CompactionResponse())

@@ -25,8 +25,8 @@ TTL_S_MAX = 9_000_000_000
 class LeaseService:
     """Implements etcd's Lease service, which grants, revokes, renews, inspects and lists leases."""
 
-    def __init__(self, visitors: Authenticator, origin: Origin) -> None:
-        self._visitors = visitors
+    def __init__(self, authenticator: Authenticator, origin: Origin) -> None:
+        self._authenticator = authenticator
         self._origin = origin
 
     def methods(self) -> Methods:
@@ -50,12 +50,12 @@ class LeaseService:
             raise GrpcError(Code.OUT_OF_RANGE, LEASE_TTL_TOO_LARGE)
         # As in etcd, the sign bit is not part of a lease ID.
         asked = LeaseGrant(max(TTL_S_MIN, request.TTL), request.ID & (1 << 63) - 1)
-        state = await self._visitors.ask(peer, asked)
+        state = await self._authenticator.ask(peer, asked)
         return await self._origin.fill(pb.LeaseGrantResponse(ID=state.id, TTL=state.granted_ttl_s))
 
     async def revoke(self, request: Any, peer: Peer) -> Any:
         """Handle LeaseRevoke, deleting the lease's keys atomically. Fails for an unknown lease."""
-        await self._visitors.ask(peer, LeaseRevoke(request.ID))
+        await self._authenticator.ask(peer, LeaseRevoke(request.ID))
         return await self._origin.fill(pb.LeaseRevokeResponse())
 
     async def keep_alive(
@@ -66,7 +66,7 @@ class LeaseService:
             # Fill the header first, so that its revision cannot postdate the lease's expiry.
             answer = await self._origin.fill(pb.LeaseKeepAliveResponse(ID=request.ID))
             try:
-                state = await self._visitors.ask(peer, LeaseKeepAlive(request.ID))
+                state = await self._authenticator.ask(peer, LeaseKeepAlive(request.ID))
                 answer.TTL = max(0, state.ttl_s)
             except LeaseNotFound:
                 answer.TTL = 0
@@ -75,7 +75,7 @@ class LeaseService:
     async def time_to_live(self, request: Any, peer: Peer) -> Any:
         """Handle LeaseTimeToLive; a missing lease gives a TTL of -1 rather than an error."""
         try:
-            state = await self._visitors.ask(peer, LeaseTimeToLive(request.ID, request.keys))
+            state = await self._authenticator.ask(peer, LeaseTimeToLive(request.ID, request.keys))
         except LeaseNotFound:
             return await self._origin.fill(pb.LeaseTimeToLiveResponse(ID=request.ID, TTL=-1))
         answer = pb.LeaseTimeToLiveResponse(
@@ -86,6 +86,6 @@ class LeaseService:
     async def leases(self, request: Any, peer: Peer) -> Any:
         """Handle LeaseLeases: list the IDs of all leases."""
         answer = pb.LeaseLeasesResponse()
-        for lease in (await self._visitors.ask(peer, ListLeases())).ids:
+        for lease in (await self._authenticator.ask(peer, ListLeases())).ids:
             answer.leases.add().ID = lease
         return await self._origin.fill(answer)

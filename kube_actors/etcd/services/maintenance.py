@@ -44,10 +44,10 @@ class MaintenanceService:
     """
 
     def __init__(
-        self, administration: Administration, visitors: Authenticator, origin: Origin
+        self, administration: Administration, authenticator: Authenticator, origin: Origin
     ) -> None:
         self._administration = administration
-        self._visitors = visitors
+        self._authenticator = authenticator
         self._origin = origin
 
     def methods(self) -> Methods:
@@ -68,11 +68,11 @@ class MaintenanceService:
         """Handle Alarm: list, activate or disarm NOSPACE and CORRUPT alarms."""
         kind = _KINDS.get(request.alarm)
         if request.action == _GET:
-            await self._visitors.check_known(peer)
+            await self._authenticator.check_known(peer)
             alarms = await self._administration.group(ListAlarms())
             chosen = [one for one in alarms.alarms if kind is None or one.kind is kind]
         else:
-            await self._visitors.check_administrator(peer)
+            await self._authenticator.check_administrator(peer)
             if kind is None or request.action not in (_ACTIVATE, _DEACTIVATE):
                 raise GrpcError(Code.INVALID_ARGUMENT, "etcdserver: unknown alarm")
             change = ActivateAlarm if request.action == _ACTIVATE else DisarmAlarm
@@ -85,7 +85,7 @@ class MaintenanceService:
 
     async def status(self, request: Any, peer: Peer) -> Any:
         """Handle Status: return this member's status, including alarms and sizes in bytes."""
-        await self._visitors.check_known(peer)
+        await self._authenticator.check_known(peer)
         status = await self._own()
         answer = pb.StatusResponse(
             version=VERSION,
@@ -108,13 +108,13 @@ class MaintenanceService:
 
     async def defragment(self, request: Any, peer: Peer) -> Any:
         """Defragment this member, and return when it is done."""
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         await self._administration.home(Defragment())
         return await self._origin.fill(pb.DefragmentResponse())
 
     async def hash(self, request: Any, peer: Peer) -> Any:
         """Handle Hash: return a hash of this member's data, truncated to 32 bits."""
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         found = await self._administration.home(GetHash(0))
         return await self._origin.fill(pb.HashResponse(hash=found.hash & 0xFFFFFFFF))
 
@@ -123,7 +123,7 @@ class MaintenanceService:
 
         The hashes of two members differ only if one of them is corrupt.
         """
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         found = await self._administration.home(GetHash(request.revision))
         answer = pb.HashKVResponse(
             hash=found.hash & 0xFFFFFFFF,
@@ -139,7 +139,7 @@ class MaintenanceService:
 
         As in etcd, the data is padded to whole pages and followed by its SHA-256 digest.
         """
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         async for _ in requests:
             break
         digest = hashlib.sha256()
@@ -159,7 +159,7 @@ class MaintenanceService:
 
     async def move_leader(self, request: Any, peer: Peer) -> Any:
         """Handle MoveLeader; this member must be the leader, and the target another voter."""
-        await self._visitors.check_administrator(peer)
+        await self._authenticator.check_administrator(peer)
         status = await self._own()
         if status.leader != status.member:
             raise GrpcError(Code.FAILED_PRECONDITION, NOT_LEADER)
@@ -178,5 +178,5 @@ class MaintenanceService:
     async def downgrade(self, request: Any, peer: Peer) -> Any:
         """Reject Downgrade as UNIMPLEMENTED, because the store has only one format."""
         raise GrpcError(
-            Code.UNIMPLEMENTED, "Downgrade: this store keeps one format and has no versions"
+            Code.UNIMPLEMENTED, "Downgrade is not supported: the store has only one format"
         )

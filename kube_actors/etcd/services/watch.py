@@ -34,9 +34,9 @@ EMPTY_RANGE = "mvcc: watcher range is empty"
 class WatchService:
     """The etcdserverpb.Watch service, which multiplexes many watches on one stream."""
 
-    def __init__(self, store: StoreClient, visitors: Authenticator, origin: Origin) -> None:
+    def __init__(self, store: StoreClient, authenticator: Authenticator, origin: Origin) -> None:
         self._store = store
-        self._visitors = visitors
+        self._authenticator = authenticator
         self._origin = origin
 
     def methods(self) -> Methods:
@@ -105,7 +105,7 @@ class WatchService:
     ) -> None:
         key, end = asked.key or b"\0", asked.range_end
         try:
-            await self._visitors.ask(peer, MayRead(key, end))
+            await self._authenticator.ask(peer, MayRead(key, end))
         except AccessRefused as refused:
             await self._refuse(answers, as_status(refused_access(refused)))
             return

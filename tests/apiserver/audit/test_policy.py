@@ -57,7 +57,7 @@ rules:
         (RULES + b"- {level: None, omitStages: [End]}", "rules[0].omitStages[0]: expected one of"),
         (
             RULES + b"- {level: None, nonResourceURLs: [healthz]}",
-            "rules[0].nonResourceURLs[0]: expected * or what begins with /",
+            "rules[0].nonResourceURLs[0]: expected * or a path that begins with /",
         ),
         (
             RULES + b'- {level: None, nonResourceURLs: ["/a*b"]}',
@@ -73,7 +73,7 @@ rules:
         ),
         (
             RULES + b"- {level: None, resources: [{resourceNames: [a]}]}",
-            "rules[0].resources[0].resourceNames: they need at least one of resources",
+            "rules[0].resources[0].resourceNames: requires at least one entry in resources",
         ),
     ],
 )

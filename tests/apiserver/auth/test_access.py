@@ -112,7 +112,7 @@ async def test_what_comes_from_a_nodes_process_acts_for_that_node_only() -> None
         ):
             refused = await w.ask("GET", "/api/v1/nodes", user=user, groups=groups)
             assert (refused.status, refused.body["reason"]) == (403, "Forbidden")
-            assert f"client/test acts for the node n1, not as {user!r}" in refused.body["message"]
+            assert f"may act only for the node n1, not as {user!r}" in refused.body["message"]
 
 
 @pytest.mark.anyio

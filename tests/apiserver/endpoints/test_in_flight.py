@@ -250,5 +250,5 @@ async def test_a_half_closed_client_is_told_that_its_body_is_not_whole() -> None
         await stream.send(head("POST", MAPS, "a", "Content-Length: 100") + b"{}")
         await stream.send_eof()
         status, body = await answer(stream)
-        assert (status, b"before it was whole" in body) == (400, True)
+        assert (status, b"body is incomplete" in body) == (400, True)
         await stream.aclose()

@@ -29,9 +29,9 @@ class Clock:
         return self.now_s
 
 
-def strikes(book: FaultRuleSet, subject: Subject = POD) -> int:
+def triggers(book: FaultRuleSet, subject: Subject = POD) -> int:
     """How many rules strike one request."""
-    return len(list(book.striking(subject, lambda rule: True)))
+    return len(list(book.triggered(subject, lambda rule: True)))
 
 
 @pytest.mark.parametrize(
@@ -58,14 +58,14 @@ def strikes(book: FaultRuleSet, subject: Subject = POD) -> int:
 def test_a_rule_means_what_fits_all_that_it_says(said: dict[str, Any], meant: bool) -> None:
     book = FaultRuleSet(Clock())
     book.add(FaultRule("status", **said))
-    assert strikes(book) == meant
+    assert triggers(book) == meant
 
 
 def test_labels_mean_only_an_object_that_is_known() -> None:
     book = FaultRuleSet(Clock())
     book.add(FaultRule("status", labels="app!=api"))
-    assert strikes(book, attrs.evolve(POD, labels=None)) == 0
-    assert strikes(book, attrs.evolve(POD, labels={})) == 1
+    assert triggers(book, attrs.evolve(POD, labels=None)) == 0
+    assert triggers(book, attrs.evolve(POD, labels={})) == 1
 
 
 @pytest.mark.parametrize(
@@ -87,32 +87,32 @@ def test_a_rule_strikes_when_its_turn_comes(said: dict[str, Any], struck: str) -
     found = ""
     for second in range(8):
         clock.now_s = float(second)
-        found += "x" if strikes(book) else "."
+        found += "x" if triggers(book) else "."
     assert found == struck
 
 
 def test_what_cannot_happen_is_not_counted() -> None:
     book = FaultRuleSet(Clock())
     book.add(FaultRule("status", after=1))
-    assert list(book.striking(POD, lambda rule: False)) == []
-    assert [strikes(book), strikes(book)] == [0, 1]
+    assert list(book.triggered(POD, lambda rule: False)) == []
+    assert [triggers(book), triggers(book)] == [0, 1]
 
 
 def test_a_healed_rule_strikes_no_more_and_its_hits_stay_known() -> None:
     book = FaultRuleSet(Clock())
     first, second = book.add(FaultRule("status"), FaultRule("lose-answer", name="mine"))
-    assert (first, second, strikes(book)) == ("status-1", "mine", 2)
+    assert (first, second, triggers(book)) == ("status-1", "mine", 2)
     book.heal([first])
-    assert strikes(book) == 1
+    assert triggers(book) == 1
     assert [hit.rule for hit in book.hits] == ["status-1", "mine", "mine"]
-    with pytest.raises(ValueError, match="there is no rule 'status-1': there are mine"):
+    with pytest.raises(ValueError, match="there is no rule 'status-1'; the active rules are: mine"):
         book.heal(["mine", "status-1"])
     assert list(book.standing) == ["mine"]
 
 
 def test_rules_are_added_together_or_not_at_all() -> None:
     book = FaultRuleSet(Clock())
-    with pytest.raises(ValueError, match="there is a rule 'a'"):
+    with pytest.raises(ValueError, match="the rule 'a' already exists"):
         book.add(FaultRule("status", name="a"), FaultRule("delay", name="a"))
     with pytest.raises(ValueError, match="labels: "):
         book.add(FaultRule("status"), FaultRule("status", labels="a=b=c"))

@@ -190,7 +190,7 @@ async def test_a_body_that_drips_is_408_as_well() -> None:
     ):
         await stream.send(POST + b"Content-Length: 999999999\r\n\r\n")
         tasks.start_soon(drip, stream)
-        found = await until(stream, lambda data: b"too long" in data)
+        found = await until(stream, lambda data: b"timed out" in data)
         tasks.cancel_scope.cancel()
     assert found.startswith(b"HTTP/1.1 408")
 

@@ -337,7 +337,7 @@ def test_nodes_tell_a_load_balancer_where_it_is(site: Site) -> None:
         return words in site.exec("a", f"wget -qO- {node_address(site, node)}:{port}/healthz")
 
     site.comes(lambda: said(1, '"localEndpoints":1') and said(2, " 503 "), True)
-    site.comes(lambda: "SCTP is carried only" in str(site.events("PortNotOpened")), True)
+    site.comes(lambda: "SCTP is supported only" in str(site.events("PortNotOpened")), True)
     site.patch("services", "s", "spec: {externalTrafficPolicy: Cluster}")
     site.comes(lambda: said(1, "refused"), True)
 

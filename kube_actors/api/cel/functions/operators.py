@@ -165,7 +165,7 @@ MEMBERSHIP = Cost(lambda _, items: len(items), lambda arguments: Estimate(argume
 
 
 def _decided(*_: Any) -> Any:
-    raise AssertionError("the compiler decides these, for it need not work out every operand")
+    raise AssertionError("short-circuit operators are implemented by the compiler")
 
 
 OPERATORS = table(

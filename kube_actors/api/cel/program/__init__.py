@@ -2,7 +2,7 @@
 
 An ``Environment`` declares the available variables and functions and compiles source strings; the
 resulting ``Program`` runs on plain data any number of times, within its own cost limit and any
-total limit that the caller sets with ``in_one_piece``.
+total limit that the caller sets with ``run_within_budget``.
 """
 
 from kube_actors.api.cel.program.environment import (
@@ -11,13 +11,13 @@ from kube_actors.api.cel.program.environment import (
     Outcome,
     Program,
 )
-from kube_actors.api.cel.program.inline_budget import Lengthy, in_one_piece
+from kube_actors.api.cel.program.inline_budget import InlineBudgetExceeded, run_within_budget
 
 __all__ = [
     "CALL_COST_MAX",
     "Environment",
-    "Lengthy",
+    "InlineBudgetExceeded",
     "Outcome",
     "Program",
-    "in_one_piece",
+    "run_within_budget",
 ]

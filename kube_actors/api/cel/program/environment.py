@@ -11,7 +11,7 @@ from kube_actors.api.cel.errors import CelError, CostExceeded, EvaluationError, 
 from kube_actors.api.cel.functions import STANDARD, Functions
 from kube_actors.api.cel.nodes import dotted_name
 from kube_actors.api.cel.program.compiler import Compiler
-from kube_actors.api.cel.program.inline_budget import PIECE, Lengthy
+from kube_actors.api.cel.program.inline_budget import INLINE_BUDGET, InlineBudgetExceeded
 from kube_actors.api.cel.program.parts import LIMIT, SPENT, Frame, Run
 from kube_actors.api.cel.syntax import parse
 from kube_actors.api.cel.types import Struct, Type
@@ -48,17 +48,17 @@ class Program:
     def evaluate(self, values: Mapping[str, Any], cost_max: int = CALL_COST_MAX) -> Outcome:
         """Evaluate the expression with the given variable values; ``cost_max`` limits its cost.
 
-        Evaluation errors are returned in the result. Raises ``Lengthy`` if the caller has limited
-        the total cost of CEL work on the event loop with ``in_one_piece``, and that limit is
-        exceeded.
+        Evaluation errors are returned in the result. Raises ``InlineBudgetExceeded`` if the caller
+        has limited the total cost of CEL work on the event loop with ``run_within_budget``, and
+        that limit is exceeded.
         """
-        piece = PIECE.get()
-        if piece is None:
+        budget = INLINE_BUDGET.get()
+        if budget is None:
             return self._outcome(values, cost_max)
-        outcome = self._outcome(values, min(cost_max, piece[0]))
-        piece[0] -= outcome.cost
-        if piece[0] < 0:
-            raise Lengthy
+        outcome = self._outcome(values, min(cost_max, budget[0]))
+        budget[0] -= outcome.cost
+        if budget[0] < 0:
+            raise InlineBudgetExceeded
         return outcome
 
     def _outcome(self, values: Mapping[str, Any], cost_max: int) -> Outcome:

@@ -2,8 +2,8 @@
 
 The event loop has other requests to serve, and an expression's cost is known only when it runs. So
 code on the loop sets a cost budget for all the evaluations in one unit of work. Work that exceeds
-it is aborted by the exception ``Lengthy``, which propagates through all callers, and is redone off
-the loop. The budget counts cost, not time, so a run is the same on any machine.
+it is aborted by the exception ``InlineBudgetExceeded``, which propagates through all callers, and
+is redone off the loop. The budget counts cost, not time, so a run is the same on any machine.
 """
 
 from collections.abc import Callable
@@ -13,7 +13,7 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-class Lengthy(Exception):
+class InlineBudgetExceeded(Exception):
     """Raised when CEL evaluation costs too much to continue on the event loop.
 
     The caller redoes the work off the loop. It is not a ``CelError``, so no expression can suppress
@@ -21,19 +21,19 @@ class Lengthy(Exception):
     """
 
 
-PIECE: ContextVar[list[int] | None] = ContextVar("piece", default=None)
+INLINE_BUDGET: ContextVar[list[int] | None] = ContextVar("inline_budget", default=None)
 """The remaining inline budget, in a one-item list that all evaluations within it decrement."""
 
 
-def in_one_piece(work: Callable[[], T], cost_max: int) -> T:
+def run_within_budget(work: Callable[[], T], cost_max: int) -> T:
     """Call ``work``, limiting the total cost of the CEL evaluations in it to ``cost_max``.
 
     This keeps expensive expressions from blocking the event loop. ``work`` must have no side
-    effects, so that it can be aborted and redone elsewhere. Raises ``Lengthy`` if the limit is
-    exceeded, and whatever ``work`` raises.
+    effects, so that it can be aborted and redone elsewhere. Raises ``InlineBudgetExceeded`` if the
+    limit is exceeded, and whatever ``work`` raises.
     """
-    token = PIECE.set([cost_max])
+    token = INLINE_BUDGET.set([cost_max])
     try:
         return work()
     finally:
-        PIECE.reset(token)
+        INLINE_BUDGET.reset(token)

@@ -142,7 +142,9 @@ def faults_of_meaning(
         times = REQUEST_BYTES_MAX // (declaration.bytes_min + 1)
     cost = min(_MOST, compiled.program.cost_max * times) if compiled.program else 0
     if cost > RULE_COST_MAX:
-        yield Cause.forbidden(f"{path}.rule", too_dear("estimated rule cost", cost, RULE_COST_MAX))
+        yield Cause.forbidden(
+            f"{path}.rule", over_budget_message("estimated rule cost", cost, RULE_COST_MAX)
+        )
     observe(f"{path}.rule", cost)
     if compiled.program is None:
         yield Cause.invalid(f"{path}.rule", _as_shown(compiled.rule), compiled.error)
@@ -152,7 +154,7 @@ def faults_of_meaning(
     if compiled.message is not None:
         cost = compiled.message.cost_max
         if cost > RULE_COST_MAX:
-            wrong = too_dear("estimated messageExpression cost", cost, RULE_COST_MAX)
+            wrong = over_budget_message("estimated messageExpression cost", cost, RULE_COST_MAX)
             yield Cause.forbidden(f"{path}.messageExpression", wrong)
         observe(f"{path}.messageExpression", cost)
     optional = compiled.rule.get("optionalOldSelf")
@@ -173,7 +175,7 @@ def _as_shown(rule: Rule) -> dict[str, Any]:
     }
 
 
-def too_dear(what: str, cost: int, most: int) -> str:
+def over_budget_message(what: str, cost: int, most: int) -> str:
     """Return the message for a cost estimate that exceeds its limit."""
     factor = cost / most
     shown = (

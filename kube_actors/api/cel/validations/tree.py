@@ -13,7 +13,7 @@ from kube_actors.api.cel.validations.rules import (
     compile_rule,
     faults_of_form,
     faults_of_meaning,
-    too_dear,
+    over_budget_message,
 )
 
 Schema = Mapping[str, Any]
@@ -73,7 +73,7 @@ class Builder:
                 )
                 self.causes.append(Cause.forbidden(dear, wrong))
             what = f"{_RULES} estimated rule cost total for entire OpenAPIv3 schema"
-            wrong = too_dear(what, self._total, _TOTAL_COST_MAX)
+            wrong = over_budget_message(what, self._total, _TOTAL_COST_MAX)
             self.causes.append(Cause.forbidden(path, wrong))
         return part
 

@@ -155,7 +155,7 @@ class _Checker:
         except MalformedPattern as error:
             matches, pattern = False, f"{pattern}, but pattern is invalid: {error}"
         except RegexTooExpensive:
-            matches, pattern = False, f"{pattern}, but that takes too long to find out"
+            matches, pattern = False, f"{pattern}, but matching it is too expensive"
         if not matches:
             detail = f"{path} in body should match '{pattern}'"
             result.add(Cause.invalid(self._at(path), value, detail))

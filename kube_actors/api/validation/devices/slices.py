@@ -39,7 +39,7 @@ def unsupported_features(tree: Tree, path: str, *served: str) -> Causes:
     for key, value in tree.items():
         if key in _FEATURES and key not in served and value is not False:
             yield Cause.forbidden(
-                f"{path}.{key}", f"{_FEATURES[key]} is not served here: leave it out"
+                f"{path}.{key}", f"{_FEATURES[key]} is not supported: remove this field"
             )
 
 

@@ -23,7 +23,7 @@ _HOST_PATH_TYPES = (
     "FileOrCreate",
     "Socket",
 )
-_OFF = "{} are not served here, nor by Kubernetes 1.36 unless their feature gate is set"
+_OFF = "{} are not supported here, nor by Kubernetes 1.36 unless their feature gate is set"
 # The required fields of each volume source. If several are set, the first listed is validated.
 _REQUIRED: dict[str, tuple[str, ...]] = {
     "emptyDir": (),

@@ -11,7 +11,7 @@ from kube_actors.apiserver.cache import WatchCache
 _PODS = errors.Resource("", "pods", "Pod")
 
 
-def judge(cache: WatchCache, pod: Object, old: Object) -> None:
+def validate(cache: WatchCache, pod: Object, old: Object) -> None:
     """Raise ``StatusError`` 403 if the pod's node is missing, not Linux, or too small."""
     spec = pod["spec"]
     name = spec.get("nodeName")

@@ -45,7 +45,7 @@ def evaluate_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> 
     if old is not None and _images(pod) == _images(old):
         # No other field that the controls check can change in an update.
         return _NOTHING
-    return _judged(labels, pod["metadata"], pod["spec"], enforces=True)
+    return _evaluate(labels, pod["metadata"], pod["spec"], enforces=True)
 
 
 def evaluate_template(labels: Mapping[str, str], template: Object) -> PodSecurityResult:
@@ -57,10 +57,10 @@ def evaluate_template(labels: Mapping[str, str], template: Object) -> PodSecurit
     if policy.only_enforces:
         return _NOTHING
     spec = template.get("spec") or {}
-    return _judged(labels, template.get("metadata") or {}, spec, enforces=False)
+    return _evaluate(labels, template.get("metadata") or {}, spec, enforces=False)
 
 
-def _judged(
+def _evaluate(
     labels: Mapping[str, str], metadata: Object, spec: Object, *, enforces: bool
 ) -> PodSecurityResult:
     policy = policy_of(labels)

@@ -1,9 +1,9 @@
 """CEL admission policies: ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
 ``Policies`` holds the active policies; ``invocations`` finds those that match a request, with their
-bindings and params; ``mutate`` changes the object and ``judge`` validates it. Everything here is
-pure: the caller converts objects and params to the required version. Behaviour and messages are
-kube-apiserver's.
+bindings and params; ``mutate`` changes the object and ``evaluate_policies`` validates it.
+Everything here is pure: the caller converts objects and params to the required version. Behaviour
+and messages are kube-apiserver's.
 """
 
 from attrs import field, frozen
@@ -25,7 +25,7 @@ from kube_actors.apiserver.admission.policies.validating import (
     ValidatingPolicy,
     Values,
     Verdict,
-    judge,
+    evaluate_policies,
 )
 
 
@@ -57,7 +57,7 @@ __all__ = [
     "Verdict",
     "check",
     "invocations",
-    "judge",
+    "evaluate_policies",
     "misconfigured",
     "mutate",
 ]

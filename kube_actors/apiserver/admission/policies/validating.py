@@ -179,7 +179,7 @@ def _refusal(request: AdmissionRequest, message: str, reason: str) -> errors.Sta
     return errors.StatusError(_CODES.get(reason, 422), reason, error.message, details)
 
 
-def judge(
+def evaluate_policies(
     request: AdmissionRequest,
     met: Iterable[Invocation[ValidatingPolicy] | Misconfigured[ValidatingPolicy]],
     values: Values,

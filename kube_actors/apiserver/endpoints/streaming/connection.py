@@ -49,8 +49,7 @@ class UpgradedConnection:
     async def say(self, *messages: bytes, closing: bool = False) -> None:
         """Send messages to the client in one write, waiting if the client reads slowly.
 
-        If ``closing`` is true, they are held back and go out together with the WebSocket's Close
-        frame. With ``closing`` they go out in the same write as the WebSocket's Close frame.
+        If ``closing`` is true, they go out in the same write as the WebSocket's Close frame.
         """
         self._used()
         if self._kind != "websocket":

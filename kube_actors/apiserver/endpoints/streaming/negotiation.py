@@ -59,7 +59,7 @@ async def hold(answer: SessionResponse, scope: Scope, receive: Receive, send: Se
     spoken = (_OF_PORTS if answer.dial else _OF_COMMANDS)[kind]
     protocol = next((each for each in spoken if each in (offered or [""])), None)
     if protocol is None:
-        text = f"unable to upgrade: the client speaks {offered}, the server {list(spoken)}"
+        text = f"unable to upgrade: the client supports {offered}, the server {list(spoken)}"
         raise errors.bad_request(text)
     if spoken[protocol] is ports.by_channels and not answer.ports:
         raise errors.bad_request('query parameter "ports" is required')

@@ -30,7 +30,7 @@ class Frames:
         while self._begun and len(data) - at >= _HEAD_BYTES:
             size, kind = int.from_bytes(data[at : at + 3]), data[at + 3]
             if size > (_SETTINGS_BYTES_MAX if kind == _SETTINGS else _FRAME_BYTES_MAX):
-                raise link.LinkBroken(f"a frame of {size} bytes")
+                raise link.LinkBroken(f"a frame of {size} bytes is too large")
             end = at + _HEAD_BYTES + size
             if end > len(data):
                 break

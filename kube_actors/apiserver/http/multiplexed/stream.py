@@ -104,7 +104,7 @@ class Stream:
         with anyio.CancelScope(deadline=self._body_deadline_s):
             await self.changed.wait()
             return
-        self.problem = BadRequest(408, "the request's body took too long")
+        self.problem = BadRequest(408, "timed out reading the request body")
 
     async def send(self, message: Message) -> None:
         """ASGI ``send``; raises ``ClientGone`` if the response can no longer be delivered.
@@ -146,4 +146,4 @@ class Stream:
                 self.changed.notify()
             return
         self.gone = True
-        raise ClientGone("the client does not read")
+        raise ClientGone("the client is not reading the response")

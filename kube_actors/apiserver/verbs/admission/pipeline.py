@@ -15,8 +15,8 @@ from kube_actors.apiserver.admission import (
     CONNECT,
     AdmissionRequest,
     changeable,
-    judge_limits,
     resize,
+    validate_limits,
 )
 from kube_actors.apiserver.admission.webhooks import ReinvocationContext
 from kube_actors.apiserver.call import Call
@@ -43,7 +43,7 @@ async def changed(
     """
     with AdmissionTimer(call.server.metrics, "admit", operation):
         obj = await call.confirmed(partial(_admitted, admit, obj))
-        # A subresource's body has already been mutated, by ``changed_as_sent``.
+        # A subresource's body has already been mutated, by ``mutate_body``.
         made = obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
     if made is obj:
         return obj
@@ -59,9 +59,7 @@ def _admitted(admit: Callable[[Object], object], obj: Object) -> Object:
     return obj
 
 
-async def changed_as_sent(
-    call: Call, kind: Kind, body: Object, old: Object | None = None
-) -> Object:
+async def mutate_body(call: Call, kind: Kind, body: Object, old: Object | None = None) -> Object:
     """Run mutating policies and webhooks on a subresource's body, and return the result.
 
     ``kind`` is the body's own kind. Admission sees a CREATE, as for an Eviction; if the previous
@@ -80,7 +78,7 @@ async def connected(call: Call, kind: Kind, options: Object) -> Object:
     call = attrs.evolve(call, shown=_as_it_is, taken=kind)
     sent = {"apiVersion": kind.api_version, "kind": kind.kind, **options}
     made = await _mutated(call, CONNECT, _as_it_is, sent, None)
-    await judged(call, CONNECT, made)
+    await validate(call, CONNECT, made)
     return made
 
 
@@ -119,7 +117,9 @@ async def _mutated(
     return made.obj
 
 
-async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
+async def validate(
+    call: Call, operation: str, obj: Object | None, old: Object | None = None
+) -> None:
     """Run validating admission on a write: LimitRanger, Pod Security, policies, then webhooks.
 
     Raises ``StatusError`` on denial.
@@ -130,32 +130,32 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
         with AdmissionTimer(call.server.metrics, "admit", operation):
             await webhooks.mutated(call, request, ReinvocationContext())
     with AdmissionTimer(call.server.metrics, "validate", operation):
-        await _judged(call, operation, obj, old)
+        await _validate(call, operation, obj, old)
 
 
-async def _judged(call: Call, operation: str, obj: Object | None, old: Object | None) -> None:
+async def _validate(call: Call, operation: str, obj: Object | None, old: Object | None) -> None:
     server = call.server
     if obj is not None and call.shown is None:
         where = server.cache, call.namespace, call.kind, call.target.subresource
-        await call.confirmed(partial(judge_limits, *where, obj, old))
-        await pod_security.judged(call, obj, old)
+        await call.confirmed(partial(validate_limits, *where, obj, old))
+        await pod_security.validate(call, obj, old)
         if call.target.subresource == "resize" and old is not None:
-            await call.confirmed(partial(resize.judge, server.cache, obj, old))
+            await call.confirmed(partial(resize.validate, server.cache, obj, old))
         if old is not None and "resourceVersion" not in obj["metadata"]:
             # By this point, an unconditional update has the old object's resourceVersion.
             version = old["metadata"]["resourceVersion"]
             obj = {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
     if server.policies.validating.current(server.cache):
         with AdmissionTimer(server.metrics, "validate", operation, "ValidatingAdmissionPolicy"):
-            await policies.judged(call, operation, obj, old)
+            await policies.validate(call, operation, obj, old)
     if server.admission_webhooks.validating.current(server.cache):
         with AdmissionTimer(server.metrics, "validate", operation, "ValidatingAdmissionWebhook"):
-            await webhooks.judged(call, operation, obj, old)
+            await webhooks.validate(call, operation, obj, old)
 
 
-async def judged_as_sent(call: Call, sent: Object) -> None:
+async def validate_body(call: Call, sent: Object) -> None:
     """Run validating admission on a subresource's body, such as an Eviction, after its mutation.
 
     Raises ``StatusError`` on denial.
     """
-    await judged(attrs.evolve(call, shown=_as_it_is), "CREATE", sent)
+    await validate(attrs.evolve(call, shown=_as_it_is), "CREATE", sent)

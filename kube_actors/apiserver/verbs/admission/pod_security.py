@@ -28,7 +28,7 @@ _TEMPLATES: dict[tuple[str, str], tuple[str, ...]] = {
 _SUBRESOURCES = ("", "ephemeralcontainers", "resize")
 
 
-async def judged(call: Call, obj: Object, old: Object | None) -> None:
+async def validate(call: Call, obj: Object, old: Object | None) -> None:
     """Check a pod, workload or namespace against the Pod Security Standards.
 
     Raises ``StatusError`` 403 for a pod, 422 for invalid namespace labels.
@@ -36,26 +36,26 @@ async def judged(call: Call, obj: Object, old: Object | None) -> None:
     kind, subresource = call.kind, call.target.subresource
     key = kind.group, kind.plural
     if key == ("", "pods") and subresource in _SUBRESOURCES:
-        judgement = evaluate_pod(_labels(call), obj, old)
-        if judgement.refusal and await call.caught_up(call.server.cache.revision):
-            judgement = evaluate_pod(_labels(call), obj, old)
+        outcome = evaluate_pod(_labels(call), obj, old)
+        if outcome.refusal and await call.caught_up(call.server.cache.revision):
+            outcome = evaluate_pod(_labels(call), obj, old)
     elif subresource:
         return
     elif key in _TEMPLATES:
         template: Any = obj
         for field in _TEMPLATES[key]:
             template = template.get(field) or {}
-        judgement = evaluate_template(_labels(call), template)
+        outcome = evaluate_template(_labels(call), template)
     elif key == ("", "namespaces"):
-        await _judge_namespace(call, obj, old)
+        await _validate_namespace(call, obj, old)
         return
     else:
         return
-    for name, value in judgement.notes.items():
+    for name, value in outcome.notes.items():
         call.annotate(name, value)
-    if judgement.refusal:
-        raise errors.forbidden(kind, obj["metadata"].get("name", ""), judgement.refusal)
-    call.warnings.extend(judgement.warnings)
+    if outcome.refusal:
+        raise errors.forbidden(kind, obj["metadata"].get("name", ""), outcome.refusal)
+    call.warnings.extend(outcome.warnings)
 
 
 def _labels(call: Call) -> Any:
@@ -63,7 +63,7 @@ def _labels(call: Call) -> Any:
     return {} if entry is None else entry.labels
 
 
-async def _judge_namespace(call: Call, obj: Object, old: Object | None) -> None:
+async def _validate_namespace(call: Call, obj: Object, old: Object | None) -> None:
     former = None if old is None else old["metadata"].get("labels") or {}
     causes, demand = evaluate_namespace(obj["metadata"].get("labels") or {}, former)
     name = obj["metadata"]["name"]

@@ -21,8 +21,8 @@ from kube_actors.apiserver.admission.policies import (
     MutationDenial,
     Verdict,
     check,
+    evaluate_policies,
     invocations,
-    judge,
     misconfigured,
     mutate,
 )
@@ -82,9 +82,9 @@ async def mutated(
     policies that ask for reinvocation. A second pass, with ``again=True``, runs only those. Raises
     ``StatusError``.
     """
-    judged_at = call.server.cache.revision
+    checked_at = call.server.cache.revision
     made, refusals = await _mutation(call, request, invoked, again)
-    if refusals and await call.caught_up(judged_at):
+    if refusals and await call.caught_up(checked_at):
         made, refusals = await _mutation(call, request, invoked, again)
     check(made, refusals)
     return made
@@ -120,17 +120,19 @@ async def _mutation(
     return request, refusals
 
 
-async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
+async def validate(
+    call: Call, operation: str, obj: Object | None, old: Object | None = None
+) -> None:
     """Run validating admission policies on an object about to be stored or deleted.
 
     Raises the ``StatusError`` of the first policy that denies the request.
     """
     cache = call.server.cache
-    request, judged_at = admission_request(call, operation, obj, old), cache.revision
+    request, checked_at = admission_request(call, operation, obj, old), cache.revision
     if request.is_exempt_from_policies:
         return
     verdict = await _verdict(call, request)
-    if verdict.denies and await call.caught_up(judged_at):
+    if verdict.denies and await call.caught_up(checked_at):
         verdict = await _verdict(call, request)
     call.warnings.extend(verdict.warnings)
     for key, value in verdict.annotations.items():
@@ -145,7 +147,7 @@ async def _verdict(call: Call, request: AdmissionRequest) -> Verdict:
     if not met:
         return Verdict(request)
     seen = await _Seen.at_all(call, request, met)
-    return await call.aside(partial(judge, request, met, seen.values))
+    return await call.aside(partial(evaluate_policies, request, met, seen.values))
 
 
 class _Seen:

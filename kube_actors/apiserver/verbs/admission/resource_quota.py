@@ -54,12 +54,12 @@ async def stored_within_quotas(
     """
     if not call.namespace or not is_counted(call.kind):
         return await store(NOTHING)
-    found = await call.confirmed(partial(_judged, call, obj))
+    found = await call.confirmed(partial(_evaluate, call, obj))
     if not found.quotas:
         return await store(found.placed)
     async with call.server.turns.of(call.namespace) as known:
         for _ in range(_ATTEMPTS):
-            found = _judged(call, obj, known=known)
+            found = _evaluate(call, obj, known=known)
             done = await store(found.placed)
             if done.succeeded:
                 known.update({each.name: _at(each, done.revision) for each in found.charged})
@@ -69,7 +69,9 @@ async def stored_within_quotas(
     raise errors.conflict(errors.Resource("", _QUOTAS, "ResourceQuota"), found.quotas[0].name)
 
 
-async def _learned(call: Call, found: "_Judged", done: TxnDone, known: dict[str, Entry]) -> bool:
+async def _learned(
+    call: Call, found: "_QuotaCheck", done: TxnDone, known: dict[str, Entry]
+) -> bool:
     """Update ``known`` from a failed transaction's reads; return whether any quota changed."""
     changed = False
     for quota, answer in zip(found.quotas, done.responses[1:], strict=False):
@@ -95,7 +97,7 @@ async def check(call: Call, obj: Object) -> None:
     Nothing is charged to the quota.
     """
     if call.namespace and is_counted(call.kind):
-        await call.confirmed(partial(_judged, call, obj))
+        await call.confirmed(partial(_evaluate, call, obj))
 
 
 async def hear_of(call: Call, revision: int) -> None:
@@ -116,7 +118,7 @@ def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
         return NOTHING
     if call.kind.plural == _QUOTAS and not call.kind.group and not call.target.subresource:
         return TxnAdditions(writes=(_new_terms(call.namespace),))
-    return _judged(call, new, old).placed
+    return _evaluate(call, new, old).placed
 
 
 def on_delete(call: Call, old: Object) -> TxnAdditions:
@@ -134,7 +136,7 @@ def on_delete(call: Call, old: Object) -> TxnAdditions:
 
 
 @attrs.frozen
-class _Judged:
+class _QuotaCheck:
     """The result of a quota check: the affected quotas before and after the new usage is added.
 
     ``quotas`` are as read and ``charged`` as updated. ``placed`` is what to add to the transaction.
@@ -145,17 +147,17 @@ class _Judged:
     charged: tuple[Entry, ...] = ()
 
 
-_FREE = _Judged(NOTHING)
+_FREE = _QuotaCheck(NOTHING)
 
 
 @lru_cache(maxsize=16)
-def _unless_new_terms(namespace: str, revision: int) -> _Judged:
-    return _Judged(TxnAdditions((_same_terms(namespace, revision),)))
+def _unless_new_terms(namespace: str, revision: int) -> _QuotaCheck:
+    return _QuotaCheck(TxnAdditions((_same_terms(namespace, revision),)))
 
 
-def _judged(
+def _evaluate(
     call: Call, new: Object, old: Object | None = None, *, known: Mapping[str, Entry] | None = None
-) -> _Judged:
+) -> _QuotaCheck:
     cache = call.server.cache
     quotas = cache.resource("", _QUOTAS)
     if not len(quotas) and call.kind.plural != _QUOTAS:
@@ -183,7 +185,7 @@ def _judged(
         prefix = namespace_prefix("", _QUOTAS, call.namespace)
         guards.append(none_since(prefix, prefix_end(prefix), cache.revision))
     reads = tuple(Range(entry.key) for entry in before)
-    return _Judged(TxnAdditions(tuple(guards), tuple(writes), reads), before, after)
+    return _QuotaCheck(TxnAdditions(tuple(guards), tuple(writes), reads), before, after)
 
 
 def _same_terms(namespace: str, revision: int) -> Compare:

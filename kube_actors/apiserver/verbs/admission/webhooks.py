@@ -145,7 +145,9 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
         raise errors.internal(told.split(f"handled as a {kind.kind}: ", 1)[-1]) from None
 
 
-async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
+async def validate(
+    call: Call, operation: str, obj: Object | None, old: Object | None = None
+) -> None:
     """Call all matching validating webhooks concurrently.
 
     Raises the ``StatusError`` of the first, in configuration order, that denies the request.
@@ -158,7 +160,7 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     seen = {kind: await _as_seen(call, request, kind) for _, kind in met}
     refusals: dict[int, errors.StatusError] = {}
 
-    async def judge(index: int, webhook: Webhook, kind: Kind) -> None:
+    async def call_one(index: int, webhook: Webhook, kind: Kind) -> None:
         try:
             await _ask(call, webhook, seen[kind], kind, mutating=False)
         except errors.StatusError as error:
@@ -172,11 +174,11 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
 
     with _in_time(call):
         if len(met) == 1:
-            await judge(0, *met[0])
+            await call_one(0, *met[0])
         elif met:
             async with anyio.create_task_group() as tasks:
                 for index, each in enumerate(met):
-                    tasks.start_soon(judge, index, *each)
+                    tasks.start_soon(call_one, index, *each)
     if refusals:
         raise refusals[min(refusals)]
 
