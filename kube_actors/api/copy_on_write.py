@@ -3,9 +3,9 @@
 Every function returns its argument itself when there is nothing to do, so a caller can detect
 changes by identity, and defaulting an object that is already complete allocates nothing.
 
-``readonly`` is ``attrs.frozen`` for the type checker only. It is for objects that are created on
-every request or change and stay within one actor: freezing them at run time too makes construction
-three times slower.
+The class decorator ``readonly`` makes a class frozen for the type checker, but not at run time. It
+is for objects that are created on every request or change and stay within one actor: freezing them
+at run time too makes construction three times slower.
 """
 
 from collections.abc import Callable, Iterable, Mapping

@@ -22,30 +22,36 @@ class StaticToken:
 
 @attrs.frozen(kw_only=True)
 class ApiServerConfig:
-    """The apiserver's settings, the same on all masters. Times are seconds, sizes are bytes.
+    """The apiserver's settings, which are the same on all masters.
+
+    Times are in seconds, and sizes in bytes.
 
     ``service_account_key_pem`` is a P-256 private key; without it no service account token is
-    issued or accepted. ``advertise_address`` is the endpoint of the ``kubernetes`` Service; ""
-    omits that Service. ``node_of`` maps an actor address to the node whose process hosts it ("" for
-    a master); such an actor may act only for that node. Without it every actor is trusted, as in a
-    single-process cluster. Without ``audit`` nothing is audited. ``token_issuers`` are trusted
-    OpenID Connect providers. ``admission_plugins`` are enabled in addition to kube-apiserver's
-    defaults. With ``dual_stack`` Services may have IPv6 addresses, from the IPv6 counterpart of
+    issued or accepted. ``token_issuers`` are the trusted OpenID Connect providers. Without
+    ``audit`` nothing is audited. ``admission_plugins`` are enabled in addition to kube-apiserver's
+    defaults. ``advertise_address`` is the endpoint of the ``kubernetes`` Service; "" omits that
+    Service. With ``dual_stack``, Services may have IPv6 addresses, from the IPv6 counterpart of
     ``service_cidr``.
 
-    Actor channel limits: ``in_flight_max`` concurrent calls, and ``node_streams_max`` streams per
-    node process, which include a watch for each Secret and ConfigMap of its pods.
+    ``node_of`` maps an actor's address to the node whose process hosts it, or to "" for a master.
+    An actor on a node may act only for that node. Without ``node_of`` every actor is trusted, as in
+    a single-process cluster.
 
-    HTTP limits: priority levels share ``seats`` concurrent requests, exempt levels aside
+    Requests from actors are limited to ``in_flight_max`` concurrent calls, and to
+    ``node_streams_max`` streams per node process. Those streams include a watch for each Secret and
+    ConfigMap of the node's pods.
+
+    Over HTTP, the priority levels that are not exempt share ``seats`` concurrent requests
     (kube-apiserver's ``max-requests-inflight`` and ``max-mutating-requests-inflight`` combined).
-    ``bodies_bytes_max`` bounds all request bodies, ``answers_bytes_max`` all responses being sent,
-    and ``long_running_max`` the open watches, logs, sessions and proxied requests (it is below the
-    connection limit; exempt levels get more). Each is shared fairly among users, and the excess
-    gets a 429. One body is at most ``body_bytes_max``, or ``anonymous_body_bytes_max`` for
-    anonymous users. For per-connection limits see ``http.Limits``.
+    ``bodies_bytes_max`` bounds the total of all request bodies, and ``answers_bytes_max`` that of
+    all responses being sent. ``long_running_max`` bounds the open watches, logs, exec sessions and
+    proxied requests; it is below the connection limit, and exempt levels may exceed it. Each of
+    these limits is shared fairly among users, and the excess gets a 429. One body is at most
+    ``body_bytes_max``, or ``anonymous_body_bytes_max`` for anonymous users. For per-connection
+    limits see ``http.Limits``.
 
     Each resource keeps its last ``watch_ring_max`` changes for resuming watches, and a watch may
-    lag by ``watch_buffer_max`` changes; neither holds more than ``watch_bytes_max``.
+    lag by ``watch_buffer_max`` changes. Neither holds more than ``watch_bytes_max``.
     """
 
     stores: tuple[Address, ...]

@@ -76,7 +76,7 @@ def range_of(request: Any) -> Range:
 
 
 def put_of(request: Any) -> Put:
-    """Translate etcd's PutRequest."""
+    """Convert etcd's PutRequest message to the store's put operation."""
     return Put(
         key=request.key,
         value=Blob(request.value),
@@ -88,7 +88,7 @@ def put_of(request: Any) -> Put:
 
 
 def delete_of(request: Any) -> DeleteRange:
-    """Translate etcd's DeleteRangeRequest."""
+    """Convert etcd's DeleteRangeRequest message to the store's delete operation."""
     return DeleteRange(request.key, request.range_end, request.prev_kv)
 
 

@@ -72,7 +72,7 @@ class Delay:
 
 @frozen
 class Impersonation:
-    """The user to impersonate for a write."""
+    """The user that a Stage impersonates when it sends a patch."""
 
     username: str
 
@@ -93,7 +93,7 @@ class Patch:
 
 @frozen
 class Event:
-    """An Event to record for the object."""
+    """The Kubernetes Event that a Stage records for the matched object."""
 
     type: str = "Normal"
     reason: str = ""
@@ -102,7 +102,7 @@ class Event:
 
 @frozen
 class Finalizer:
-    """A finalizer name."""
+    """One entry of a Stage's list of finalizers to add or remove."""
 
     value: str
 

@@ -89,7 +89,7 @@ class Stage:
         return max(0, self._spec.weight)
 
     def delay_s(self, obj: Object, now_s: float, random: Random) -> float:
-        """Pick a random delay in seconds."""
+        """Return how many seconds to wait before this stage runs on ``obj``, including jitter."""
         delay = self._spec.delay
         least_s = _seconds(self._duration(obj), now_s, delay.duration_milliseconds) or 0.0
         most_s = _seconds(self._jitter(obj), now_s, delay.jitter_duration_milliseconds)

@@ -9,7 +9,10 @@ from kube_actors.proxy.routing import Frontend, Route
 
 
 class Nftables:
-    """One proxy's nftables state; the first sync replaces the previous proxy's rules."""
+    """Writes one node's Service routes to nftables.
+
+    The first sync replaces any rules that an earlier run of the proxy left behind.
+    """
 
     def __init__(self, network: NodeNetwork) -> None:
         self._network = network

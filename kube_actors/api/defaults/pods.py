@@ -163,7 +163,7 @@ def pod_spec(tree: Tree) -> Tree:
 
 
 def template(tree: Tree) -> Tree:
-    """Default a PodTemplateSpec."""
+    """Apply the defaults of a PodTemplateSpec."""
     return edited(tree, "spec", pod_spec)
 
 
@@ -222,7 +222,7 @@ def _whole_requests(spec: Tree) -> Tree:
 
 
 def pod(tree: Tree) -> Tree:
-    """Default a Pod."""
+    """Apply a Pod's defaults, including the few that a pod template does not get."""
     spec = tree.get("spec")
     if isinstance(spec, dict):
         new = pod_spec(spec)

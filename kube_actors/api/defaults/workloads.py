@@ -181,7 +181,7 @@ def cron_job(tree: Tree) -> Tree:
 
 
 def pod_template(tree: Tree) -> Tree:
-    """Default the template of a PodTemplate."""
+    """Apply the pod template defaults to the ``template`` of a PodTemplate object."""
     return _with_template(tree)
 
 

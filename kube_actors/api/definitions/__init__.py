@@ -1,8 +1,8 @@
 """CustomResourceDefinitions: the kinds they serve, their accepted names and their conditions.
 
-The functions are pure, so every master gets the same result: ``served_kinds`` reads a stored CRD,
-and ``accept_names`` resolves name conflicts within a group. A schema is parsed from the CRD's bytes
-on first use, because most kinds in a cluster are never requested.
+The functions are pure, so every master gets the same result: ``served_kinds`` returns the kinds
+that a stored CRD defines, and ``accept_names`` resolves name conflicts within a group. A schema is
+parsed from the CRD's bytes on first use, because most kinds in a cluster are never requested.
 """
 
 from kube_actors.api.definitions.conditions import condition, is_true, with_condition

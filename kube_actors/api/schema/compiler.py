@@ -3,9 +3,9 @@
 Every node has a fast path and a slow path. The fast path only checks whether a value is already
 canonical, which nearly every value is. Otherwise the slow path prunes unknown fields, drops nulls,
 applies defaults and reports the errors that Go's decoder would. Neither modifies its input: a
-changed value is a copy that shares the unchanged parts. Zero values that Go omits are unset here,
-like null. A wrong type is a decoding error; for custom kinds it is not, so they have their own
-compiler.
+changed value is a copy that shares the unchanged parts. A zero value that Go would omit is dropped,
+like a null. A wrong type is a decoding error here. For custom resources it is a validation error
+instead, so they have a compiler of their own.
 """
 
 import threading

@@ -50,7 +50,7 @@ def each_at(tree: Tree, key: str, path: str) -> Iterator[tuple[Any, str]]:
 
 
 def repeated(values: Iterable[Hashable]) -> Iterator[int]:
-    """Yield the indexes of duplicate values."""
+    """Yield the index of each value that already occurred earlier in ``values``."""
     seen: set[Hashable] = set()
     for index, value in enumerate(values):
         if value in seen:

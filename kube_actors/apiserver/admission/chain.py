@@ -37,7 +37,8 @@ from kube_actors.apiserver.request import User
 class Admission:
     """The input of admission plugins: the user, the object's kind and the watch cache.
 
-    ``random`` generates names. ``old`` is the previous object in an update.
+    ``random`` is the random source for generated names. ``old`` is the previous object in an
+    update.
     """
 
     cache: WatchCache

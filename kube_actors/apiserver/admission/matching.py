@@ -75,7 +75,7 @@ class ResourceRule:
 
     @classmethod
     def of(cls, rule: Mapping[str, Any]) -> "ResourceRule":
-        """Parse a stored rule."""
+        """Parse one resource rule of a webhook or admission policy."""
         return cls(
             frozenset(rule.get("operations") or ()),
             frozenset(rule.get("apiGroups") or ()),

@@ -66,11 +66,13 @@ class OpenApiCache:
 
 
 class ApiServices:
-    """Tracks the APIServices in the watch cache; every change clears the ``openapi_v2`` cache.
+    """Tracks the APIService objects in the watch cache, to route requests and serve discovery.
 
-    A group version backed by simulated pods is never marked stale in discovery, since that would
-    block namespace deletion and garbage collection forever. It lists only the built-in kinds of
-    that group version, if any (``metrics.k8s.io``).
+    Every change clears the cached OpenAPI v2 fragments (``openapi_v2``).
+
+    A group version whose extension API server consists of simulated pods is never marked stale in
+    discovery, since that would block namespace deletion and garbage collection forever. Discovery
+    lists only its built-in kinds, if it has any, as ``metrics.k8s.io`` does.
     """
 
     def __init__(self, cache: WatchCache) -> None:

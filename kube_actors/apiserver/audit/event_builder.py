@@ -53,7 +53,7 @@ class AuditEventBuilder:
         self._annotations.setdefault(name, value)
 
     def asked_for(self, obj: Any) -> None:
-        """Record the request body, which may be modified in place."""
+        """Record the request body in the audit event; ``obj`` may be modified in the process."""
         self._event["requestObject"] = self._shortened(obj)
 
     def named(self, name: str, uid: str = "") -> None:

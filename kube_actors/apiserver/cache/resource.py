@@ -33,7 +33,7 @@ class CacheEventHandler(Protocol):
         """Handle one change, after it was applied."""
 
     def reset(self) -> None:
-        """Handle a relist."""
+        """Handle a relist, which has replaced all of the resource's cached objects."""
 
 
 class ResourceCache:

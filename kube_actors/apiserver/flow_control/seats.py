@@ -76,7 +76,7 @@ class Seats:
 
     @property
     def levels(self) -> tuple[str, ...]:
-        """The names of all levels."""
+        """The names of all priority levels."""
         return tuple(self._levels)
 
     def held(self, level: str) -> tuple[int, int]:

@@ -84,7 +84,7 @@ def id_tokens(config: TokenIssuer) -> "IdTokens":
 
 
 class IdTokens:
-    """The token authenticator for one issuer."""
+    """Verifies the OpenID Connect ID tokens of one issuer, and maps them to users."""
 
     def __init__(self, config: TokenIssuer, fetch: Fetch) -> None:
         self._config = config

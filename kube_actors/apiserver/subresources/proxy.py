@@ -58,7 +58,7 @@ _Headers = list[tuple[bytes, bytes]]
 
 @attrs.frozen
 class _Place:
-    """The backend's address; ``host`` is the Host header."""
+    """The address of the pod, Service or node to proxy to; ``host`` is the Host header to send."""
 
     address: str
     port: int

@@ -82,7 +82,7 @@ class Reset:
 
 @frozen
 class Pinged:
-    """PING: ``answer`` is the frame to send back."""
+    """A SPDY PING frame was received; ``answer`` is the encoded reply to send back."""
 
     answer: bytes = field(repr=False)
 

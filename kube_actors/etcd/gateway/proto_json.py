@@ -37,7 +37,10 @@ def to_json(message: Any) -> dict[str, Any]:
 
 
 def encode(message: Any) -> Iterator[bytes]:
-    """Serialize a message in pieces, with at most ``BATCH_ITEMS`` of a repeated field in each."""
+    """Serialize a protobuf message to JSON incrementally, so that a large one does not block.
+
+    Each chunk has at most ``BATCH_ITEMS`` items of a repeated field.
+    """
     pending, separator = b"{", b""
     for field, value in message.ListFields():
         pending += b'%s"%s":' % (separator, field.name.encode())

@@ -40,7 +40,10 @@ class Origin:
         return self._status
 
     async def fill(self, answer: Any, revision: int | None = None) -> Any:
-        """Fill in ``answer``'s header and return it; ``revision`` defaults to the current one."""
+        """Fill in the header of the etcd response ``answer``, and return the response.
+
+        ``revision`` defaults to the member's current revision.
+        """
         status = self._status
         late = self._clock.monotonic() - self._asked_s > FRESH_S
         if status is None or revision is None or late:

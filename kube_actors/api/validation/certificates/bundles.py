@@ -39,7 +39,7 @@ def trust_bundle(obj: Tree) -> Causes:
 
 
 def trust_bundle_update(new: Tree, old: Tree) -> Causes:
-    """Check that ``signerName`` is unchanged."""
+    """Validate a ClusterTrustBundle update: ``signerName`` is immutable."""
     now, was = (each["spec"].get("signerName", "") for each in (new, old))
     yield from unchanged(now, was, "spec.signerName")
 

@@ -33,9 +33,10 @@ def _but_own_users(check: Check) -> Check:
 
 @frozen
 class Control:
-    """A Pod Security control; ``since`` maps minor versions to the check used from then on.
+    """One control of the Pod Security Standards, such as "no host ports".
 
-    ``instead_of`` names the baseline control that this one replaces.
+    ``since`` maps Kubernetes minor versions to the check function that applies from that version
+    on. ``instead_of`` names the baseline control that this one replaces.
     """
 
     name: str

@@ -59,7 +59,7 @@ class Binding:
 
 @frozen
 class Bound(Generic[P]):
-    """A policy with its bindings; a policy without bindings has no effect."""
+    """An admission policy together with its bindings; without a binding it has no effect."""
 
     policy: P
     bindings: tuple[Binding, ...]
