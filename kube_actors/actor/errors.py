@@ -46,7 +46,7 @@ class Unreachable(ActorError):
     address: str
 
     def __str__(self) -> str:
-        return f"nobody answers at {self.address}"
+        return f"no actor is reachable at {self.address}"
 
 
 @message("actor.deadline_exceeded")
@@ -63,7 +63,7 @@ class Overloaded(ActorError):
     address: str
 
     def __str__(self) -> str:
-        return f"{self.address} has too much to do: its mailbox is full"
+        return f"{self.address} is overloaded: its mailbox is full"
 
 
 @message("actor.crashed")
@@ -73,7 +73,7 @@ class ActorCrashed(ActorError):
     address: str
 
     def __str__(self) -> str:
-        return f"{self.address} ended, or was cut off, before it answered"
+        return f"{self.address} exited or was disconnected before it replied"
 
 
 @message("actor.ended")
@@ -81,4 +81,7 @@ class ActorEnded(ActorCrashed):
     """The calling actor itself has exited, so all its new calls and streams fail immediately."""
 
     def __str__(self) -> str:
-        return f"{self.address} has ended, with its cluster perhaps: it can ask nothing any more"
+        return (
+            f"{self.address} has ended and can no longer send requests; its cluster may have "
+            "stopped"
+        )

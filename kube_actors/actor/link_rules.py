@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 def _probability(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
     if not 0 <= value <= 1:
-        raise ValueError(f"{attribute.name} is a probability, not {value}")
+        raise ValueError(f"{attribute.name} must be a probability from 0 to 1, not {value}")
 
 
 @attrs.frozen
@@ -38,7 +38,7 @@ class Fault:
     def __attrs_post_init__(self) -> None:
         least, most = self.delay_s
         if not 0 <= least <= most:
-            raise ValueError(f"delay_s goes from least to most seconds, not {self.delay_s}")
+            raise ValueError(f"delay_s must be (minimum, maximum) in seconds, not {self.delay_s}")
 
     def combined(self, other: "Fault") -> "Fault":
         """Combine this link fault with another one that applies to the same link.

@@ -35,7 +35,7 @@ def parts_below(path: str) -> tuple[str, ...]:
 def segment(name: str) -> str:
     """Return ``name`` if it is a single path component; otherwise raise Escapes."""
     if parts_below(name) != (name,):
-        raise Escapes(f"{name!r} cannot be the name of a file")
+        raise Escapes(f"{name!r} is not a valid file name")
     return name
 
 
@@ -155,5 +155,7 @@ def _step(base: Path, part: str, descriptor: int) -> int:
         return os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=descriptor)
     except OSError as error:
         if error.errno in _NOT_FOLLOWED:
-            raise Escapes(f"{part!r} below {base.name!r} is a link or no directory") from None
+            raise Escapes(
+                f"{part!r} below {base.name!r} is a symbolic link or not a directory"
+            ) from None
         raise

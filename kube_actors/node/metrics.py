@@ -11,11 +11,11 @@ from kube_actors.node.runtimes import ContainerRuntime, ContainerState, SandboxS
 _CPU, _MEMORY = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 _CONTAINERS = "kubelet_running_containers"
 _SEEN = read_help_texts(f"""\
-{_CPU} CPU time that a container's processes have used.
-{_MEMORY} What a container's processes have resident.
-kubelet_node_name The node's name; always 1.
-{_CONTAINERS} Containers, by their state.
-kubelet_running_pods Pods that have a sandbox which is ready.""")
+{_CPU} Total CPU time used by a container, in seconds.
+{_MEMORY} Resident memory of a container's processes, in bytes.
+kubelet_node_name Always 1; the label holds the node's name.
+{_CONTAINERS} Number of containers, by state.
+kubelet_running_pods Number of pods whose sandbox is ready.""")
 MEANINGS = {**_SEEN, **POD_MEANINGS, **REQUEST_MEANINGS}
 
 

@@ -74,8 +74,8 @@ def pod_resolv_conf(
 def _missing(policy: str) -> tuple[str, str]:
     return (
         "MissingClusterDNS",
-        f'this node knows no cluster DNS, so a pod of policy "{policy}" asks the servers of the '
-        'node, as with "Default"',
+        f'this node has no cluster DNS, so a pod with dnsPolicy "{policy}" uses the node\'s name '
+        'servers, as with "Default"',
     )
 
 

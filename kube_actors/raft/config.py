@@ -106,8 +106,9 @@ class RaftConfig:
             room = self.election_ticks - 2 - self.heartbeat_ticks
             if self.lease_drift > room:
                 raise ValueError(
-                    f"lease_drift ({self.lease_drift}) leaves no lease between heartbeats: "
-                    f"at most {room} with these election_ticks and heartbeat_ticks"
+                    f"lease_drift ({self.lease_drift}) is so large that the lease would expire "
+                    f"between heartbeats: it must be at most {room} with these election_ticks and "
+                    "heartbeat_ticks"
                 )
 
     @property

@@ -17,7 +17,7 @@ class DropReason(StrEnum):
     """Reason why a proposal, read or transfer was rejected; nothing was changed."""
 
     NO_LEADER = "no leader is known"
-    NOT_LEADER = "this member does not lead and forwarding is off"
+    NOT_LEADER = "this member is not the leader and proposal forwarding is disabled"
     TRANSFERRING = "leadership is being transferred"
     UNCOMMITTED_LIMIT = "too many uncommitted bytes"
     REMOVED = "this member is no longer a voter"
@@ -46,7 +46,7 @@ class TransferRejected(RaftError):
     """Leadership cannot be transferred to ``target`` now."""
 
     def __init__(self, target: int, reason: str) -> None:
-        super().__init__(f"leadership cannot go to {target}: {reason}")
+        super().__init__(f"cannot transfer leadership to member {target}: {reason}")
         self.target = target
 
 
@@ -98,7 +98,10 @@ class AlreadyAnswered(RaftError):
     """
 
     def __init__(self, session: int, sequence: int) -> None:
-        super().__init__(f"request {sequence} of session {session} has been answered")
+        super().__init__(
+            f"request {sequence} of session {session} is a duplicate: the client has already "
+            "acknowledged its reply"
+        )
         self.session = session
         self.sequence = sequence
 
@@ -107,7 +110,9 @@ class SessionFull(RaftError):
     """The session holds too many unacknowledged replies; the request was not applied."""
 
     def __init__(self, session: int, replies_max: int) -> None:
-        super().__init__(f"session {session} holds {replies_max} replies: acknowledge some")
+        super().__init__(
+            f"session {session} holds {replies_max} unacknowledged replies: acknowledge some first"
+        )
         self.session = session
 
 

@@ -28,14 +28,14 @@ def with_fast_init(cls: C) -> C:
     for field in fields:
         makes_anew = isinstance(field.default, attrs.Factory)  # type: ignore[arg-type]
         if makes_anew or field.converter or field.validator or not field.init or field.kw_only:
-            raise TypeError(f"{cls.__name__}.{field.name} needs more than to be stored")
+            raise TypeError(f"field {cls.__name__}.{field.name} needs more than a plain assignment")
         if field.default is attrs.NOTHING:
             parameters.append(field.name)
         else:
             names[f"default_{field.name}"] = field.default
             parameters.append(f"{field.name}=default_{field.name}")
     if cls.__bases__ != (object,) or hasattr(cls, "__attrs_post_init__"):
-        raise TypeError(f"{cls.__name__} has a base, or does something after its fields are set")
+        raise TypeError(f"{cls.__name__} has a base class or a post-init hook")
     names["twin"] = type(
         cls.__name__,
         (cls,),

@@ -141,7 +141,9 @@ class Raft:
         state = self._state
         handler = _HANDLERS.get(type(message))
         if handler is None or message.target != state.id or message.source == state.id:
-            raise UnknownMessage(f"member {state.id} cannot take {message!r}")
+            raise UnknownMessage(
+                f"member {state.id} received an invalid or misaddressed message: {message!r}"
+            )
         heard, source = state.heard, message.source
         if source in heard or source in state.quorum.members:
             heard[source] = state.ticks

@@ -24,7 +24,7 @@ NUMBER_MAX: Final = (1 << 64) - 1
 
 def _number(_: object, attribute: object, value: int) -> None:
     if not 0 <= value <= NUMBER_MAX:
-        raise ValueError(f"{getattr(attribute, 'name', '')} is not within 64 bits: {value}")
+        raise ValueError(f"{getattr(attribute, 'name', '')} does not fit in 64 bits: {value}")
 
 
 @frozen
@@ -76,7 +76,10 @@ class Sessions:
     def __init__(self, *, sessions_max: int = 10_000, replies_max: int = 1_000) -> None:
         """Create an empty session table. Raises ValueError if a limit is below 1."""
         if sessions_max < 1 or replies_max < 1:
-            raise ValueError(f"at most {sessions_max} sessions of {replies_max} replies")
+            raise ValueError(
+                f"sessions_max and replies_max must be at least 1, not {sessions_max} and "
+                f"{replies_max}"
+            )
         self._sessions_max = sessions_max
         self._replies_max = replies_max
         self._sessions: dict[int, _Session] = {}  # The least recently used first.
@@ -174,7 +177,9 @@ class Sessions:
                 if len(held.replies) != replies:
                     raise BadSessions(f"session {name} has two replies to one request")
         except struct.error as error:
-            raise BadSessions(f"cut off after {len(data)} bytes: {error}") from error
+            raise BadSessions(
+                f"session data is truncated after {len(data)} bytes: {error}"
+            ) from error
         if at != len(data) or len(sessions) != count:
             raise BadSessions(f"{len(data)} bytes of sessions where {at} were announced")
         self._sessions = sessions

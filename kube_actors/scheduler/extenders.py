@@ -133,7 +133,7 @@ class Extenders:
         except (httpx.HTTPError, httpx.InvalidURL, OSError) as error:
             raise ExtenderFailed(f'Post "{url}": {str(error) or "no answer in time"}') from None
         except (ValueError, KeyError, TypeError, AttributeError) as error:
-            raise ExtenderFailed(f"the answer of {url} makes no sense: {error!r}") from None
+            raise ExtenderFailed(f"invalid response from {url}: {error!r}") from None
 
 
 @asynccontextmanager

@@ -13,10 +13,10 @@ _QUEUE = "queue"
 MEANINGS = {
     **REQUEST_MEANINGS,
     **read_help_texts(f"""\
-{_PENDING} Pods that wait for a node, by the queue in which they do.
-{_ATTEMPTS} Attempts to schedule a pod, by their result.
-{_ALGORITHM} Time to choose a node.
-{_ATTEMPT} Time of an attempt, binding included."""),
+{_PENDING} Number of pods waiting to be scheduled, by queue.
+{_ATTEMPTS} Number of scheduling attempts, by profile and result.
+{_ALGORITHM} Duration of the scheduling algorithm in seconds.
+{_ATTEMPT} Duration of a scheduling attempt in seconds, including binding."""),
 }
 SECONDS = tuple(0.001 * 2**power for power in range(15))
 Result = Literal["scheduled", "unschedulable", "error"]

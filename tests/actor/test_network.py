@@ -223,7 +223,7 @@ async def test_impossible_faults_are_refused() -> None:
     network = MemoryNetwork()
     with pytest.raises(ValueError, match="probability"):
         network.set_fault("a", "b", drop=1.5)
-    with pytest.raises(ValueError, match="least to most"):
+    with pytest.raises(ValueError, match="minimum, maximum"):
         network.set_fault("a", "b", delay_s=(2.0, 1.0))
 
 

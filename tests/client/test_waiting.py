@@ -167,7 +167,7 @@ async def test_waiting_in_vain_says_how_things_stand() -> None:
             await wait_for(client, "pods/b", "create", timeout_s=5)
         for number in (1, 2, 3):
             world.kill(number)
-        with pytest.raises(TimeoutError, match="nobody answers at apiserver/"):
+        with pytest.raises(TimeoutError, match="no actor is reachable at apiserver/"):
             await wait_for(client, "pods/a", "Ready", timeout_s=5)
 
 

@@ -90,5 +90,5 @@ async def test_a_directory_of_yesterday_is_refused_once_and_named(
         await works(cluster, "much-later")
         (trouble,) = cluster.disk_errors
         assert trouble.startswith(f"store/{place}: store/")
-        assert "this disk is older than what it has promised" in trouble
+        assert "this disk is an outdated copy" in trouble
         assert caplog.messages.count(f"{trouble}; this member stays down") == 1

@@ -110,5 +110,5 @@ async def test_what_cannot_be_done_now_is_said_in_words() -> None:
         with pytest.raises(NoQuorum, match="the store is read-only: 1 of 3 members answer"):
             await administration.answer("members", {})
         cluster.chaos("kill", [f"store/{(leader + 1) % 3 + 1}"])
-        with pytest.raises(Unreachable, match="nobody answers at store/"):
+        with pytest.raises(Unreachable, match="no actor is reachable at store/"):
             await administration.answer("defrag", {})

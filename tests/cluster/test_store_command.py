@@ -65,5 +65,5 @@ def test_a_damaged_member_is_rebuilt_by_one_command_and_the_store_saved_and_rest
     refused = kube_actors("store", "rebuild", str(tmp_path), cwd=tmp_path)
     assert "not a store member's directory" in refused.stderr
     refused = kube_actors("store", "rebuild", str(other), cwd=tmp_path)
-    assert f"{other} is a data directory: name the member's own in it" in refused.stderr
+    assert f"{other} is a data directory: specify a member's directory inside it" in refused.stderr
     assert not (other / "identity.json").exists()

@@ -139,6 +139,6 @@ async def test_after_the_end_nothing_waits() -> None:
         cluster.status,
         cluster.snapshot,
     ):
-        with pytest.raises(ActorEnded, match="it can ask nothing any more"):
+        with pytest.raises(ActorEnded, match="can no longer send requests"):
             await ask()
     assert anyio.current_time() == began_s

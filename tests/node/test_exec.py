@@ -62,7 +62,7 @@ async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis()
         with pytest.raises(TypeError, match="list of strings"):
             await cluster.client.exec("default", "a", "ls -l")
         cluster.chaos("kill", "node/node-1")
-        with pytest.raises(StatusError, match="error dialing backend: nobody answers at"):
+        with pytest.raises(StatusError, match="error dialing backend: no actor is reachable at"):
             await cluster.client.exec("default", "a", ["ls"])
 
 
@@ -76,7 +76,7 @@ async def test_a_cluster_talks_to_its_pods_as_its_client_does() -> None:
                 await stream.receive()
         async with cluster.attach("default", "a") as stream:
             cluster.chaos("kill", "node/node-1")
-            with pytest.raises(StatusError, match="kubelet/node-1 ended, or was cut off"):
+            with pytest.raises(StatusError, match="kubelet/node-1 exited or was disconnected"):
                 async for _ in stream:
                     pass
 

@@ -217,8 +217,8 @@ async def test_a_node_waits_for_masters_and_says_for_whom(pki: PkiDirectory) -> 
         with anyio.move_on_after(0.2):
             await node.ready()
         assert node.missing() == "the node is not Ready: connected to 0 of 1 masters"
-        node.network.refusals["m1"] = "it claims node/n2, which n2 may not have"
-        assert "m1 refuses this process: it claims node/n2" in node.missing()
+        node.network.refusals["m1"] = "the peer claims the address node/n2, which n2 may not have"
+        assert "m1 refuses this process: the peer claims the address node/n2" in node.missing()
         assert "kube-actors store add NAME" in node.missing()
 
 

@@ -198,7 +198,7 @@ def test_a_configuration_without_voters_does_not_get_into_the_log() -> None:
     group = Group(3)
     group.elect(1)
     before = group[2].status()
-    with pytest.raises(UnknownMessage, match="nobody votes"):
+    with pytest.raises(UnknownMessage, match="without voters"):
         group[2].step(Append(1, 2, 1, 1, 1, (Entry(2, 1, EMPTY, CONFIG),), 1))
     assert group[2].status() == before
 

@@ -67,7 +67,7 @@ async def test_the_best_of_the_nodes_that_it_leaves_is_taken() -> None:
     [
         ({"NodeNames": [], "FailedNodes": {"node-1": "too warm"}}, "Unschedulable", "1 too warm"),
         ({"Error": "my database is away"}, "SchedulerError", "my database is away"),
-        ([1], "SchedulerError", "makes no sense"),
+        ([1], "SchedulerError", "invalid response from"),
     ],
 )
 async def test_a_pod_is_told_why_not_and_is_asked_about_again(

@@ -285,7 +285,7 @@ class _Source:
             self._check(f"type({value}) is not dict", "dict", value)
             self._mapping(arguments, value, result, convert)
         else:
-            raise TypeError(f"{self._where}: {hint!r} cannot cross the wire")
+            raise TypeError(f"{self._where}: {hint!r} cannot be serialized")
         return result
 
     def _sequence(

@@ -101,7 +101,11 @@ class Delivery:
     def reply(self, message: Any) -> None:
         """Reply to a call; no-op if no reply is expected or the caller is gone."""
         if self._envelope.kind == STREAM:
-            self.fail(MalformedMessage(f"{type(self._message).__name__} is called, not streamed"))
+            self.fail(
+                MalformedMessage(
+                    f"{type(self._message).__name__} must be sent with call, not with stream"
+                )
+            )
         elif not self.closed:
             frame = encode(message)
             self._close()
@@ -167,7 +171,7 @@ class Delivery:
             self.writer = StreamWriter(self._port, self, credit)
             if not is_stream:
                 name = type(self._message).__name__
-                self.fail(MalformedMessage(f"{name} is streamed, not called"))
+                self.fail(MalformedMessage(f"{name} must be sent with stream, not with call"))
                 self.writer.gone()
             elif self.closed:
                 self.writer.gone()

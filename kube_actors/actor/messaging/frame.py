@@ -40,7 +40,7 @@ class Frame(NamedTuple):
         crc, count, size = _HEAD.unpack_from(data)
         rest = memoryview(data)[_HEAD.size :]
         if len(rest) != size or zlib.crc32(rest) != crc or size < 4 * (count + 1):
-            raise MalformedMessage("a frame was damaged on the way")
+            raise MalformedMessage("a frame was damaged in transit")
         lengths = struct.unpack_from(f"<{count + 1}I", rest)
         if sum(lengths) + 4 * (count + 1) != size:
             raise MalformedMessage("the lengths in a frame do not add up")

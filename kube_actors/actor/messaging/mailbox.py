@@ -25,7 +25,7 @@ class Mailbox:
 
     def __init__(self, size_max: int, overflow: Overflow) -> None:
         if size_max < 1:
-            raise ValueError(f"a mailbox holds at least 1 message, not {size_max}")
+            raise ValueError(f"a mailbox must hold at least 1 message, not {size_max}")
         self.size_max = size_max
         self.accepted = 0
         self.given_up = 0

@@ -58,4 +58,4 @@ def decode(frame: Frame) -> Any:
 
 
 def _no_blob() -> bytes:
-    raise MalformedMessage("the header names a blob that did not come")
+    raise MalformedMessage("the header refers to a missing blob")

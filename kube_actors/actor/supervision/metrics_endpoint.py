@@ -13,4 +13,4 @@ async def serve_metrics(actor: Actor, metrics: Metrics) -> None:
             delivery.reply(metrics.message())
         else:
             name = type(delivery.message).__name__
-            delivery.fail(MalformedMessage(f"{actor.address} does not take {name}"))
+            delivery.fail(MalformedMessage(f"{actor.address} does not handle {name}"))

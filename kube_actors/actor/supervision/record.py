@@ -178,7 +178,7 @@ class ChildRecord:
             if said != self.crash or lived_s >= window_s:
                 text = self.crash if missing else error
                 said_of = event_of(address, "actor-stuck", trouble=str(text))
-                logger.error("%s cannot go on: %s", address, text, extra=said_of)
+                logger.error("%s cannot continue: %s", address, text, extra=said_of)
         elif self.injected:
             crash = event_of(address, "actor-crashed", error=self.crash)
             logger.warning("%s crashed: %s", address, self.crash, extra=crash)

@@ -45,7 +45,7 @@ class Intensity:
 
     def __init__(self, restarts_max: int, window_s: float) -> None:
         if restarts_max < 0 or window_s <= 0:
-            raise ValueError("intensity is not negative and its window is positive")
+            raise ValueError("intensity must not be negative, and window_s must be positive")
         self._restarts_max = restarts_max
         self._window_s = window_s
         self._times: list[float] = []

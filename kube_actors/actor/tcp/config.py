@@ -46,7 +46,9 @@ class TcpConfig:
 
     def __attrs_post_init__(self) -> None:
         if self.silence_s < 2 * self.ping_s:
-            raise ValueError("silence_s must be at least twice ping_s, or idle peers are given up")
+            raise ValueError(
+                "silence_s must be at least twice ping_s, or idle peers would be disconnected"
+            )
 
 
 @attrs.frozen

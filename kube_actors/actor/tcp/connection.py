@@ -177,11 +177,11 @@ class Connection:
 
     def _ended(self) -> None:
         if not self._shaken:
-            self.close("it hung up during the TLS handshake")
+            self.close("the peer closed the connection during the TLS handshake")
         elif self._reader.held_bytes:
-            self.close("it hung up in the middle of a frame")
+            self.close("the peer closed the connection in the middle of a frame")
         else:
-            self.close("it hung up")
+            self.close("the peer closed the connection")
 
     def _shake(self) -> None:
         assert self._tls is not None
@@ -207,11 +207,11 @@ class Connection:
                 if not (self._incoming.pending or tls.pending()):
                     break
             else:
-                ended = "it hung up"
+                ended = "the peer closed the connection"
         except ssl.SSLWantReadError:
             pass
         except ssl.SSLZeroReturnError:
-            ended = "it hung up"
+            ended = "the peer closed the connection"
         except (ssl.SSLError, OSError, ValueError) as error:
             ended = f"TLS: {_plainly(error)}"
         if self._outgoing.pending:
@@ -228,7 +228,7 @@ class Connection:
                 if self.is_closed:
                     return
         except MalformedMessage as error:
-            self.close(f"it sent {error}")
+            self.close(f"the peer sent {error}")
 
     # -- writing
 
@@ -310,10 +310,10 @@ class Connection:
 def _plainly(error: BaseException) -> str:
     """Describe an OpenSSL error, without its source file and line."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its certificate was rejected: {error.verify_message.rstrip('.')}"
+        return f"the peer's certificate was rejected: {error.verify_message.rstrip('.')}"
     if isinstance(error, ssl.SSLError) and error.reason:
         reason = error.reason.replace("_", " ").lower()
         if "alert" in reason or "certificate" in reason:
-            return f"it refused this process's certificate, or has none: {reason}"
+            return f"the peer rejected this process's certificate, or has none itself: {reason}"
         return reason
     return str(error)

@@ -71,7 +71,7 @@ def pack(envelope: Envelope, parts: list[bytes]) -> int:
             crc = zlib.crc32(blob, crc)
         lead = _LEAD.pack(size, crc)
     except struct.error as error:
-        raise MalformedMessage(f"an envelope cannot be laid out: {error}") from error
+        raise MalformedMessage(f"an envelope cannot be serialized: {error}") from error
     parts.append(lead + front)
     parts.extend(blobs)
     return LEAD_BYTES + size
@@ -111,7 +111,8 @@ class FrameReader:
             size, crc = _LEAD.unpack_from(data, at)
             if size > self.frame_bytes_max or size < _HEAD.size:
                 raise MalformedMessage(
-                    f"a frame of {size} bytes, where {_HEAD.size} to {self.frame_bytes_max} may be"
+                    f"a frame of {size} bytes, where {_HEAD.size} to {self.frame_bytes_max} are "
+                    "allowed"
                 )
             begin = at + LEAD_BYTES
             if end - begin < size:
@@ -119,7 +120,7 @@ class FrameReader:
                 break
             at = begin + size
             if zlib.crc32(memoryview(data)[begin:at]) != crc:
-                raise MalformedMessage("a frame whose checksum does not match: damaged on the way")
+                raise MalformedMessage("a frame whose checksum does not match: damaged in transit")
             yield self._envelope(data, begin, size)
         if at < end:
             self._rest += memoryview(data)[at:]
@@ -138,7 +139,7 @@ class FrameReader:
         left = size - _HEAD.size - source_size - target_size - header_size - 4 * count
         # Only a deadline may be infinite.
         if left < 0 or not (-1 <= amount <= AMOUNT_MAX or (kind == CALL and amount == math.inf)):
-            raise MalformedMessage("the lengths or the amount of a frame make no sense")
+            raise MalformedMessage("a frame with invalid lengths or an invalid amount")
         blobs: list[bytes] = []
         lengths: tuple[int, ...] = ()
         if count:

@@ -51,8 +51,8 @@ class Hello:
             raise MalformedMessage("a hello without a protocol version")
         if said["protocol"] != PROTOCOL:
             raise HandshakeRejected(
-                f"it speaks protocol {said['protocol']}, this process speaks {PROTOCOL}: run the "
-                "same release in both"
+                f"the peer speaks protocol {said['protocol']}, this process speaks {PROTOCOL}: "
+                "run the same release in both"
             )
         try:
             hello = _HELLOS.read(cls, said)
@@ -72,18 +72,22 @@ def check_hello(ours: Hello, theirs: Hello, *, expected: str, certified: str | N
     if certified is not None and theirs.name != certified:
         borne = certified or "no process"
         raise HandshakeRejected(
-            f"it calls itself {theirs.name}, but its certificate is for {borne}"
+            f"the peer calls itself {theirs.name}, but its certificate is for {borne}"
         )
     if expected and theirs.name != expected:
-        raise HandshakeRejected(f"it calls itself {theirs.name}, but {expected} was expected there")
+        raise HandshakeRejected(
+            f"the peer calls itself {theirs.name}, but {expected} was expected at that address"
+        )
     if theirs.name == ours.name:
-        raise HandshakeRejected(f"it has the same name, {ours.name}: every process needs its own")
+        raise HandshakeRejected(
+            f"the peer has the same name, {ours.name}: every process needs its own"
+        )
     different = differences(ours.schema, theirs.schema)
     if different:
         named = ", ".join(different[:5]) + (", …" if len(different) > 5 else "")
         raise HandshakeRejected(
-            f"it lays out {len(different)} messages differently ({named}): run the same release "
-            "in both"
+            f"the peer has a different schema for {len(different)} messages ({named}): run the "
+            "same release in both"
         )
 
 
@@ -105,7 +109,7 @@ def read_addresses(data: bytes) -> list[str]:
     """Decode the JSON list of actor addresses that a peer announced. Raises MalformedMessage."""
     said = _json(data)
     if not isinstance(said, list) or not all(type(each) is str for each in said):
-        raise MalformedMessage("a list of addresses that is none")
+        raise MalformedMessage("an invalid list of addresses")
     return said
 
 

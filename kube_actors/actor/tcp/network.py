@@ -90,7 +90,9 @@ class TcpNetwork:
         may_send: Callable[[str, Address, Address], bool] | None = None,
     ) -> None:
         if (tls is None) != plain:
-            raise ValueError("give tls, or plain=True for connections in the clear, not both")
+            raise ValueError(
+                "pass either tls, or plain=True for unencrypted connections, but not both"
+            )
         if not name or name in (peers or ()):
             raise ValueError(f"{name!r} cannot be both this process and a peer, nor be empty")
         self.name = name
@@ -263,7 +265,7 @@ class TcpNetwork:
             *(peer.connection for peer in self._open.values()),
         ]:
             connection.closed = _ignored
-            connection.close_after_sending("this process ends")
+            connection.close_after_sending("this process is shutting down")
         self._greetings.waiting.clear()
         self._open.clear()
         self._routes = Routes()
@@ -300,13 +302,16 @@ class TcpNetwork:
         elif kind in (HELD, GONE):
             self._moved(peer, envelope)
         elif kind == REFUSED:
-            self._greetings.refused(connection, envelope, "it closed the connection")
+            self._greetings.refused(connection, envelope, "the peer closed the connection")
 
     def _arrived(self, peer: Peer, envelope: Envelope) -> None:
         if self._may_send is not None:
             name, (_, source, target, *_) = peer.connection.name, envelope
             if not self._may_send(name, source, target):
-                peer.connection.close(f"it sent as {source} to {target}, which {name} may not")
+                peer.connection.close(
+                    f"the peer sent a message from {source} to {target}, which {name} is not "
+                    "allowed to do"
+                )
                 return
         deliver = self._local.get(envelope.target)
         if deliver is not None:
@@ -344,14 +349,15 @@ class TcpNetwork:
         try:
             claimed = [Address(each) for each in read_addresses(envelope.frame.header)]
         except MalformedMessage as error:
-            peer.connection.close(f"it sent {error}")
+            peer.connection.close(f"the peer sent {error}")
             return
         if envelope.kind == HELD:
             name = peer.connection.name
             wrong = [each for each in claimed if self._may_hold and not self._may_hold(name, each)]
             if wrong:
                 self._greetings.refuse(
-                    peer.connection, f"it claims {wrong[0]}, which {name} may not have"
+                    peer.connection,
+                    f"the peer claims the address {wrong[0]}, which {name} may not have",
                 )
                 return
             self._news.set()
@@ -364,10 +370,11 @@ class TcpNetwork:
             if other is not peer or address in self._local:
                 whose = self.name if address in self._local else other.connection.name
                 self._troubles.say_once(
-                    peer.connection.name, f"it has {address}, which {whose} has as well"
+                    peer.connection.name,
+                    f"the peer announced the address {address}, which {whose} has as well",
                 )
         if len(peer.addresses) > self._config.addresses_max:
-            peer.connection.close(f"it has more than {self._config.addresses_max} addresses")
+            peer.connection.close(f"the peer has more than {self._config.addresses_max} addresses")
 
     def _closed(self, connection: Connection, reason: str) -> None:
         self._greetings.waiting.pop(connection, None)

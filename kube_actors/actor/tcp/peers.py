@@ -123,7 +123,7 @@ class Peer:
             return f"silent for {config.silence_s:g} s"
         # No actor can bound them: their ends may never leave, for want of room or of a route.
         if self.conversations.served > config.conversations_max:
-            return f"it has more than {config.conversations_max} calls and streams open"
+            return f"the peer has more than {config.conversations_max} calls and streams open"
         return ""
 
     def _overflow(self, envelope: Envelope) -> Envelope | None:
@@ -131,7 +131,7 @@ class Peer:
         if not self._overflowing:
             self._overflowing = True
             logger.warning(
-                "%s: %s takes less than it is sent: dropping what does not fit the queue",
+                "%s: %s is reading too slowly: dropping messages that do not fit in the send queue",
                 self._ours,
                 self.connection.peer,
             )
@@ -140,7 +140,7 @@ class Peer:
         return None
 
     def _too_large(self, envelope: Envelope, size: int) -> Envelope | None:
-        text = f"a message of {size} bytes; one may have {self._config.frame_bytes_max}"
+        text = f"a message of {size} bytes exceeds the limit of {self._config.frame_bytes_max}"
         logger.error("%s: not sent from %s to %s: %s", self._ours, *envelope[1:3], text)
         if envelope.kind in (CALL, STREAM):
             return failure(envelope, MalformedMessage(text))

@@ -97,7 +97,7 @@ class PendingHandshakes:
         """Close the connections whose handshake has timed out."""
         for connection, until_s in list(self.waiting.items()):
             if now_s >= until_s:
-                connection.close("it did not complete the handshake in time")
+                connection.close("the peer did not complete the handshake in time")
 
     def _trouble(self, text: str) -> None:
         self._troubles.say_once("accepting", text)
@@ -108,16 +108,16 @@ class PendingHandshakes:
     def _received(self, connection: Connection, envelope: Envelope) -> None:
         try:
             if envelope.kind == REFUSED:
-                self.refused(connection, envelope, "it refused this process")
+                self.refused(connection, envelope, "the peer refused this process")
                 return
             if envelope.kind != HELLO:
-                raise MalformedMessage("something else before its hello")
+                raise MalformedMessage("another frame before its hello")
             theirs = Hello.from_bytes(envelope.frame.header)
             certified = certified_name(connection.certificate) if connection.secure else None
             check_hello(self._ours, theirs, expected=connection.dialled, certified=certified)
             self._known(connection, theirs)
         except MalformedMessage as error:
-            connection.close(f"it sent {error}")
+            connection.close(f"the peer sent {error}")
         except HandshakeRejected as error:
             self.refuse(connection, str(error))
 

@@ -29,7 +29,7 @@ def layout_of(tag: str) -> str:
     """Write a message's layout as text: ``store.range(key: bytes, limit: int)``."""
     cls = class_of(tag)
     if cls is None:
-        raise KeyError(f"no message is known as {tag!r}")
+        raise KeyError(f"no message class has the tag {tag!r}")
     hints = typing.get_type_hints(cls)
     fields = attrs.fields(typing.cast(Any, cls))
     return f"{tag}({', '.join(f'{each.name}: {_text(hints[each.name])}' for each in fields)})"

@@ -183,8 +183,8 @@ def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
     claim = record.claim
     if record.source or claim.block or claim.attributes_class or claim.selector or found.options:
         text = (
-            f"{provisioner} makes empty directories: no dataSource, Block mode, attributes class, "
-            "selector, parameters or mountOptions"
+            f"{provisioner} only creates empty directories, and supports no dataSource, Block "
+            "mode, attributes class, selector, parameters or mountOptions"
         )
     elif not claim.selected_node:
         # Every node would make a directory of its own, and pods would not see each other's files.

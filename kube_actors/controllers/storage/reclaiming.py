@@ -14,7 +14,10 @@ from kube_actors.controllers.storage.records import BOUND_BY_CONTROLLER, VolumeR
 
 _KIND = "PersistentVolume"
 _UNFOLLOWED = {
-    "Delete": ("VolumeFailedDelete", "no provisioner made this volume, so none deletes it"),
+    "Delete": (
+        "VolumeFailedDelete",
+        "this volume was not created by a provisioner, so no provisioner can delete it",
+    ),
     "Recycle": ("VolumeFailedRecycle", "No recycler plugin found for the volume!"),
 }
 

@@ -26,7 +26,7 @@ _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
 _ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
 _ENTRY_BYTES_MAX = 1 << 14
 _CAPABILITIES = "security.capability"
-_TOO_MUCH = "it unpacks to more than an image may"
+_TOO_MUCH = "the unpacked image exceeds the size or file count limit"
 _FIELDS_MAX = 1000
 _STEPS_MAX = 256
 """The maximum total of path components in the link targets followed to resolve one path."""
@@ -55,7 +55,7 @@ class _Reading:
 
     def read(self, size: int) -> bytes:
         if self._archived.tell() > self.end:
-            raise BadImage(f"a header of more than {_HEADER_BYTES_MAX} bytes")
+            raise BadImage(f"a tar header is larger than {_HEADER_BYTES_MAX} bytes")
         return self._archived.read(size)
 
 
@@ -69,7 +69,7 @@ def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None
     with tarfile.open(fileobj=cast("IO[bytes]", reading), mode="r|") as archive:
         while member := archive.next():
             if len(member.pax_headers) > _FIELDS_MAX:
-                raise BadImage(f"a header of {len(member.pax_headers)} fields")
+                raise BadImage(f"a tar header has too many fields: {len(member.pax_headers)}")
             archive.members.clear()
             reading.end = archive.offset + _HEADER_BYTES_MAX
             yield member, None if member.islnk() or member.issym() else archive.extractfile(member)

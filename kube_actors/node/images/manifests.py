@@ -70,7 +70,9 @@ def _choose(descriptors: Sequence[_Json], fetch: Fetch) -> _Json:
     offered = (each["platform"] for each in descriptors if each.get("platform"))
     names = ("/".join(filter(None, map(e.get, ("os", "architecture", "variant")))) for e in offered)
     listed = ", ".join(sorted(set(names) - {"unknown/unknown"}))[:500]
-    raise BadImage(f"it has nothing for linux/{ARCHITECTURE}" + (listed and f", only {listed}"))
+    raise BadImage(
+        f"no image is available for linux/{ARCHITECTURE}" + (listed and f", only {listed}")
+    )
 
 
 def _candidates(descriptors: Sequence[_Json]) -> list[_Json]:
@@ -131,14 +133,16 @@ def load(store: ImageStore, path: Path, name: str = "") -> list[str]:
             # Entries with the same name are either platforms, or versions with the newest last.
             suitable = _candidates(entries[::-1]) if len(entries) > 1 else entries
             if not suitable:
-                raise BadImage(f"{found} has nothing for linux/{ARCHITECTURE}")
+                raise BadImage(f"{found} has no image for linux/{ARCHITECTURE}")
             take(store, [found], _digest(suitable[0]), part)
         return list(by_name)
 
 
 def _names(given: Sequence[str]) -> list[str]:
     if not given:
-        raise BadImage("it has no name that a pod could say: give it one, as in --name app:1")
+        raise BadImage(
+            "the image has no name that a pod could refer to: give it one, as in --name app:1"
+        )
     for wrong in filterfalse(spelling.is_image, given):
         raise BadImage(f"{wrong[:200]!r} is not a valid image reference, such as --name app:1")
     return list(map(full_name, given))
@@ -156,8 +160,8 @@ def _document(fetch: Fetch, kind: str, reference: str) -> bytes:
     with fetch(kind, reference) as source:
         data = source.read(_DOCUMENT_BYTES_MAX + 1)
     if len(data) > _DOCUMENT_BYTES_MAX:
-        raise BadImage(f"{reference} is a document of more than {_DOCUMENT_BYTES_MAX} bytes")
+        raise BadImage(f"the document {reference} is larger than {_DOCUMENT_BYTES_MAX} bytes")
     found = _digest_of(data)
     if ":" in reference and found != reference:
-        raise BadImage(f"what should be {reference} is {found}")
+        raise BadImage(f"digest mismatch: expected {reference}, got {found}")
     return data

@@ -112,7 +112,7 @@ class _Repository:
     def check_wanted(self) -> None:
         """Raise BadImage if the pull was cancelled."""
         if self._given_up.is_set():
-            raise BadImage("nobody waits for it any more")
+            raise BadImage("the pull was cancelled")
 
     def _request(
         self, method: str, kind: str, reference: str, headers: Mapping[str, str] | None = None
@@ -195,7 +195,7 @@ class _Repository:
         if not realm.hostname:
             raise BadImage(f"{asker.hostname} asks for a token, but names no realm to get it from")
         if realm.scheme not in (asker.scheme, "https"):
-            raise BadImage(f"tokens are to come from {realm.geturl()}, which has no TLS")
+            raise BadImage(f"the token service {realm.geturl()} does not use TLS")
         own_scope = f"repository:{self._path}:pull"
         scopes = dict.fromkeys(challenge.get("scope", "").split() or [own_scope])
         service = {"service": challenge["service"]} if "service" in challenge else {}

@@ -54,7 +54,7 @@ def refusing() -> Iterator[None]:
     try:
         yield
     except (LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
-        raise BadImage(f"it is not made as an image is: {error!r}") from None
+        raise BadImage(f"malformed image: {error!r}") from None
     except (OSError, ValueError, EOFError, tarfile.TarError, zlib.error, HTTPException) as error:
         raise BadImage(str(error)) from None
 
@@ -298,7 +298,9 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
     _program(config)
     digests = orjson.loads(config)["rootfs"].get("diff_ids") or ()
     if len(digests) != len(layers):
-        raise BadImage(f"it has {len(layers)} layers, and its configuration names {len(digests)}")
+        raise BadImage(
+            f"the image has {len(layers)} layers, but its configuration lists {len(digests)}"
+        )
     (place / "root").mkdir(parents=True)
     (place / "root").chmod(0o755)
     left = Allowance()
@@ -314,7 +316,7 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
                 tempfile.TemporaryFile(dir=place) as plain,
             ):
                 if (found := _inflate(source, plain, left.bytes)) != digest:
-                    raise BadImage(f"a layer is {found}, and should be {digest}")
+                    raise BadImage(f"layer digest mismatch: got {found}, expected {digest}")
                 plain.seek(0)
                 unpacked.mkdir(parents=True)
                 unpack(plain, unpacked, left)

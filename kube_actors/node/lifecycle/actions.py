@@ -191,7 +191,7 @@ def _advance(
     """Return the actions that start due containers and stop those that must restart."""
     outlived = [found for found in containers.every if found.outlived and found.alive]
     if outlived:
-        why = "ends with all the others"
+        why = "is stopped by a RestartAllContainers rule"
         return _stops(outlived, 0.0, observed, now, why=why), float("inf")
     actions: list[Action] = []
     wake_at = float("inf")

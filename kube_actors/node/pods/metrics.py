@@ -4,10 +4,10 @@ from kube_actors.actor import Metrics, read_help_texts
 from kube_actors.node.lifecycle import Action, Pull, RunSandbox, Start, Stop, StopSandbox
 
 MEANINGS = read_help_texts("""\
-kubelet_pod_start_duration_seconds Time from seeing a pod first to reporting that it runs.
-kubelet_pod_worker_duration_seconds Time to bring a pod to what its spec says.
-kubelet_runtime_operations_duration_seconds Time that the runtime took, by operation.
-kubelet_runtime_operations_total What the runtime was asked to do, by operation.""")
+kubelet_pod_start_duration_seconds Time from first seeing a pod to reporting it as running.
+kubelet_pod_worker_duration_seconds Duration of one pod sync in seconds.
+kubelet_runtime_operations_duration_seconds Duration of container runtime operations, by type.
+kubelet_runtime_operations_total Number of container runtime operations, by type.""")
 _OPERATIONS: dict[type[Action], str] = {
     RunSandbox: "run_podsandbox",
     Pull: "pull_image",

@@ -68,7 +68,7 @@ class LogServer:
             self._sessions.take(delivery)
         elif not isinstance(delivery.message, ReadLog):
             name = type(delivery.message).__name__
-            delivery.fail(KubeletRefused("BadRequest", f"a kubelet does not take {name}"))
+            delivery.fail(KubeletRefused("BadRequest", f"a kubelet does not handle {name}"))
         elif self._streams >= STREAMS_MAX:
             delivery.fail(KubeletRefused("Internal", "too many logs are being read"))
         else:

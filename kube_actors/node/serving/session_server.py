@@ -47,7 +47,9 @@ class SessionServer:
         writer = delivery.open()
         try:
             if len(self._held) >= SESSIONS_MAX:
-                raise KubeletRefused("Internal", f"{SESSIONS_MAX} sessions are open on this node")
+                raise KubeletRefused(
+                    "Internal", f"too many sessions: {SESSIONS_MAX} are already open on this node"
+                )
             found = self._find(request)
             if request.only_look:
                 await _say(writer, SessionOpened(0))

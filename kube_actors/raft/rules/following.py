@@ -30,7 +30,8 @@ def follow(state: RaftState, leader: int) -> None:
     if state.role is not FOLLOWER or state.leader != leader:
         if state.role is LEADER or state.leader not in (0, leader):
             raise SafetyViolation(
-                f"{state.leader} and {leader} both lead term {state.term}, says {state.id}"
+                f"members {state.leader} and {leader} are both leaders of term {state.term}, as "
+                f"seen by member {state.id}"
             )
         if state.role is FOLLOWER:
             state.leader = leader
@@ -92,7 +93,7 @@ def _check_entries(message: Append) -> None:
         if entry.index != index or entry.term < term:
             raise UnknownMessage(
                 f"entry {entry.index} of term {entry.term} where entry {index} of term {term} or "
-                f"later was expected, in an append of {message.source}"
+                f"later was expected, in an append from member {message.source}"
             )
         term = entry.term
         if entry.type is not NORMAL:
@@ -105,9 +106,9 @@ def _check_config(data: bytes, source: int) -> None:
     try:
         who, _ = decode_config(data)
     except InvalidChange as error:
-        raise UnknownMessage(f"in an append of {source}: {error}") from error
+        raise UnknownMessage(f"in an append from member {source}: {error}") from error
     if not who.voters:
-        raise UnknownMessage(f"in an append of {source}: a configuration in which nobody votes")
+        raise UnknownMessage(f"in an append from member {source}: a configuration without voters")
 
 
 def on_heartbeat(state: RaftState, message: Heartbeat) -> None:
@@ -137,7 +138,7 @@ def on_install_snapshot(state: RaftState, message: InstallSnapshot) -> None:
     """
     metadata = message.snapshot.metadata
     if metadata.term > message.term or (metadata.index > 0 and not metadata.config.voters):
-        raise UnknownMessage(f"member {message.source} sends an impossible snapshot: {metadata}")
+        raise UnknownMessage(f"member {message.source} sent an invalid snapshot: {metadata}")
     follow(state, message.source)
     log = state.log
     if metadata.index > log.committed:

@@ -67,7 +67,9 @@ class ConfigChange:
     def to_bytes(self) -> bytes:
         """Encode as proposal data. Raises InvalidChange for too many changes or an invalid ID."""
         if len(self.changes) > 255:
-            raise InvalidChange(f"{len(self.changes)} changes at once, at most 255")
+            raise InvalidChange(
+                f"too many membership changes at once: {len(self.changes)}, at most 255 are allowed"
+            )
         for change in self.changes:
             if not 0 < change.member < 1 << 63:
                 raise InvalidChange(f"member numbers begin at 1, not {change.member}")
@@ -85,7 +87,9 @@ class ConfigChange:
             transition, count = Transition(data[0]), data[1]
             end = 2 + count * (1 + _MEMBER_BYTES)
             if len(data) < end:
-                raise InvalidChange(f"a change of {count} members in {len(data)} bytes")
+                raise InvalidChange(
+                    f"truncated configuration change: {count} member changes in {len(data)} bytes"
+                )
             changes = tuple(
                 MemberChange(
                     ChangeType(data[at]), int.from_bytes(data[at + 1 : at + 1 + _MEMBER_BYTES])

@@ -59,8 +59,8 @@ def on_propose(state: RaftState, message: Propose) -> None:
     """
     if not message.data or (message.type is EntryType.CONFIG and len(message.data) != 1):
         raise UnknownMessage(
-            f"member {message.source} proposes {len(message.data)} entries of kind "
-            f"{message.type.name}"
+            f"member {message.source} sent an invalid proposal: {len(message.data)} entries of "
+            f"type {message.type.name}"
         )
     try:
         propose(state, message.data, message.type)

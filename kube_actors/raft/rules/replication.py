@@ -179,7 +179,8 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
     index = message.index
     if index > log.last_index:
         raise SafetyViolation(
-            f"{message.source} stored {index} but its leader's log ends at {log.last_index}"
+            f"member {message.source} acknowledged entry {index}, but the leader's log ends at "
+            f"{log.last_index}"
         )
     news = progress.acknowledge(index)
     if progress.state is PROBE:

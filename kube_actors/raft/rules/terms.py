@@ -35,7 +35,9 @@ def settle_term(state: RaftState, message: Message) -> bool:
     kind = type(message)
     if message.term > state.term:
         if message.term > TERM_MAX:
-            raise UnknownMessage(f"term {message.term} of member {message.source} cannot be")
+            raise UnknownMessage(
+                f"term {message.term} from member {message.source} is out of range"
+            )
         if kind is Vote and not message.force and hears_a_leader(state):  # type: ignore[union-attr]
             return False
         if kind is PreVote or (kind is PreVoteReply and message.granted):  # type: ignore[union-attr]

@@ -15,7 +15,7 @@ def transfer(state: RaftState, target: int) -> None:
     if target not in state.quorum.members:
         raise TransferRejected(target, "it is not a voter")
     if target == state.id:
-        raise TransferRejected(target, "it leads already")
+        raise TransferRejected(target, "it is already the leader")
     state.transferee = target
     state.lease.broken = True
     state.election_elapsed = 0

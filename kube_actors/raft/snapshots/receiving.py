@@ -57,7 +57,10 @@ class SnapshotReceiving:
     ) -> None:
         """Create a receiver that buffers up to ``window_bytes``. Raises ValueError if below 1."""
         if window_bytes < 1 or total_bytes_max < 0:
-            raise ValueError(f"a window of {window_bytes} bytes, at most {total_bytes_max} bytes")
+            raise ValueError(
+                "window_bytes must be at least 1 and total_bytes_max at least 0, not "
+                f"{window_bytes} and {total_bytes_max}"
+            )
         self._id = member
         self._window_bytes = window_bytes
         self._total_bytes_max = total_bytes_max
@@ -98,7 +101,10 @@ class SnapshotReceiving:
         if transfer is None or name > newest:
             transfer = self._begin(chunk)
         elif not _same(chunk, transfer.chunk):
-            raise BadChunk(f"attempt {name} of {chunk.source} has changed on its way: {chunk!r}")
+            raise BadChunk(
+                f"chunk does not match the earlier chunks of attempt {name} from member "
+                f"{chunk.source}: {chunk!r}"
+            )
         if transfer.refused is ChunkRejection.NO and transfer.arrived < chunk.total_bytes:
             if chunk.metadata.index <= commit_index:
                 transfer.arrived = transfer.taken = chunk.total_bytes
@@ -111,19 +117,24 @@ class SnapshotReceiving:
     def _check(self, chunk: SnapshotChunk) -> None:
         end = chunk.offset + len(chunk.data)
         if chunk.target != self._id or chunk.source == self._id:
-            raise BadChunk(f"member {self._id} got a chunk of {chunk.source} for {chunk.target}")
+            raise BadChunk(
+                f"member {self._id} received a misaddressed chunk, from member {chunk.source} to "
+                f"member {chunk.target}"
+            )
         if chunk.term < 1 or chunk.attempt < 1 or chunk.metadata.index < 1:
             raise BadChunk(
-                f"term {chunk.term}, attempt {chunk.attempt}, index {chunk.metadata.index}"
+                f"term, attempt and index must be at least 1, not {chunk.term}, {chunk.attempt} "
+                f"and {chunk.metadata.index}"
             )
         if chunk.metadata.term > chunk.term or not chunk.metadata.config.voters:
-            raise BadChunk(f"in term {chunk.term} there is no snapshot {chunk.metadata}")
+            raise BadChunk(f"invalid snapshot metadata for term {chunk.term}: {chunk.metadata}")
         if chunk.offset < 0 or end > chunk.total_bytes or (not chunk.data and chunk.total_bytes):
             raise BadChunk(
-                f"{len(chunk.data)} bytes at {chunk.offset} of a snapshot of {chunk.total_bytes}"
+                f"invalid chunk: {len(chunk.data)} bytes at offset {chunk.offset} of a snapshot "
+                f"of {chunk.total_bytes} bytes"
             )
         if len(chunk.checksum) != CHECKSUM_BYTES:
-            raise BadChunk(f"a checksum of {len(chunk.checksum)} bytes")
+            raise BadChunk(f"the checksum has the wrong length: {len(chunk.checksum)} bytes")
 
     def _begin(self, chunk: SnapshotChunk) -> _Transfer:
         self._term = max(self._term, chunk.term)

@@ -165,11 +165,14 @@ class SnapshotSending:
         """
         install = self._install
         if (reply.source, reply.target) != (install.target, install.source):
-            raise BadChunk(f"an answer of {reply.source} to {reply.target} is not of this transfer")
+            raise BadChunk(
+                f"a reply from member {reply.source} to member {reply.target} does not belong to "
+                "this transfer"
+            )
         if not 0 <= reply.offset <= self.total_bytes or reply.window_bytes < 0:
             raise BadChunk(
-                f"member {reply.source} answers offset {reply.offset} of {self.total_bytes} "
-                f"with room for {reply.window_bytes} bytes"
+                f"invalid reply from member {reply.source}: offset {reply.offset} of "
+                f"{self.total_bytes} bytes, with a window of {reply.window_bytes} bytes"
             )
         if self.state is not SendingState.SENDING:
             return False
@@ -205,7 +208,7 @@ class SnapshotSending:
         self._silent_ticks += 1
         self._stalled_ticks += 1
         if self._silent_ticks >= self._give_up_ticks:
-            self._fail(f"no answer for {self._silent_ticks} ticks")
+            self._fail(f"no reply for {self._silent_ticks} ticks")
         elif self._stalled_ticks % self._resend_ticks == 0:
             self._knocking = True
 

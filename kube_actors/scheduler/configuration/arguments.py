@@ -121,7 +121,10 @@ def _fit(given: _NodeResourcesFit) -> Settings:
 def _balance(given: _BalancedAllocation) -> Settings:
     said = sorted((each.name, each.weight or 1) for each in given.resources)
     if said not in ([], [("cpu", 1), ("memory", 1)]):
-        text = "cpu and memory are balanced, each of weight 1: leave this out, or disable the score"
+        text = (
+            "only cpu and memory with weight 1 each are supported: leave this out, or disable "
+            "the score"
+        )
         raise Malformed("resources", text)
     return {}
 
@@ -136,7 +139,9 @@ def _spread(given: _PodTopologySpread) -> Settings:
         text = "each needs a topologyKey, and a maxSkew and minDomains above 0"
         raise Malformed("defaultConstraints", text)
     if len({(each.topology_key, each.when_unsatisfiable) for each in listed}) < len(listed):
-        raise Malformed("defaultConstraints", "two have one topologyKey and whenUnsatisfiable")
+        raise Malformed(
+            "defaultConstraints", "two constraints have the same topologyKey and whenUnsatisfiable"
+        )
     return {"default_spread": tuple(map(_BOUNDARY.write, listed))}
 
 
@@ -160,7 +165,10 @@ def _node_affinity(given: _NodeAffinity) -> Settings:
 def _preemption(given: _DefaultPreemption) -> Settings:
     percent, least = given.min_candidate_nodes_percentage, given.min_candidate_nodes_absolute
     if not (0 <= percent <= 100 and least >= 0 and (percent or least)):
-        raise ValueError("the percentage is from 0 to 100, the number 0 or more, and not both 0")
+        raise ValueError(
+            "minCandidateNodesPercentage must be from 0 to 100, minCandidateNodesAbsolute must "
+            "be 0 or more, and they must not both be 0"
+        )
     return {"candidates_percent": percent, "candidates_min": least}
 
 

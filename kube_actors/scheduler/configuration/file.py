@@ -90,14 +90,16 @@ def _configuration(value: Any) -> SchedulerConfiguration:
     file = _BOUNDARY.read(_File, value)
     names = [profile.scheduler_name for profile in file.profiles]
     if not names or len(set(names)) != len(names):
-        raise Malformed("profiles", "there must be one or more, each for a schedulerName alone")
+        raise Malformed(
+            "profiles", "there must be at least one profile, and each needs a unique schedulerName"
+        )
     profiles = tuple(
         _profile(profile, file, f"profiles[{number}]")
         for number, profile in enumerate(file.profiles)
     )
     first_s, most_s = file.pod_initial_backoff_seconds, file.pod_max_backoff_seconds
     if not 0 < first_s <= most_s:
-        text = "must not be less than podInitialBackoffSeconds, nor that 0"
+        text = "must not be less than podInitialBackoffSeconds, which must be above 0"
         raise Malformed("podMaxBackoffSeconds", text)
     extenders = tuple(extender_of(each, f"extenders[{n}]") for n, each in enumerate(file.extenders))
     if sum(bool(each.bind_verb) for each in extenders) > 1:

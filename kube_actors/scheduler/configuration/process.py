@@ -85,7 +85,10 @@ def election_of(given: GivenElection) -> Election:
     said_s = {name: seconds(text, f"leaderElection.{name}") for name, text in texts}
     times_s = lease_s, renew_s, retry_s = tuple(said_s[name] or s for name, s in _TIMES_S.items())
     if not lease_s > renew_s > _JITTER * retry_s or lease_s < 1:
-        text = "leaseDuration must be at least 1s and above renewDeadline, that above 1.2 periods"
+        text = (
+            "leaseDuration must be at least 1s and above renewDeadline, which must be above 1.2 "
+            "times retryPeriod"
+        )
         raise Malformed("leaderElection", text)
     return Election(True, given.resource_name, times_s if any(said_s.values()) else None)
 
@@ -93,7 +96,9 @@ def election_of(given: GivenElection) -> Election:
 def rate_of(given: GivenConnection) -> Rate | None:
     """Return the client rate limit, or None for unlimited; raises Malformed."""
     if given.kubeconfig:
-        text = "the scheduler is part of its master, and asks that as itself: leave this out"
+        text = (
+            "the scheduler is part of its master and uses its own built-in identity: leave this out"
+        )
         raise Malformed("clientConnection.kubeconfig", text)
     if given.burst < 0:
         raise Malformed("clientConnection.burst", "must not be negative")

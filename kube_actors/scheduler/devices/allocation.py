@@ -45,7 +45,7 @@ def allocate(
     """
     requests = [(claim, each) for claim in claims for each in claim.asked.get("requests") or ()]
     if len(requests) > REQUESTS_MAX:
-        raise Unallocatable(f"a pod's claims may have {REQUESTS_MAX} requests in all")
+        raise Unallocatable(f"a pod's claims may have at most {REQUESTS_MAX} requests in total")
     grants = _Search(inventory, *inventory.reachable(node, labels)).serve(requests, [])
     if grants is None:
         return None

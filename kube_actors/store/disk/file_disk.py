@@ -175,7 +175,7 @@ class FileDisk:
             with without_collecting():
                 contents = log.recover()
             if contents is not None and identity.signed and log.owner is None:
-                raise foreign(contents.segments[-1].path, "does not say whose it is", identity)
+                raise foreign(contents.segments[-1].path, "does not record its owner", identity)
             snapshot = read_newest_snapshot(self._path, log.log_id)
             _check_snapshot(self._path, contents, snapshot.metadata if snapshot else None)
             entries = list(contents.entries) if contents else []
@@ -218,7 +218,9 @@ def _check_snapshot(
     """Raise CorruptLog if the WAL's snapshot is missing, or a snapshot has no WAL."""
     if contents is None:
         if metadata is not None:
-            raise CorruptLog(str(path), 0, f"snapshot {metadata.index} is here, its log is not")
+            raise CorruptLog(
+                str(path), 0, f"snapshot {metadata.index} exists, but its log is missing"
+            )
         return
     index = metadata.index if metadata else 0
     if index < contents.mark.index:

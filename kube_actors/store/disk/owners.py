@@ -42,8 +42,9 @@ def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
     """
     whose = Owner(identity.place, identity.incarnation) if identity.incarnation else "nobody"
     return ForeignDisk(
-        f"{path} {fact}, and {FILE_NAME} beside it is of {whose}: put log, snapshots and "
-        f"{FILE_NAME} together as they were, or run `kube-actors store rebuild` with this directory"
+        f"{path} {fact}, but {FILE_NAME} in the same directory belongs to {whose}: restore the "
+        f"log, snapshots and {FILE_NAME} that belong together, or run `kube-actors store rebuild` "
+        "with this directory"
     )
 
 

@@ -167,7 +167,7 @@ def _unpack_entry(payload: bytes, at: int, end: int) -> Entry:
     """Decode an entry, splitting its data once so that its values are shared from here on."""
     start = at + _ENTRY.size
     if start > end:
-        raise BadRecord("an entry is shorter than its head")
+        raise BadRecord("an entry is shorter than its header")
     index, term, entry_type = _ENTRY.unpack_from(payload, at)
     if entry_type == _NORMAL:
         parts: object = parts_within(payload, start, end) if start < end else b""

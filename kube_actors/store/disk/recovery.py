@@ -58,7 +58,7 @@ class MissingSegment(CorruptLog):
     """The WAL continues in a segment whose file is missing."""
 
     def __init__(self, path: Path, number: int) -> None:
-        super().__init__(str(path), 0, f"segment {number} is missing: the log goes on in it")
+        super().__init__(str(path), 0, f"segment {number} is missing, but the log continues in it")
         self.number = number
 
 
@@ -191,7 +191,7 @@ def covered_by(entries: list[Entry], mark: SnapshotMark) -> list[Entry]:
 def _check_head(records: list[Record], number: int, size: int) -> None:
     head = records[0] if records else None
     if not isinstance(head, SegmentHead):
-        raise BadFrame(0, "the segment does not begin with its head")
+        raise BadFrame(0, "the segment does not begin with its header")
     if head.number != number:
         raise BadFrame(0, f"this is segment {head.number}, named as {number}")
     if head.size != size:

@@ -77,7 +77,7 @@ def reveal(written: bytes, begin: int) -> bytes:
     sectors = [number ^ _MARK for number in marked]
     shift = begin % SECTOR
     if any(not shift <= number * SECTOR <= size + shift - SECTOR for number in sectors):
-        raise BadList("the list of blank sectors names one outside")
+        raise BadList("the list of blank sectors has a sector outside the record")
     return _invert(written[:size], begin, sectors)
 
 

@@ -130,7 +130,10 @@ class CorruptionCheck:
         for number in corrupt_members(hashes):
             if replica.applied.state.alarms.is_raised(AlarmKind.CORRUPT, number):
                 continue
-            text = f"its hash at revision {own.revision} is {hashes[number]:08x}, others' are not"
+            text = (
+                f"its hash at revision {own.revision} is {hashes[number]:08x}, which differs from "
+                "that of other members"
+            )
             self._propose(ActivateAlarm(number, AlarmKind.CORRUPT, text))
 
     async def _ask(self, number: int, revision: int) -> Hashed | None:

@@ -25,16 +25,16 @@ HELD_MAX = 256
 """Maximum number of Raft messages held until their sender completes the handshake."""
 
 _OTHER = (
-    "store/{} knows another incarnation of {}: this disk is a copy, or another cluster's; put the "
+    "store/{} knows {} by a different disk: this disk is a copy, or another cluster's; put the "
     "right directory back, or run `kube-actors store rebuild` with this one"
 )
 _RESTORED = (
-    "store/{} has heard from a later life of {}: this disk is older than what it has promised, or "
-    "a second copy is running; run `kube-actors store rebuild` with its directory"
+    "store/{} has heard from a later run of {}: this disk is an outdated copy, or a second copy "
+    "is running; run `kube-actors store rebuild` with its directory"
 )
 _SHORTER = (
-    "store/{} knows that {} has acknowledged entry {}, and its log ends at {}: this disk is older "
-    "than what it has promised; run `kube-actors store rebuild` with its directory"
+    "store/{} knows that {} has acknowledged entry {}, but its log ends at {}: this disk is an "
+    "outdated copy; run `kube-actors store rebuild` with its directory"
 )
 
 
@@ -186,8 +186,8 @@ class PeerHandshakes:
         if missing and 0 <= self._peers.ticks - config.election_ticks < config.heartbeat_ticks:
             names = ", ".join(f"store/{number}" for number in missing)
             logger.warning(
-                "%s founds the group as soon as it has heard from %s: at the very first start all "
-                "founders must be there",
+                "%s is waiting for %s to bootstrap the group: all initial members must be "
+                "running at the first start",
                 self._replica.actor.address,
                 names,
             )

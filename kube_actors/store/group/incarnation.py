@@ -35,8 +35,8 @@ from kube_actors.store.messages import MemberRemoved, MemberRestarted
 logger = logging.getLogger(__name__)
 
 LOST = (
-    "the disk of {} is empty, but its group knows that it had a log: it cannot go on under its "
-    "number; run `kube-actors store rebuild` with its directory"
+    "the disk of {} is empty, but its group knows that it had a log: it cannot rejoin under the "
+    "same member ID; run `kube-actors store rebuild` with its directory"
 )
 LIFE_BITS = 24
 
@@ -193,7 +193,7 @@ async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnatio
         except ActorError as error:
             if str(error) != said:
                 said = str(error)
-                logger.warning("%s waits to be let in: %s", actor.address, error)
+                logger.warning("%s is waiting to join the group: %s", actor.address, error)
         else:
             incarnation.let_in()
             return True

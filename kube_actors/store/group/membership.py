@@ -124,11 +124,11 @@ class Membership:
         replica = self._replica
         late = self._peers.ticks - replica.config.request_timeout_ticks
         while self._waiting and self._waiting[0].tick <= late:
-            text = "another change is not decided yet; nothing was changed"
+            text = "another change is not committed yet; nothing was changed"
             self._waiting.popleft().delivery.fail(MembershipRefused(text))
         for index in [i for i, (_, asked) in self._proposed.items() if asked.tick <= late]:
             _, asked = self._proposed.pop(index)
-            asked.delivery.fail(OutcomeUnknown("the change was not decided in time"))
+            asked.delivery.fail(OutcomeUnknown("the change was not committed in time"))
 
     def applied(self, entry: Entry) -> None:
         """Handle an applied configuration entry and respond to the client that requested it."""
@@ -139,7 +139,9 @@ class Membership:
             if term == entry.term:
                 asked.delivery.reply(roster.members())
             else:
-                text = "another leader took over before it was decided; nothing was changed"
+                text = (
+                    "another leader took over before the change was committed; nothing was changed"
+                )
                 asked.delivery.fail(MembershipRefused(text))
         self.check()
 
@@ -296,7 +298,7 @@ class Membership:
         answering = sum(1 for voter in voters if peers.answers(voter))
         if answering <= len(voters) // 2:
             raise MembershipRefused(
-                f"only {answering} of the {len(voters)} voters that there would be answer: "
+                f"only {answering} of the {len(voters)} voters after this change are reachable: "
                 "the group would lose its majority"
             )
 

@@ -71,7 +71,7 @@ async def _replace(actor: Actor, config: MemberConfig, old: int) -> int:
             # The change may have been applied, so the next attempt lists the members first.
             if str(error) != said:
                 said = str(error)
-                logger.warning("%s waits to be rebuilt: %s", actor.address, error)
+                logger.warning("%s is waiting to be rebuilt: %s", actor.address, error)
         await anyio.sleep(AGAIN_S)
 
 

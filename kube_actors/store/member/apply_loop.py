@@ -225,7 +225,9 @@ class Applier:
         if pending is None or pending.delivery is None:
             return
         if answer is None:
-            pending.delivery.fail(OutcomeUnknown("the request was applied before it was taken"))
+            pending.delivery.fail(
+                OutcomeUnknown("the request was skipped as a duplicate, so its result is unknown")
+            )
         elif isinstance(answer, ActorError):
             pending.delivery.fail(answer)
         else:

@@ -357,7 +357,9 @@ class Member:
         self.writer.snapshot_if_due()
         if self.membership.ended and not own.is_leader and not self._ended:
             self._ended = True
-            logger.warning("%s was removed from its group and ends", self.replica.actor.address)
+            logger.warning(
+                "%s was removed from its group and is stopping", self.replica.actor.address
+            )
             self._tasks.cancel_scope.cancel()
 
     def send(self, messages: Sequence[raft.Message]) -> None:

@@ -8,20 +8,20 @@ from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.messages import MemberStatus
 
 MEANINGS = read_help_texts("""\
-etcd_debugging_mvcc_compact_revision The newest revision up to which history was dropped.
-etcd_debugging_mvcc_current_revision The revision of the newest write.
+etcd_debugging_mvcc_compact_revision Revision of the last compaction.
+etcd_debugging_mvcc_current_revision Current revision of the store.
 etcd_disk_wal_fsync_duration_seconds Time to write entries to the log and sync it.
-etcd_mvcc_db_total_size_in_bytes What the member keeps, history included.
-etcd_mvcc_db_total_size_in_use_in_bytes What the newest state takes.
-etcd_server_has_leader Whether the member knows a leader: 1 or 0.
-etcd_server_is_leader Whether the member leads: 1 or 0.
-etcd_server_is_learner Whether the member has no vote: 1 or 0.
-etcd_server_leader_changes_seen_total How often the member has seen a new leader.
+etcd_mvcc_db_total_size_in_bytes Size of the stored data in bytes, including history.
+etcd_mvcc_db_total_size_in_use_in_bytes Size of the live data in bytes, without history.
+etcd_server_has_leader 1 if the member knows of a leader, otherwise 0.
+etcd_server_is_leader 1 if the member is the leader, otherwise 0.
+etcd_server_is_learner 1 if the member is a learner, otherwise 0.
+etcd_server_leader_changes_seen_total Number of leader changes that the member has seen.
 etcd_server_proposals_applied_total The index of the newest entry that was applied.
 etcd_server_proposals_committed_total The index of the newest entry that was committed.
-etcd_server_proposals_failed_total Proposals that were given up.
-etcd_server_proposals_pending Proposals that wait to be committed.
-etcd_server_quota_backend_bytes What the member may keep before it refuses writes.""")
+etcd_server_proposals_failed_total Number of proposals that failed.
+etcd_server_proposals_pending Number of proposals waiting to be committed.
+etcd_server_quota_backend_bytes Storage quota in bytes, above which writes are rejected.""")
 
 
 class MemberMetrics:

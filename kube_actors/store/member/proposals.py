@@ -127,7 +127,9 @@ class Proposals:
         for sequence in applied:
             delivery = self._pending.pop(sequence).delivery
             if delivery is not None:
-                delivery.fail(OutcomeUnknown("the request was decided while this member lagged"))
+                delivery.fail(
+                    OutcomeUnknown("the request was committed while this member lagged behind")
+                )
 
     def resend(self, sent_before: int) -> None:
         """Requeue the proposals sent at or before a tick. Each still applies only once."""
@@ -161,8 +163,10 @@ class Proposals:
             error: ActorError = NoQuorum(answering, members)
             if sent:
                 lost = answering <= members // 2
-                why = "the store lost its majority before" if lost else "it took too long until"
-                error = OutcomeUnknown(f"{why} the write was decided")
+                why = (
+                    "the store lost its majority before" if lost else "the request timed out before"
+                )
+                error = OutcomeUnknown(f"{why} the write was known to be committed")
             pending.delivery.fail(error)
 
 

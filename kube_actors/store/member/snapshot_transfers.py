@@ -243,7 +243,7 @@ class SnapshotTransfers:
                     self._pump()
         except BadSnapshot as error:
             logger.error(
-                "%s was sent a state that it cannot read: %s", replica.actor.address, error
+                "%s received a snapshot that it cannot read: %s", replica.actor.address, error
             )
         finally:
             self._decoding = False

@@ -110,7 +110,7 @@ class MemberRestarted(ActorError):
     id: int
 
     def __str__(self) -> str:
-        return f"member {self.id} has begun before, with another disk"
+        return f"member {self.id} was started before with a different disk"
 
 
 @message("store.member_removed")

@@ -38,7 +38,8 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
     if (directory / "masters").exists():
         # A whole data directory has a lock too.
         raise NotAMember(
-            f"{directory} is a data directory: name the member's own in it, {_in(directory)}"
+            f"{directory} is a data directory: specify a member's directory inside it, "
+            f"{_in(directory)}"
         )
     if not (directory / "lock").exists():
         raise NotAMember(f"{directory} is not a store member's directory: it has no lock file")

@@ -95,8 +95,8 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
         raise CorruptLog(
             name,
             _BOLT_AT,
-            "this is a database of etcd's own, which its etcdutl restores; to bring its keys here "
-            "start that etcd and run `etcdctl make-mirror`",
+            "this is an etcd database, which only etcdutl can restore; to import its keys, start "
+            "an etcd from it and run `etcdctl make-mirror`",
         )
     data = without_padding(data)
     parts: list[bytes] = []
@@ -109,7 +109,7 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
         if len(parts) < 3 or not parts[-1].startswith(_END):
             raise BadFrame(offset, "the file is truncated")
         if offset != len(data):
-            raise BadFrame(offset, "bytes follow the end")
+            raise BadFrame(offset, "unexpected data after the end of the snapshot")
         digest = hashlib.sha256(memoryview(data)[:before]).digest()
         if parts[-1] != _END + digest:
             raise BadFrame(before, "the checksum of the whole file does not match")

@@ -220,10 +220,10 @@ async def test_answering_the_wrong_way_tells_the_caller_and_spares_the_actor() -
 
     async with world(Child("a", run_confused)) as (supervisor, actor):
         for timeout_s in (30, math.inf):
-            with pytest.raises(MalformedMessage, match="streamed, not called"):
+            with pytest.raises(MalformedMessage, match="with stream, not with call"):
                 await actor.call("a", Ask(), timeout_s=timeout_s)
         actor.tell("a", Ask())
-        with pytest.raises(MalformedMessage, match="called, not streamed"):
+        with pytest.raises(MalformedMessage, match="with call, not with stream"):
             await drain(actor, "a")
         assert supervisor.statistics().crashes == 0
 

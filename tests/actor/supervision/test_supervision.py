@@ -267,8 +267,8 @@ async def test_trouble_from_outside_is_told_once_without_a_traceback(
     assert len(lives) > 5
     errors = [one for one in caplog.records if one.levelno == logging.ERROR]
     assert [one.getMessage() for one in errors] == [
-        "a cannot go on: no room",
-        "a cannot go on: still no room",
+        "a cannot continue: no room",
+        "a cannot continue: still no room",
     ]
     assert all(one.exc_info is None for one in errors)
 
@@ -311,4 +311,4 @@ async def test_who_finds_no_memory_is_soon_given_up_and_one_line_says_so(
             await supervise(system, "top", Child("middle", middle))
     assert lives == 36
     assert "Traceback" not in caplog.text
-    assert caplog.messages.count("middle cannot go on: this process has no more memory") == 1
+    assert caplog.messages.count("middle cannot continue: this process has no more memory") == 1

@@ -76,9 +76,9 @@ def stranger(certificates: Certificates, directory: Path, pair: Any) -> ssl.SSLC
 
 REFUSED_BECAUSE = {
     "none": "peer did not return a certificate",
-    "another authority": "its certificate was rejected: unable to get local issuer certificate",
-    "expired": "its certificate was rejected: certificate has expired",
-    "wrong name": "it calls itself c, but its certificate is for d",
+    "another authority": "certificate was rejected: unable to get local issuer certificate",
+    "expired": "the peer's certificate was rejected: certificate has expired",
+    "wrong name": "the peer calls itself c, but its certificate is for d",
 }
 
 
@@ -127,7 +127,7 @@ async def test_a_process_with_a_bad_certificate_hears_why_and_does_not_keep_aski
         tls: Tls = theirs.tls("c", pair)
         async with process("c", tls=tls, peers={"b": b.endpoint}, config=config) as c:
             await until(lambda: lines(caplog, "c:"))
-            assert "refused this process's certificate" in lines(caplog, "c:")[0]
+            assert "rejected this process's certificate" in lines(caplog, "c:")[0]
             assert c.network.connected == ()
             assert len(lines(caplog, "c:")) == 1
 
@@ -143,7 +143,7 @@ async def test_a_process_that_bears_another_ones_certificate_is_told_so_once(
             # It waits as whoever was refused does, not as after a connection that was lost.
             await until(lambda: b.network.statistics().refused >= 5)
             assert len(lines(caplog, "c:")) == 1
-            assert "it calls itself c, but its certificate is for d" in lines(caplog, "c:")[0]
+            assert "the peer calls itself c, but its certificate is for d" in lines(caplog, "c:")[0]
             assert len(lines(caplog, "b:")) == 1
 
 
@@ -184,9 +184,9 @@ async def test_foreign_bytes_are_hung_up_on(data: bytes, secure: bool, tmp_path:
 @pytest.mark.parametrize(
     ("data", "why"),
     [
-        (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "it sent a frame of 542393671 bytes"),
-        (to_bytes(Envelope(TELL, Address("a"), Address("b"))), "something else before its hello"),
-        (b"\0\0", "it did not complete the handshake in time"),
+        (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "the peer sent a frame of 542393671 bytes"),
+        (to_bytes(Envelope(TELL, Address("a"), Address("b"))), "another frame before its hello"),
+        (b"\0\0", "the peer did not complete the handshake in time"),
     ],
 )
 async def test_the_reason_is_logged(
@@ -294,7 +294,7 @@ async def test_nonsense_about_addresses_closes_the_connection(
         await other.say(HELD, said)
         await other.hear()
         assert b.network.connected == ()
-        assert lines(caplog)[0].startswith("b: x: it sent ")
+        assert lines(caplog)[0].startswith("b: x: the peer sent ")
 
 
 async def test_an_address_that_a_process_may_not_have_closes_the_connection(
@@ -308,7 +308,9 @@ async def test_an_address_that_a_process_may_not_have_closes_the_connection(
             await posing.say(HELD, b'["store/1"]')
             await posing.hear()
         assert not b.network.knows(Address("store/1"))
-        assert "b: y: refused: it claims store/1, which y may not have" in lines(caplog)
+        assert "b: y: refused: the peer claims the address store/1, which y may not have" in lines(
+            caplog
+        )
 
 
 async def test_who_claims_too_much_is_told_so(caplog: pytest.LogCaptureFixture) -> None:
@@ -318,9 +320,9 @@ async def test_who_claims_too_much_is_told_so(caplog: pytest.LogCaptureFixture) 
         a.system.client("store/1"),
     ):
         await until(lambda: a.network.refusals)
-        said = "it claims store/1, which a may not have"
+        said = "the peer claims the address store/1, which a may not have"
         assert a.network.refusals == {"b": said}
-        assert f"a: b: it closed the connection: {said}" in lines(caplog)
+        assert f"a: b: the peer closed the connection: {said}" in lines(caplog)
 
 
 async def test_who_sends_as_somebody_else_is_hung_up_on(
@@ -341,7 +343,10 @@ async def test_who_sends_as_somebody_else_is_hung_up_on(
                     continue
                 await other.hear()
         assert [envelope.source for envelope in came] == ["x"]
-        assert "b: x: it sent as controllers/1 to store/1, which x may not" in lines(caplog)
+        assert (
+            "b: x: the peer sent a message from controllers/1 to store/1, which x is not allowed"
+            in lines(caplog)
+        )
 
 
 async def test_too_many_addresses_close_the_connection(caplog: pytest.LogCaptureFixture) -> None:
@@ -350,7 +355,7 @@ async def test_too_many_addresses_close_the_connection(caplog: pytest.LogCapture
         await other.hear()
         await until(lambda: b.network.connected == ())
         assert not b.network.knows(Address("p"))
-        assert lines(caplog) == ["b: x: it has more than 2 addresses"]
+        assert lines(caplog) == ["b: x: the peer has more than 2 addresses"]
 
 
 async def test_two_lives_of_one_name_do_not_take_turns(caplog: pytest.LogCaptureFixture) -> None:

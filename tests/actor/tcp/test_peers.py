@@ -24,4 +24,4 @@ async def test_who_begins_too_much_that_does_not_end_is_hung_up_on(
             await other.stream.send(to_bytes(Envelope(kind, Address("x"), Address("here"), number)))
         await other.hear()
         assert [envelope.kind for envelope in came] == [kind] * 3 + [CANCEL] * 3
-        assert lines(caplog) == ["b: x: it has more than 2 calls and streams open"]
+        assert lines(caplog) == ["b: x: the peer has more than 2 calls and streams open"]

@@ -42,7 +42,7 @@ def test_only_what_both_know_can_differ() -> None:
 @pytest.mark.parametrize(
     ("theirs", "expected", "certified", "why"),
     [
-        (Hello("b", 1, {"x": "other"}), "", None, "lays out 1 messages differently (x)"),
+        (Hello("b", 1, {"x": "other"}), "", None, "a different schema for 1 messages (x)"),
         (Hello("b", 1, {}), "c", None, "calls itself b, but c was expected"),
         (Hello("b", 1, {}), "", "c", "calls itself b, but its certificate is for c"),
         (Hello("b", 1, {}), "", "", "its certificate is for no process"),

@@ -67,7 +67,10 @@ def test_blobs_that_are_no_layers_are_skipped(store, serve):
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda c: c.index(c.image() | {"platform": OTHER}), "nothing for .*, only linux/s390x"),
+        (
+            lambda c: c.index(c.image() | {"platform": OTHER}),
+            "no image is available for .*, only linux/s390x",
+        ),
         (lambda c: c.put("manifest", {"schemaVersion": 1}), "schema 1 is not supported"),
         (lambda c: c.image(config=c.put("chart", {})), "artifact of type .*chart"),
         (lambda c: c.image(layers=[c.put("layer.v1.tar+encrypted", b"")]), "encrypted"),

@@ -113,12 +113,12 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
         ([("a", {"type": tarfile.LNKTYPE, "linkname": "/etc/passwd"})], "No such file"),
         ([("a", "a"), ("a/b", b"")], "too many levels"),
         ([("a", "x/../" * 200 + "b"), ("b", "x/../" * 200), ("a/f", b"")], "too many levels"),
-        ([("a/" * 11 + "f", b"")], "unpacks to more"),
-        ([("a", {"pax_headers": {f"k{n}": "" for n in range(2000)}})], "a header of"),
-        ([("a", bytes(4 << 20))], "unpacks to more"),
-        ([(str(number), b"") for number in range(11)], "unpacks to more"),
-        ([("a", {"linkname": "x" * 20_000})], "unpacks to more"),
-        ([("a" * (2 << 20), b"")], "a header of"),
+        ([("a/" * 11 + "f", b"")], "exceeds the size"),
+        ([("a", {"pax_headers": {f"k{n}": "" for n in range(2000)}})], "a tar header"),
+        ([("a", bytes(4 << 20))], "exceeds the size"),
+        ([(str(number), b"") for number in range(11)], "exceeds the size"),
+        ([("a", {"linkname": "x" * 20_000})], "exceeds the size"),
+        ([("a" * (2 << 20), b"")], "a tar header"),
     ],
 )
 def test_what_is_refused_leaves_nothing(
@@ -139,7 +139,7 @@ def test_a_tree_of_any_depth_is_taken_away_again(store: ImageStore) -> None:
 def test_a_map_of_holes_is_a_header_too(store: ImageStore) -> None:
     member, holes = tarfile.TarInfo("f"), b"400000\n" + b"0\n0\n" * 400_000
     member.pax_headers = {"GNU.sparse.major": "1", "GNU.sparse.minor": "0"}
-    with pytest.raises(BadImage, match="a header of"):
+    with pytest.raises(BadImage, match="a tar header"):
         files_of(store, member.tobuf() + holes + bytes(2048))
 
 

@@ -88,8 +88,8 @@ def lines(caplog: pytest.LogCaptureFixture) -> list[str]:
     ("version", "why"),
     [
         (None, "no answer"),
-        (pb.Version(), "does not answer as CRI v1"),
-        (pb.Version(runtime_name="fake", runtime_version=LONG), "does not answer as CRI v1"),
+        (pb.Version(), "did not send a valid CRI v1"),
+        (pb.Version(runtime_name="fake", runtime_version=LONG), "did not send a valid CRI v1"),
     ],
 )
 async def test_a_cluster_that_does_not_start_says_what_the_engine_does(
@@ -134,14 +134,14 @@ async def test_nonsense_about_a_pod_is_its_event(
 ) -> None:
     async with serving(tmp_path_factory, **lie) as engine, engine.cluster() as cluster:
         await cluster.client.apply(pod("a", container()))
-        said = f"{next(iter(lie))}: {engine.path} does not answer as CRI v1 does"
+        said = f"{next(iter(lie))}: {engine.path} did not send a valid CRI v1 response"
 
         async def told() -> None:
             if said not in str(await cluster.client.list("events", "default")):
                 raise NotYet
 
         await eventually(told)
-    assert all("reaches no Service" in each for each in lines(caplog))
+    assert all("cannot reach Services" in each for each in lines(caplog))
 
 
 @pytest.mark.parametrize(
@@ -172,9 +172,9 @@ async def test_nonsense_about_a_session_is_its_error(
     async with serving(tmp_path_factory, Exec=lie) as engine, engine.cluster() as cluster:
         await cluster.client.apply(pod("a", container()))
         await cluster.wait_for("pod/a", "Ready", timeout_s=PATIENCE_S)
-        with pytest.raises(StatusError, match="the engine's streams are not there"):
+        with pytest.raises(StatusError, match="cannot connect to the engine's streaming server"):
             await cluster.client.exec("default", "a", ["ls"])
-    assert all("reaches no Service" in each for each in lines(caplog))
+    assert all("cannot reach Services" in each for each in lines(caplog))
 
 
 async def test_a_pod_goes_to_the_node_that_says_it_has_its_image(tmp_path_factory: Any) -> None:

@@ -47,7 +47,7 @@ async def test_a_volume_mounted_below_another_is_not_mounted_through_a_planted_l
         each.mkdir()
     (outer / "x").symlink_to(outside)
     async with open_bench(tmp_path / "node", "none") as bench:
-        with pytest.raises(RuntimeRefused, match="is a link or no directory"):
+        with pytest.raises(RuntimeRefused, match="is a symbolic link or not a directory"):
             await bench.start("true", mounts=(Mount("/a", outer), Mount("/a/x/y", inner)))
         with pytest.raises(RuntimeRefused, match="leads out of"):
             await bench.start(

@@ -144,7 +144,7 @@ def test_a_refused_candidate_does_not_keep_others_from_campaigning() -> None:
 def test_two_leaders_in_one_term_are_noticed() -> None:
     raft = member()
     raft.step(Heartbeat(2, 1, 4, 0, 0))
-    with pytest.raises(SafetyViolation, match="both lead term 4"):
+    with pytest.raises(SafetyViolation, match="both leaders of term 4"):
         raft.step(Heartbeat(3, 1, 4, 0, 0))
 
 

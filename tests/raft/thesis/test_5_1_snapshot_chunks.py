@@ -171,7 +171,7 @@ def test_a_sender_gives_up_on_silence_alone() -> None:
         assert len(sender.chunks()) <= 1, "into silence it only knocks"
     assert sender.state is SendingState.SENDING
     sender.tick()
-    assert (sender.state, sender.reason) == (SendingState.FAILED, "no answer for 20 ticks")
+    assert (sender.state, sender.reason) == (SendingState.FAILED, "no reply for 20 ticks")
     assert sender.chunks() == []
 
 

@@ -88,7 +88,9 @@ async def test_a_member_ends_with_what_ended_it_and_not_with_a_group_around_it()
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize(("members", "why"), [(1, "it took too long"), (3, "lost its majority")])
+@pytest.mark.parametrize(
+    ("members", "why"), [(1, "the request timed out"), (3, "lost its majority")]
+)
 async def test_a_write_whose_fate_is_unknown_says_why(members: int, why: str) -> None:
     disks = [MemoryDisk() for _ in range(members)]
     async with open_group(members, disks=disks) as group:

@@ -46,7 +46,7 @@ async def test_another_clusters_disk_in_the_right_place_is_noticed() -> None:
         await group.client.txn(put(b"b"))
         group.kill(3)
         await anyio.sleep(0.1)
-        with pytest.raises(ForeignDisk, match="knows another incarnation of store/3"):
+        with pytest.raises(ForeignDisk, match="knows store/3 by a different disk"):
             await run_alone(group, 3, stranger)
         await group.at(1, 2).txn(put(b"c"))
 
@@ -65,7 +65,7 @@ async def test_a_disk_of_another_day_is_noticed_once_it_has_lived_since(tmp_path
         await anyio.sleep(2)
         group.kill(3)
         await anyio.sleep(0.2)
-        with pytest.raises(ForeignDisk, match="has heard from a later life of store/3"):
+        with pytest.raises(ForeignDisk, match="has heard from a later run of store/3"):
             await run_alone(group, 3, FileDisk(tmp_path / "old"))
         group.revive(3)
         await group.assert_equal()

@@ -102,5 +102,5 @@ async def test_files_that_say_nothing_are_taken_once_and_are_their_members_from_
         with pytest.raises(ForeignDisk, match="written by store/2"):
             await run_alone(group, 1, FileDisk(tmp_path / "1"))
         carry("*-*", tmp_path / "old", tmp_path / "3")
-        with pytest.raises(ForeignDisk, match="does not say whose it is"):
+        with pytest.raises(ForeignDisk, match="does not record its owner"):
             await run_alone(group, 3, FileDisk(tmp_path / "3"))

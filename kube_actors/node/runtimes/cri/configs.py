@@ -115,7 +115,8 @@ def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
             above = (o for o in others if not o.read_only and o.host_path in each.host_path.parents)
             if any(above):
                 raise OSError(
-                    f"the subPath at {each.container_path} is another container's to change"
+                    f"the subPath at {each.container_path} is unsafe because another container "
+                    "can modify it"
                 )
 
 

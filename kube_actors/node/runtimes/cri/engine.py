@@ -105,7 +105,7 @@ class Engine:
                 return await self._connected(method, ask)
             finally:
                 del self._waits[wait]
-        raise EngineError("UNAVAILABLE", f"{method}: no more waiting for {self._path}")
+        raise EngineError("UNAVAILABLE", f"{method}: gave up waiting for {self._path}")
 
     async def listen(self, heard: Callable[[Any], None]) -> None:
         """Pass each ``ContainerEvent`` to ``heard`` until the stream ends. Raises EngineError."""
@@ -132,7 +132,7 @@ class Engine:
             except GrpcError as error:
                 code, text = error.code.name, error.text.replace(str(channel.endpoint), self._path)
             except DecodeError:
-                code, text = "INTERNAL", f"{self._path} does not answer as CRI v1 does"
+                code, text = "INTERNAL", f"{self._path} did not send a valid CRI v1 response"
             finally:
                 tasks.cancel_scope.cancel()
         raise EngineError(code, f"{method}: {text}")

@@ -25,9 +25,9 @@ async def lead_to_services(config: SandboxConfig, about: Any) -> None:
         block = ip_network(f"{config.ip}/16", strict=False)
         await tether(pid, about.status.network.text, str(block))
     except (LookupError, TypeError, ValueError):
-        why = "the engine does not name its process"
+        why = "the engine does not report the sandbox's PID"
     except OSError as error:
         why = str(error)
     else:
         return
-    logger.warning("%s/%s reaches no Service and no DNS: %s", config.namespace, config.name, why)
+    logger.warning("%s/%s cannot reach Services or DNS: %s", config.namespace, config.name, why)

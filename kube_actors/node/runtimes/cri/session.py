@@ -40,7 +40,9 @@ async def streamed(
         parts = urlsplit(url)
         stream = await anyio.connect_tcp(parts.hostname or "", parts.port or 80)
     except (OSError, ValueError) as error:
-        raise RuntimeRefused("ExecError", f"the engine's streams are not there: {error}") from None
+        raise RuntimeRefused(
+            "ExecError", f"cannot connect to the engine's streaming server: {error}"
+        ) from None
     try:
         async with stream, anyio.create_task_group() as tasks:
             session = begin(stream)

@@ -186,7 +186,7 @@ class ProcessRuntime:
         launcher, oci = self._isolation.launcher, oci_program(config.handler or self.name)
         if launcher is None and (oci or self._network):
             why = self._isolation.refused or "isolation is none"
-            raise OSError(f"images and a network of pods need namespaces: {why}")
+            raise OSError(f"OCI images and pod networking need namespaces: {why}")
         network = self._network.path if self._network else ""
         if self._network and "net" not in config.of_node:
             network = await self._network.attach(config.pod_uid, config.ip, config.ports)
@@ -305,7 +305,9 @@ class ProcessRuntime:
             if self._cgroups and limits != container.cgroup.limits:
                 await anyio.to_thread.run_sync(container.limit, limits)
         except OSError as error:
-            raise RuntimeRefused("ResizeError", f"its limits stay: {error.strerror}") from error
+            raise RuntimeRefused(
+                "ResizeError", f"cannot update the container's limits: {error.strerror}"
+            ) from error
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
         """Send the stop signal to the main process and, after ``grace_s``, SIGKILL to all."""

@@ -83,7 +83,8 @@ class BundlePlace:
         self._rootless = "users" not in pod.launcher.can
         if self._rootless and (uid, gid) != (0, 0):
             text = (
-                "without root an image runs as its own root only: say runAsUser 0 and runAsGroup 0"
+                "on a rootless node a container can run only as root: set runAsUser 0 and "
+                "runAsGroup 0"
             )
             raise RuntimeRefused("CreateContainerConfigError", text)
         self.user = User.of(uid, gid, () if self._rootless else (*groups, *config.security.groups))

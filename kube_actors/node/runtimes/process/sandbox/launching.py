@@ -207,7 +207,7 @@ class LaunchedProcess:
                 said.register(lines, select.POLLIN)
                 answer = lines.read(4096) if said.poll(_ANSWER_S_MAX * 1000) else b""
             if answer != b"+":
-                self._refusal = answer.decode("utf-8", "replace") or "it does not start"
+                self._refusal = answer.decode("utf-8", "replace") or "the process failed to start"
         return self._refusal
 
     def poll(self) -> int | None:
