@@ -41,7 +41,7 @@ from kube_actors.store import (
 )
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.messages import Command, Defragment, LeaseGrant, Proposal
-from kube_actors.store.state import State, decoding, encode_state, run_in_turns
+from kube_actors.store.state import State, decoding, encode_state, run_cooperatively
 
 LEASE = 7
 KEYS_PER_TXN = 100
@@ -250,9 +250,9 @@ async def snapshot_installed(size: Size) -> float:
 
     async def install() -> None:
         in_store.set(True)
-        frozen = await run_in_turns(decoding(data))
-        new = await run_in_turns(State.restoring(frozen))
-        await run_in_turns(old.keyspace.discarding())
+        frozen = await run_cooperatively(decoding(data))
+        new = await run_cooperatively(State.restoring(frozen))
+        await run_cooperatively(old.keyspace.discarding())
         installed.append(new)
 
     old, installed = many_keys(size.keys), list[State]()

@@ -15,8 +15,8 @@ from kube_actors.client import Client, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
-from kube_actors.node.lifecycle import offer_of
-from kube_actors.node.metrics import MEANINGS, tell_node
+from kube_actors.node.lifecycle import node_info_of
+from kube_actors.node.metrics import MEANINGS, update_node_metrics
 from kube_actors.node.node_reporter import NodeReporter
 from kube_actors.node.pods import (
     Allocator,
@@ -104,7 +104,7 @@ class Kubelet:
 
     def _measured(self) -> MetricsText:
         self._context.numbers.show()
-        tell_node(self._metrics, self._config.node_name, self._runtime, self._pods)
+        update_node_metrics(self._metrics, self._config.node_name, self._runtime, self._pods)
         return self._metrics.message()
 
     async def run(self) -> None:
@@ -169,7 +169,7 @@ class Kubelet:
         self._plan_report()
 
     def _node_seen(self, node: Object) -> None:
-        self._allocator.offer = offer_of(node)
+        self._allocator.offer = node_info_of(node)
 
     def _seen(self, old: Record | None, new: Record | None) -> None:
         """Handle a pod add, update or delete event from the informer."""

@@ -19,7 +19,7 @@ kubelet_running_pods Number of pods whose sandbox is ready.""")
 MEANINGS = {**_SEEN, **POD_MEANINGS, **REQUEST_MEANINGS}
 
 
-def tell_node(
+def update_node_metrics(
     metrics: Metrics, node: str, runtime: ContainerRuntime, pods: Mapping[str, PodEntry]
 ) -> None:
     """Update the node's pod and container metrics; simulated containers report no usage."""

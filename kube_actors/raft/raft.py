@@ -148,7 +148,7 @@ class Raft:
         if source in heard or source in state.quorum.members:
             heard[source] = state.ticks
         if source not in state.quorum.members:
-            departing.note_stranger(state, message)
+            departing.note_non_member(state, message)
         if message.term != state.term and not settle_term(state, message):
             return
         handler(state, message)

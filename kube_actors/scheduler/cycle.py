@@ -20,12 +20,12 @@ from kube_actors.scheduler.plugins import (
     Profile,
     Rule,
     ask,
+    inter_pod_rules,
+    inter_pod_scores,
     obstacle,
     refuse,
-    rules_around,
     rules_of_devices,
     rules_of_volumes,
-    scores_around,
     unclaimed,
 )
 from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
@@ -154,7 +154,9 @@ def hindrance(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
 def still_fits(pod: PodInfo, snapshot: Snapshot, node_name: str) -> bool:
     """Check whether a pod still fits a node that was chosen before the snapshot changed."""
     node = snapshot.nodes.get(node_name)
-    return node is not None and not (hindrance(pod, snapshot) or misfit_of(pod, snapshot, node))
+    return node is not None and not (
+        hindrance(pod, snapshot) or filter_failure_of(pod, snapshot, node)
+    )
 
 
 def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
@@ -173,7 +175,7 @@ def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
 def _rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     return [
         *rules_of_volumes(pod, snapshot),
-        *rules_around(pod, snapshot),
+        *inter_pod_rules(pod, snapshot),
         *rules_of_devices(pod, snapshot),
     ]
 
@@ -214,14 +216,14 @@ def _node(snapshot: Snapshot, slot: int) -> NodeState:
 
 
 def _fits(pod: PodInfo, snapshot: Snapshot, slot: int) -> bool:
-    return misfit_of(pod, snapshot, _node(snapshot, slot)) is None
+    return filter_failure_of(pod, snapshot, _node(snapshot, slot)) is None
 
 
 def _totals(
     pod: PodInfo, snapshot: Snapshot, slots: list[int], answers: NodeResults, profile: Profile
 ) -> list[int]:
     totals = list(map(answers.points.__getitem__, slots))
-    weighed = scores_around(pod, snapshot, slots, profile)
+    weighed = inter_pod_scores(pod, snapshot, slots, profile)
     if pod.needs.preferred_terms:
         preferred = [answer.preferred if (answer := answers.said[s]) else 0 for s in slots]
         if most := max(preferred):
@@ -237,7 +239,7 @@ def _totals(
     return totals
 
 
-def misfit_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> FilterFailure | None:
+def filter_failure_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> FilterFailure | None:
     """Run the filters on one node, both with and without the pods nominated to it."""
     beside = list(snapshot.nominated_beside(pod, node.info.name))
     if beside:
@@ -287,7 +289,7 @@ def _refusal(
             misfit = said.misfit if said else refuse(pod.needs, node)
         for rule in rules:
             misfit = misfit or rule.refuse(slot)
-        misfit = misfit or misfit_of(pod, snapshot, node)
+        misfit = misfit or filter_failure_of(pod, snapshot, node)
         assert misfit is not None, f"{pod.key} fits {name} after all"
         misfits[name] = misfit
     reasons = (misfit.reasons for misfit in misfits.values())
@@ -305,7 +307,7 @@ def refused_by(
     ``hindrance`` that no problem with the pod's claims rules out every node.
     """
     misfits = {
-        name: others.get(name) or misfit_of(pod, snapshot, node) or UNSAID
+        name: others.get(name) or filter_failure_of(pod, snapshot, node) or UNSAID
         for name, node in snapshot.nodes.items()
     }
     message = count_reasons((misfit.reasons for misfit in misfits.values()), len(misfits))

@@ -12,7 +12,7 @@ from functools import reduce
 import attrs
 
 from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
-from kube_actors.scheduler.cycle import Unschedulable, count_reasons, misfit_of
+from kube_actors.scheduler.cycle import Unschedulable, count_reasons, filter_failure_of
 from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Profile
 from kube_actors.scheduler.pods import PodInfo
 
@@ -139,7 +139,7 @@ def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate |
     with snapshot.imagine(node) as change:
         for other in lower:
             change(other, -1)
-        misfit = misfit_of(pod, snapshot, node)
+        misfit = filter_failure_of(pod, snapshot, node)
         if misfit is not None:
             return misfit.reasons
         violating = snapshot.budgets.violated_by(lower)
@@ -147,7 +147,7 @@ def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate |
         victims: list[PodInfo] = []
         for other in (*violating, *(each for each in lower if each.uid not in protected)):
             change(other, 1)
-            if misfit_of(pod, snapshot, node) is not None:
+            if filter_failure_of(pod, snapshot, node) is not None:
                 change(other, -1)
                 victims.append(other)
     if not victims:

@@ -91,7 +91,7 @@ class ChildRecord:
         finally:
             self._gone()
 
-    def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
+    def start_passivated(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
         """Start a child that gives up its task while idle, in the task group ``home``.
 
         ``exited`` is called when the child exits, unless the whole task group was cancelled.

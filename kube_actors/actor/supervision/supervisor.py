@@ -254,7 +254,7 @@ class Supervisor:
         record.begin()
         if record.child.passivates:
             home = self._tasks.home if isinstance(self._tasks, PassivatedActor) else self._tasks
-            record.live_resting(home, self._exited)
+            record.start_passivated(home, self._exited)
         else:
             self._tasks.start_soon(self._live, record, name=record.child.address)
         self._announce(record)

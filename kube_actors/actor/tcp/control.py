@@ -38,7 +38,7 @@ def control(kind: int, said: bytes) -> Envelope:
     return Envelope(kind, NOBODY, NOBODY, 0, Frame(said) if said else EMPTY)
 
 
-def addresses_told(kind: int, addresses: list[Address]) -> Envelope:
+def address_announcement(kind: int, addresses: list[Address]) -> Envelope:
     """Build the control frame that tells a peer which actor addresses are in this process.
 
     ``kind`` is ``HELD`` to add the addresses, or ``GONE`` to withdraw them.

@@ -90,10 +90,10 @@ class Dialer:
             with anyio.fail_after(self._config.connect_s):
                 sock = await _connected(host, port)
         except TimeoutError:
-            self._troubles.say_once(name, f"no answer at {where}")
+            self._troubles.warn_once(name, f"no answer at {where}")
             return None
         except OSError as error:
-            self._troubles.say_once(name, f"{error.strerror or error} at {where}")
+            self._troubles.warn_once(name, f"{error.strerror or error} at {where}")
             return None
         return self._greetings.greet(sock, dialled=name, peer=name)
 

@@ -34,7 +34,7 @@ from kube_actors.actor.messaging import (
 )
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
-from kube_actors.actor.tcp.control import addresses_told, control, leave
+from kube_actors.actor.tcp.control import address_announcement, control, leave
 from kube_actors.actor.tcp.dialling import Dialer
 from kube_actors.actor.tcp.events import CallbackQueue, Events, running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
@@ -290,7 +290,7 @@ class TcpNetwork:
 
     def _announce(self, kind: int, address: Address) -> None:
         for peer in self._open.values():
-            peer.connection.send(addresses_told(kind, [address]))
+            peer.connection.send(address_announcement(kind, [address]))
 
     # Connections.
 
@@ -342,7 +342,7 @@ class TcpNetwork:
         log_event(logger, logging.INFO, self.name, "connected", peer=theirs.name)
         held = list(self._local)
         for at in range(0, len(held), ANNOUNCED_AT_ONCE):
-            connection.send(addresses_told(HELD, held[at : at + ANNOUNCED_AT_ONCE]))
+            connection.send(address_announcement(HELD, held[at : at + ANNOUNCED_AT_ONCE]))
 
     def _moved(self, peer: Peer, envelope: Envelope) -> None:
         """Update the routes from a peer's address announcement."""
@@ -369,7 +369,7 @@ class TcpNetwork:
             other = self._routes.add(peer, address)
             if other is not peer or address in self._local:
                 whose = self.name if address in self._local else other.connection.name
-                self._troubles.say_once(
+                self._troubles.warn_once(
                     peer.connection.name,
                     f"the peer announced the address {address}, which {whose} has as well",
                 )
@@ -382,7 +382,7 @@ class TcpNetwork:
             # It was a connection; one that the other side refused upon our hello was none.
             self._troubles.forget(connection.name)
         if reason:
-            self._troubles.say_once(connection.peer, reason)
+            self._troubles.warn_once(connection.peer, reason)
         self._dialling.ended(connection)
         peer = self._open.get(connection.name)
         if peer is None or peer.connection is not connection:

@@ -100,7 +100,7 @@ class PendingHandshakes:
                 connection.close("the peer did not complete the handshake in time")
 
     def _trouble(self, text: str) -> None:
-        self._troubles.say_once("accepting", text)
+        self._troubles.warn_once("accepting", text)
 
     def _secured(self, connection: Connection) -> None:
         connection.send(control(HELLO, self._ours.to_bytes()))

@@ -39,7 +39,7 @@ class RateLimitedLog:
         self._name = name
         self._said: dict[tuple[str, str], None] = {}
 
-    def say_once(self, whom: str, text: str) -> None:
+    def warn_once(self, whom: str, text: str) -> None:
         """Log a warning about a peer, unless it was logged since the last ``forget``."""
         if (whom, text) not in self._said:
             self._said[whom, text] = None

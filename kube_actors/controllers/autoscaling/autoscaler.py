@@ -91,7 +91,7 @@ class Stopped(Exception):
         self.events = [(reason, event or message)]
 
 
-class _Judgement:
+class _Evaluation:
     """One reconcile of one HPA; accumulates its new status."""
 
     def __init__(self, scaling: Scaling, round_: Round) -> None:
@@ -231,7 +231,7 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     autoscaler = scaling.autoscaler
     if autoscaler["metadata"].get("deletionTimestamp"):
         return ()
-    judged = _Judgement(scaling, round_)
+    judged = _Evaluation(scaling, round_)
     try:
         effects = _judge(judged)
     except Unanswered as open_:
@@ -247,7 +247,7 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     return (*effects, *written, Remember(judged.past), RequeueAfter(PERIOD_S))
 
 
-def _judge(judged: _Judgement) -> list[Effect]:
+def _judge(judged: _Evaluation) -> list[Effect]:
     spec, namespace = judged.spec, judged.owner.namespace
     path = scale_path(judged.target(), namespace, spec["scaleTargetRef"]["name"])
     found = judged.scale(path)
@@ -274,7 +274,7 @@ def _judge(judged: _Judgement) -> list[Effect]:
     return events if wanted == current else [*events, *_resize(judged, path, found, wanted, why)]
 
 
-def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str) -> list[Effect]:
+def _resize(judged: _Evaluation, path: str, scale: Object, wanted: int, why: str) -> list[Effect]:
     current = judged.status["currentReplicas"]
     text = f"the HPA controller was able to update the target scale to {wanted}"
     if judged.refusal:

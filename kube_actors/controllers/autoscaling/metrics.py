@@ -20,7 +20,7 @@ from kube_actors.controllers.autoscaling.replicas import (
     Target,
     Tolerance,
     count_ready,
-    for_shares,
+    for_average_value,
     for_total,
     requests_of,
     sort_pods,
@@ -309,7 +309,7 @@ def _of_total(
     total = sum(parse_quantity(item["value"]).milli() for item in items)
     if _shared(metric):
         share = _amount(target, _AVERAGE)
-        replicas = for_shares(scale.present, total, share, tolerance)
+        replicas = for_average_value(scale.present, total, share, tolerance)
         current = {_AVERAGE: _quantity(-(-total // max(1, scale.present)))}
     else:
         ratio = total / _amount(target, "value")

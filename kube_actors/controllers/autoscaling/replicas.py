@@ -197,7 +197,7 @@ def for_total(current: int, ready: int, ratio: float, tolerance: Tolerance) -> i
     return current if tolerance.covers(ratio) else ceil(ratio * ready)
 
 
-def for_shares(present: int, total: int, share: int, tolerance: Tolerance) -> int:
+def for_average_value(present: int, total: int, share: int, tolerance: Tolerance) -> int:
     """Return the replica count for an Object or External metric with an AverageValue target.
 
     ``total`` is the metric's value, ``share`` the target value per pod, and ``present`` the current

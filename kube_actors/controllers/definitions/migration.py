@@ -40,7 +40,7 @@ _REASONS = {"Running": "InProgress", "Succeeded": "Succeeded", "Failed": "Failed
 
 
 @frozen
-class _Place:
+class _Position:
     """The position that a storage migration has reached in its paginated list of objects.
 
     It is valid only while ``about`` identifies the same migration and CRD. ``tried`` and
@@ -91,7 +91,7 @@ def _page(
 ) -> tuple[Effect, ...]:
     defined = definition["metadata"] if definition else {}
     about = (migration["metadata"]["uid"], defined.get("uid"), defined.get("generation"))
-    place = round_.memory if round_.memory and round_.memory.about == about else _Place(about)
+    place = round_.memory if round_.memory and round_.memory.about == about else _Position(about)
     token = place.tried if round_.failure else place.following
     path = f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{kind.plural}"
     fetch = Fetch(path, (("limit", str(PAGE)), ("continue", token)))
@@ -100,21 +100,21 @@ def _page(
     page = round_.answers[fetch]
     if isinstance(page, StatusError):
         told = _told(migration, round_, "Running", str(page))
-        return (*told, Remember(_Place(about)), RequeueAfter(_RETRY_S))
+        return (*told, Remember(_Position(about)), RequeueAfter(_RETRY_S))
     name = f"{kind.plural}.{kind.version}.{kind.group}" if kind.group else kind.plural
     metadata = [item["metadata"] for item in page["items"]]
     patches = Together(
         tuple(Patch(name, m.get("namespace", ""), m["name"], {}, gone_ok=True) for m in metadata)
     )
     if following := page["metadata"].get("continue"):
-        return (patches, Remember(_Place(about, token, following)), RequeueAfter(0))
+        return (patches, Remember(_Position(about, token, following)), RequeueAfter(0))
     trimmed: tuple[Effect, ...] = ()
     if definition is not None:
         stored = [each["name"] for each in definition["spec"]["versions"] if each["storage"]]
         trimmed = write_status(definition, {**definition["status"], "storedVersions": stored})
     return (
         patches,
-        Remember(_Place(about, token)),
+        Remember(_Position(about, token)),
         *trimmed,
         *_told(migration, round_, "Succeeded"),
     )

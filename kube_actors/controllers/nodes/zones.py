@@ -87,7 +87,7 @@ def zone_node(obj: Object) -> ZoneNode:
     )
 
 
-def pace_s(well: int, lost: int) -> float | None:
+def eviction_interval_s(well: int, lost: int) -> float | None:
     """Return the seconds between node evictions in a zone; None if eviction is suspended.
 
     ``well`` and ``lost`` are the numbers of healthy and failed nodes in the zone.
@@ -102,7 +102,9 @@ def reconcile(zone: Zone, round_: Round) -> tuple[Effect, ...]:
     if not zone.well_anywhere:
         spared = tuple(_tainted(node, round_, evict=False) for node in zone.emptied)
         return (Together(spared),) if spared else ()
-    pause_s = pace_s(zone.well, sum(not node.excluded for node in (*zone.waiting, *zone.emptied)))
+    pause_s = eviction_interval_s(
+        zone.well, sum(not node.excluded for node in (*zone.waiting, *zone.emptied))
+    )
     if not zone.waiting or pause_s is None:
         return ()
     last_s, last_name = round_.memory or (None, "")

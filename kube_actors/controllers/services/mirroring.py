@@ -72,7 +72,7 @@ class Mirror:
     slices: Sequence[SliceRecord]
 
 
-def hand_written(obj: Object) -> MirroredEndpoints:
+def mirrored_endpoints(obj: Object) -> MirroredEndpoints:
     """Build the cache record of an Endpoints object for mirroring."""
     meta = obj["metadata"]
     labels, notes = meta.get("labels") or {}, meta.get("annotations") or {}
@@ -152,7 +152,7 @@ ENDPOINTSLICE_MIRRORING: Controller[Mirror] = Controller(
     source="endpoint-slice-mirroring-controller",
     account="endpointslicemirroring-controller",
     watches=(
-        Watch("endpoints", hand_written, _changed),
+        Watch("endpoints", mirrored_endpoints, _changed),
         Watch("services", unselecting, _changed),
         slice_watch(MANAGER),
     ),

@@ -54,7 +54,7 @@ class NodeInfo:
     allocatable: Mapping[str, int]
 
 
-def offer_of(node: Object) -> NodeInfo:
+def node_info_of(node: Object) -> NodeInfo:
     """Build a ``NodeInfo`` from a Node, keeping only its NoExecute taints."""
     meta, allocatable = node["metadata"], (node.get("status") or {}).get("allocatable")
     taints = tuple(each for each in taints_of(node) if each.effect == "NoExecute")
@@ -74,7 +74,7 @@ class PodAllocation:
     resources: Mapping[str, Object]
 
 
-def share_of(spec: Object) -> PodAllocation:
+def allocation_of(spec: Object) -> PodAllocation:
     """Return a pod's requests and host ports; cached, so pods of one template share the result."""
     fields = ("name", "resources", "ports", "restartPolicy")
     asked: Object = {

@@ -29,9 +29,9 @@ from kube_actors.node.lifecycle import (
     PreemptionCandidate,
     Rejection,
     Resize,
-    offer_of,
+    allocation_of,
+    node_info_of,
     preempted,
-    share_of,
     unsuited,
 )
 from kube_actors.node.pods.context import NodeContext
@@ -62,7 +62,7 @@ class Allocator:
         if status.get("phase") in TERMINAL:
             entry.over = True
         elif begun or "deletionTimestamp" in pod["metadata"]:
-            self._give(entry, share_of(allocated_spec(pod)))
+            self._give(entry, allocation_of(allocated_spec(pod)))
         else:
             self._admit(entry, pod)
 
@@ -75,7 +75,7 @@ class Allocator:
         if entry.share or entry.rejection or entry.over or entry.gone:
             return True
         try:
-            self.offer = offer_of(await self._context.client.get("nodes", self.offer.name))
+            self.offer = node_info_of(await self._context.client.get("nodes", self.offer.name))
         except (StatusError, ActorError):
             return False
         refused = self._admit(entry, entry.object())
@@ -90,7 +90,7 @@ class Allocator:
     def _preempts(self, entry: PodEntry) -> bool:
         """Evict lower-priority pods to fit a critical pod; return whether it will then fit."""
         pod, priority = entry.object(), entry.priority()
-        share, leaves = share_of(pod["spec"]), "deletionTimestamp" in pod["metadata"]
+        share, leaves = allocation_of(pod["spec"]), "deletionTimestamp" in pod["metadata"]
         if priority < CRITICAL or leaves or self._room.has_taken_ports(share):
             return False
         context = self._context
@@ -112,7 +112,7 @@ class Allocator:
         return bool(chosen) or not +lacking
 
     def _admit(self, entry: PodEntry, pod: Object) -> Rejection | None:
-        share = share_of(pod["spec"])
+        share = allocation_of(pod["spec"])
         refused = (
             self._unwell(pod) or unsuited(pod, self.offer) or self._room.lacking(share, self.offer)
         )
@@ -148,7 +148,7 @@ class Allocator:
         if held is None or held.resources == resources_by_name(spec):
             return pod
         if not entry.over:
-            wanted, record = share_of(spec), self._context.events.record
+            wanted, record = allocation_of(spec), self._context.events.record
             entry.unresized = refused = self._room.resize(held, wanted, self.offer)
             if refused is None:
                 entry.share = wanted

@@ -29,7 +29,7 @@ def claim_of(pod: Object, volume: dict[str, Any]) -> str:
     return ""
 
 
-async def claimed_place(
+async def claim_directory(
     entry: PodEntry, claim: str, referenced: ReferencedObjects, root: Path
 ) -> Path:
     """Return the directory backing a claim; provisioned volumes are created below ``root``.

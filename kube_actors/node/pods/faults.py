@@ -58,7 +58,7 @@ class PodFaults:
             self._pulled_at.clear()
             self._waiting_since.clear()
         if self._queue is not None:
-            self._queue.look_at_all()
+            self._queue.enqueue_all()
 
     def pause(self, paused: bool) -> None:
         """Pause or resume the kubelet's timers, pod syncs and probes."""

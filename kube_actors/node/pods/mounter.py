@@ -16,7 +16,7 @@ from kube_actors.api import Object, parse_quantity
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
 from kube_actors.node.env import MissingReference, Sources, expand, valid_utf8
-from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_place
+from kube_actors.node.pods.claims import Unclaimed, claim_directory, claim_of
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.managed_files import managed_mounts
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
@@ -114,7 +114,7 @@ class VolumeMounter:
             if not claim or name in known or self._root is None:
                 continue
             try:
-                known[name] = await claimed_place(entry, claim, self._referenced, self._root)
+                known[name] = await claim_directory(entry, claim, self._referenced, self._root)
             except Unclaimed as error:
                 raise _not_set_up(name, error) from error
             self._claimed[entry.uid] = known

@@ -44,9 +44,9 @@ class PodQueue:
         ``step`` is the function that syncs one pod.
         """
         self._step = step
-        self.look_at_all()
+        self.enqueue_all()
 
-    def look_at_all(self) -> None:
+    def enqueue_all(self) -> None:
         """Sync every pod soon."""
         for uid in self._pods:
             self.look(uid)
@@ -56,7 +56,7 @@ class PodQueue:
         """Pause or resume all pod syncs and timers. On resuming, every pod is synced."""
         resumes, self.paused = self.paused and not paused, paused
         if resumes:
-            self.look_at_all()
+            self.enqueue_all()
 
     def look(self, uid: str) -> None:
         """Enqueue a pod for a sync; unknown UIDs are ignored."""
@@ -68,7 +68,7 @@ class PodQueue:
             entry.busy = True
             self._tasks.start_soon(self._decide, self._step, entry)
 
-    def look_at(self, entry: PodEntry, when: float) -> None:
+    def enqueue_at(self, entry: PodEntry, when: float) -> None:
         """Schedule a sync at ``when`` (unix seconds); the earliest time wins."""
         now = self._actor.clock.now()
         if when < entry.timer_at or entry.timer_at <= now:

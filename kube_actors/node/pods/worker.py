@@ -140,7 +140,7 @@ class PodWorker:
     async def _advance(self, entry: PodEntry) -> bool:
         """Compute and execute one plan for the pod; return whether any action was done."""
         if not await self._allocator.settle(entry):
-            self._queue.look_at(entry, self._clock.now() + self._config.retry_s)
+            self._queue.enqueue_at(entry, self._clock.now() + self._config.retry_s)
             return False
         now = self._clock.now()
         pod = self._allocator.allocated(entry, entry.object())
@@ -153,7 +153,7 @@ class PodWorker:
         if not plan.actions or isinstance(plan.actions[0], Finish):
             self._report(entry, pod, observed, now)
         retry_at = now + self._config.retry_s if entry.resize and entry.resize.error else inf
-        self._queue.look_at(entry, min(plan.wake_at, retry_at))
+        self._queue.enqueue_at(entry, min(plan.wake_at, retry_at))
         return await self._act(entry, pod, observed, plan)
 
     def _observe(self, entry: PodEntry, pod: Object, now: float) -> Observed:
@@ -379,7 +379,7 @@ class PodWorker:
         if entry.wanted is not None:
             return False
         if entry.finish_at > now:
-            self._queue.look_at(entry, entry.finish_at)
+            self._queue.enqueue_at(entry, entry.finish_at)
             return False
         await self._clean_up(entry)
         entry.finish_at = now + self._config.retry_s
@@ -392,12 +392,12 @@ class PodWorker:
                 entry.gone = True
                 return True
         except ActorError:
-            self._queue.look_at(entry, entry.finish_at)
+            self._queue.enqueue_at(entry, entry.finish_at)
             return False
         else:
             # Finalizers may delay deletion indefinitely; the informer reports when it happens.
             entry.finish_at = now + HELD_S
-        self._queue.look_at(entry, entry.finish_at)
+        self._queue.enqueue_at(entry, entry.finish_at)
         return False
 
     async def _clean_up(self, entry: PodEntry) -> None:

@@ -24,7 +24,7 @@ def note_leaving(state: RaftState, before: frozenset[int]) -> None:
         state.departing[member] = state.ticks
 
 
-def note_stranger(state: RaftState, message: Message) -> None:
+def note_non_member(state: RaftState, message: Message) -> None:
     """Remember a non-member that requests votes, so that the leader tells it of its removal.
 
     Does nothing while the newest configuration is uncommitted, or while this member ignores

@@ -14,7 +14,7 @@ Shelf = tuple[str, ...]
 _OWNER = ""
 
 
-def shelves_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
+def index_keys_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
     """Yield every index key under which a rule that selects this pod may be stored."""
     namespace = pod.namespace
     yield ()
@@ -24,7 +24,7 @@ def shelves_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
         yield (namespace, *label)
 
 
-def shelves_of_scope(scope: Scope) -> tuple[Shelf, ...]:
+def index_keys_of_scope(scope: Scope) -> tuple[Shelf, ...]:
     """Return the keys under which to index an affinity or spread rule, given what it selects.
 
     A rule that selects nothing has no keys.

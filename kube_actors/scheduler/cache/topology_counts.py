@@ -13,7 +13,7 @@ import attrs
 
 from kube_actors.scheduler.cache.domains import Region, Span, Tally
 from kube_actors.scheduler.cache.node import NodeInfo
-from kube_actors.scheduler.cache.selector_index import Shelf, shelves_of_pod, shelves_of_scope
+from kube_actors.scheduler.cache.selector_index import Shelf, index_keys_of_pod, index_keys_of_scope
 from kube_actors.scheduler.pods import InterPodConstraints, Namespaces, PodInfo, PodTerm, Scope
 
 TALLIES_MAX = 1024
@@ -123,7 +123,7 @@ class TopologyCounts:
             self._tallies.move_to_end(question)
             return known
         tally = Tally(self._region(question.span))
-        for shelf in shelves_of_scope(question.scopes[0]):
+        for shelf in index_keys_of_scope(question.scopes[0]):
             self._asked.setdefault(shelf, {})[question] = None
             for group in self._shelved.get(shelf, ()):
                 if self._means(question, group):
@@ -135,10 +135,10 @@ class TopologyCounts:
             self._forget_question(*self._tallies.popitem(last=False))
         return tally
 
-    def speaking_of(self, pod: InterPodConstraints) -> Iterator[Carried]:
+    def terms_selecting(self, pod: InterPodConstraints) -> Iterator[Carried]:
         """Yield the (anti-)affinity terms of pods already on nodes that select this pod."""
         if self._speaking:
-            for shelf in shelves_of_pod(pod):
+            for shelf in index_keys_of_pod(pod):
                 for carried in self._speaking.get(shelf, ()):
                     if carried.term.scope.means(pod, self._namespaces):
                         yield carried
@@ -163,7 +163,7 @@ class TopologyCounts:
 
     def _new_group(self, company: InterPodConstraints, leaving: bool) -> _Group:
         group = _Group(company, leaving)
-        for shelf in shelves_of_pod(company):
+        for shelf in index_keys_of_pod(company):
             self._shelved.setdefault(shelf, {})[group] = None
             for question in self._asked.get(shelf, ()):
                 if self._means(question, group):
@@ -174,26 +174,26 @@ class TopologyCounts:
                 required, term = key
                 tally = Tally(self._region(Span(term.topology_key)))
                 carried = self._carried[key] = Carried(term, required, tally)
-                for shelf in shelves_of_scope(term.scope):
+                for shelf in index_keys_of_scope(term.scope):
                     self._speaking.setdefault(shelf, {})[carried] = None
             carried.groups += 1
             group.tallies[carried.tally] = None
         return group
 
     def _forget_group(self, group: _Group) -> None:
-        for shelf in shelves_of_pod(group.company):
+        for shelf in index_keys_of_pod(group.company):
             _take(self._shelved, shelf, group)
         for key in _terms(group.company):
             carried = self._carried[key]
             carried.groups -= 1
             if not carried.groups:
                 del self._carried[key]
-                for shelf in shelves_of_scope(carried.term.scope):
+                for shelf in index_keys_of_scope(carried.term.scope):
                     _take(self._speaking, shelf, carried)
                 self._release(carried.tally)
 
     def _forget_question(self, question: CountQuery, tally: Tally) -> None:
-        for shelf in shelves_of_scope(question.scopes[0]):
+        for shelf in index_keys_of_scope(question.scopes[0]):
             _take(self._asked, shelf, question)
             for group in self._shelved.get(shelf, ()):
                 group.tallies.pop(tally, None)

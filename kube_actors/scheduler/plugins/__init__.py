@@ -13,7 +13,7 @@ from kube_actors.scheduler.plugins.dynamic_resources import (
     unclaimed,
 )
 from kube_actors.scheduler.plugins.extender import Extender
-from kube_actors.scheduler.plugins.inter_pod import AROUND, rules_around, scores_around
+from kube_actors.scheduler.plugins.inter_pod import AROUND, inter_pod_rules, inter_pod_scores
 from kube_actors.scheduler.plugins.node import UNNAMED, ask, refuse
 from kube_actors.scheduler.plugins.profile import (
     DEFAULT_PROFILE,
@@ -35,24 +35,24 @@ __all__ = [
     "AROUND",
     "DEFAULT_PROFILE",
     "DEVICE_PLUGIN",
+    "UNNAMED",
+    "VOLUME_PLUGINS",
+    "WEIGHTS",
     "DeviceChoice",
     "Extender",
     "Profile",
     "Rule",
     "Scoring",
     "Strategy",
-    "UNNAMED",
-    "VOLUME_PLUGINS",
     "VolumeChoice",
-    "WEIGHTS",
     "ask",
     "choose_devices",
     "choose_volumes",
+    "inter_pod_rules",
+    "inter_pod_scores",
     "obstacle",
     "refuse",
-    "rules_around",
     "rules_of_devices",
     "rules_of_volumes",
-    "scores_around",
     "unclaimed",
 ]

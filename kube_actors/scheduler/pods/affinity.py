@@ -108,7 +108,7 @@ class InterPodConstraints:
     by_default: bool = attrs.field(eq=False, repr=False)
 
 
-def company_of(
+def constraints_of(
     pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()
 ) -> InterPodConstraints:
     """Extract a Pod's labels, inter-pod affinity terms and topology spread constraints.

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence, Set
 from typing import Any
 
 from kube_actors.api import Object, allocated_spec, device_claims_of, readonly
-from kube_actors.scheduler.pods.affinity import InterPodConstraints, company_of
+from kube_actors.scheduler.pods.affinity import InterPodConstraints, constraints_of
 from kube_actors.scheduler.pods.requirements import NodeRequirements, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
 
@@ -89,7 +89,7 @@ def project_pod(
         scheduler_name=sys.intern(spec.get("schedulerName") or "default-scheduler"),
         priority=spec.get("priority") or 0,
         needs=needs_of(allocated_spec(pod) if _never_resized(status) else spec, ignored),
-        company=company_of(pod, default_spread),
+        company=constraints_of(pod, default_spread),
         gates=tuple(g["name"] for g in spec.get("schedulingGates") or ()),
         phase=sys.intern(status.get("phase") or "Pending"),
         deleting="deletionTimestamp" in metadata,

@@ -24,7 +24,7 @@ Question = AccessQuestion | GetAuthStatus | GetPassword
 EVERYTHING = Permission(PermissionKind.READWRITE, b"", b"\0")
 
 
-def answer_question(accounts: Accounts, question: Question) -> User | Names | Role | AuthStatus:
+def respond_to_query(accounts: Accounts, question: Question) -> User | Names | Role | AuthStatus:
     """Respond to a query that has already been authorized. Raises AccessRefused."""
     if isinstance(question, GetUser):
         return User(question.name, accounts.user(question.name).roles)

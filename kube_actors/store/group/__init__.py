@@ -9,7 +9,7 @@ core (``Replica``) and the components that it uses, never the whole member: noth
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.corruption import CorruptionCheck, answer_hash
 from kube_actors.store.group.handshake import PeerHandshakes
-from kube_actors.store.group.incarnation import Incarnation, join, life_of, resume, signed
+from kube_actors.store.group.incarnation import Incarnation, join, new_run_id, resume, signed
 from kube_actors.store.group.leader_watch import LeaderWatch, WatchLeader
 from kube_actors.store.group.membership import Change, Membership, Relayed
 from kube_actors.store.group.peers import Greeted, Greeting, Peers
@@ -24,10 +24,10 @@ __all__ = [
     "CorruptionCheck",
     "Greeted",
     "Greeting",
-    "PeerHandshakes",
     "Incarnation",
     "LeaderWatch",
     "Membership",
+    "PeerHandshakes",
     "Peers",
     "Relayed",
     "Replica",
@@ -36,7 +36,7 @@ __all__ = [
     "assume_number",
     "describe_member",
     "join",
-    "life_of",
+    "new_run_id",
     "resume",
     "seek_promotion",
     "signed",

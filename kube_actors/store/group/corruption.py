@@ -22,7 +22,7 @@ from kube_actors.store.messages import (
     GetHash,
     Hashed,
 )
-from kube_actors.store.state import Applied, Keyspace, run_in_turns
+from kube_actors.store.state import Applied, Keyspace, run_cooperatively
 
 SLICE_KEYS = 512
 ATTEMPTS = 3
@@ -36,7 +36,7 @@ async def hash_in_slices(keyspace: Keyspace, revision: int) -> Hashed:
     """
     keyspace.check_revision(revision)
     revision = revision or keyspace.revision
-    await run_in_turns(keyspace.trimming())
+    await run_cooperatively(keyspace.trimming())
     compact_revision = keyspace.compact_revision
     digest, name = keyspace.hash_slice(b"", revision, SLICE_KEYS)
     while name is not None:

@@ -84,7 +84,7 @@ class PeerHandshakes:
         self._peers.follow(self._config)
         self._addresses.refresh()
 
-    def talks_to(self, address: Address) -> bool:
+    def accepts_peer(self, address: Address) -> bool:
         """Check whether Raft messages may be exchanged with this address."""
         return address in self._answered and self._incarnation.begun
 
@@ -181,7 +181,7 @@ class PeerHandshakes:
         """Send a handshake request to the peers that have been silent."""
         missing, config = self._incarnation.missing, self._replica.config
         # During bootstrap only the initial members count, and each must reply to this run.
-        for number in missing or self._peers.to_greet():
+        for number in missing or self._peers.due_for_probe():
             self._replica.actor.tell(self._addresses.address(number), self._greeting())
         if missing and 0 <= self._peers.ticks - config.election_ticks < config.heartbeat_ticks:
             names = ", ".join(f"store/{number}" for number in missing)

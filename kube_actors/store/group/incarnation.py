@@ -41,7 +41,7 @@ LOST = (
 LIFE_BITS = 24
 
 
-def life_of(actor: Actor, recovered: Recovered) -> int:
+def new_run_id(actor: Actor, recovered: Recovered) -> int:
     """Generate the run ID, a number that identifies this start of the store member.
 
     It is unique, and greater than the IDs of all earlier starts from this disk.

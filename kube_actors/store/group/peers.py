@@ -105,7 +105,7 @@ class Peers:
         if member in self._heard:
             self._greeted[member] = leader
 
-    def to_greet(self) -> list[int]:
+    def due_for_probe(self) -> list[int]:
         """Return the peers that are due for a liveness probe, and note that they were probed.
 
         Without a quorum, silent peers are probed continuously, because writes are being rejected.

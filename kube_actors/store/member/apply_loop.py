@@ -17,7 +17,7 @@ from attrs import define, field, frozen
 
 from kube_actors.actor import ActorError, Delivery
 from kube_actors.raft import Entry, EntryType
-from kube_actors.store.auth import Question, answer_question
+from kube_actors.store.auth import Question, respond_to_query
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.gc_pause import without_collecting
@@ -40,7 +40,7 @@ from kube_actors.store.messages import (
     Range,
     decode_batch,
 )
-from kube_actors.store.state import Applied, State, Steps, read_page, run_in_turns
+from kube_actors.store.state import Applied, State, Steps, read_page, run_cooperatively
 from kube_actors.store.watch import Watches
 
 ReadRequest = (
@@ -288,7 +288,7 @@ class Applier:
         if isinstance(request, CurrentRevision):
             return AtRevision(state.keyspace.revision)
         if isinstance(request, Question):
-            return answer_question(state.accounts, request)
+            return respond_to_query(state.accounts, request)
         assert isinstance(request, LeaseTimeToLive)
         return state.time_to_live(request, self.keeper.remaining_s(request))
 
@@ -301,7 +301,7 @@ class Applier:
         if self._working is not None:
             self._working.close()
             self._working = None
-        self._spawn(run_in_turns, self.applied.state.keyspace.discarding())
+        self._spawn(run_cooperatively, self.applied.state.keyspace.discarding())
         self.applied.replace(state, snapshot.metadata)
         # The snapshot covers the entries that are still queued.
         self._queue = deque(one for one in self._queue if not isinstance(one, Entry))

@@ -31,7 +31,7 @@ from kube_actors.store.messages import (
     SnapshotPart,
 )
 from kube_actors.store.saved import encode_saved
-from kube_actors.store.state import grows, run_in_turns
+from kube_actors.store.state import grows, run_cooperatively
 
 Chore = Defragment | GetSnapshot | GetHash
 
@@ -116,7 +116,7 @@ class Maintenance:
 
     async def _defragment(self, delivery: Delivery) -> None:
         await self._writer.save_snapshot_now()
-        await run_in_turns(self._replica.applied.state.keyspace.trimming())
+        await run_cooperatively(self._replica.applied.state.keyspace.trimming())
         delivery.reply(self._status())
 
     async def _send_snapshot(self, delivery: Delivery) -> None:

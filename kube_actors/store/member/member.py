@@ -37,7 +37,7 @@ from kube_actors.store.group import (
     assume_number,
     describe_member,
     join,
-    life_of,
+    new_run_id,
     resume,
     seek_promotion,
     signed,
@@ -102,7 +102,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     member = None
     try:
         identity = await signed(disk, resume(actor, config, keeper, recovered))
-        incarnation = Incarnation(config, keeper, identity, life_of(actor, recovered))
+        incarnation = Incarnation(config, keeper, identity, new_run_id(actor, recovered))
         async with anyio.create_task_group() as tasks:
             member = Member(actor, config, disk, recovered, incarnation, tasks)
             # Otherwise the recovered snapshot and log would stay in memory for the whole run.
@@ -294,7 +294,7 @@ class Member:
         elif isinstance(message, OnBehalf):
             self.requests.on_behalf(delivery, message)
         elif isinstance(message, Forward):
-            if self.greetings.talks_to(delivery.source):
+            if self.greetings.accepts_peer(delivery.source):
                 self.proposer.accept(message)
         elif isinstance(message, Watch):
             self.requests.watch(delivery, message)
@@ -311,7 +311,7 @@ class Member:
         elif isinstance(message, Change | Relayed):
             self.membership.accept(delivery, message)
         elif isinstance(message, raft.SnapshotChunk | raft.SnapshotChunkReply):
-            if self.greetings.talks_to(delivery.source):
+            if self.greetings.accepts_peer(delivery.source):
                 self.transfers.accept(message)
         elif not isinstance(message, WatchLeader):
             self._step(delivery)
@@ -367,7 +367,7 @@ class Member:
         tell, address = self.replica.actor.tell, self.addresses.address
         for message in carry(messages):
             target = address(message.target)
-            if not self.greetings.talks_to(target):
+            if not self.greetings.accepts_peer(target):
                 continue
             if isinstance(message, InstallSnapshot):
                 self.transfers.begin(message)

@@ -30,7 +30,7 @@ from kube_actors.raft import (
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.group import AddressBook, Peers, Replica
 from kube_actors.store.member.raft_wire import SnapshotData
-from kube_actors.store.state import BadSnapshot, State, decoding, encode_state, run_in_turns
+from kube_actors.store.state import BadSnapshot, State, decoding, encode_state, run_cooperatively
 
 logger = logging.getLogger(__name__)
 
@@ -250,6 +250,6 @@ class SnapshotTransfers:
 
     async def _decode(self) -> bytes:
         encoded = b"".join([piece.data for piece in self._pieces])
-        state = await run_in_turns(decoding(encoded))
-        ready = await run_in_turns(State.restoring(state))
+        state = await run_cooperatively(decoding(encoded))
+        ready = await run_cooperatively(State.restoring(state))
         return cast(bytes, SnapshotData(state, len(encoded), ready))

@@ -14,7 +14,7 @@ from kube_actors.store.state.encoding import (
     encode_state,
 )
 from kube_actors.store.state.frozen import FrozenKeyspace, FrozenState
-from kube_actors.store.state.incremental import STEP_VERSIONS_MAX, Steps, run_in_turns
+from kube_actors.store.state.incremental import STEP_VERSIONS_MAX, Steps, run_cooperatively
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
 from kube_actors.store.state.ranges import following, joined, read_page, read_range
@@ -46,17 +46,17 @@ __all__ = [
     "change_of",
     "check_grant",
     "check_range",
+    "check_state_format",
     "check_txn",
     "check_watch",
-    "check_state_format",
     "decode_state",
     "decoding",
     "encode_change",
     "encode_state",
-    "grows",
     "following",
+    "grows",
     "joined",
     "read_page",
     "read_range",
-    "run_in_turns",
+    "run_cooperatively",
 ]

@@ -1,7 +1,7 @@
 """Incremental computation: long operations are generators that yield where other tasks may run.
 
 The same code serves callers that want the result at once (``run``) and callers that must stay
-responsive (``run_in_turns``). Other tasks must not change the data that it works on.
+responsive (``run_cooperatively``). Other tasks must not change the data that it works on.
 """
 
 from collections.abc import Generator, Iterable, Iterator
@@ -68,7 +68,7 @@ def run(steps: Steps[T]) -> T:
             return result
 
 
-async def run_in_turns(steps: Steps[T]) -> T:
+async def run_cooperatively(steps: Steps[T]) -> T:
     """Run an incremental operation (a generator) to its end, and return its result.
 
     Other tasks may run wherever the generator yields.

@@ -24,7 +24,7 @@ FIRST_REVISION = 1
 """The revision of an empty store; the first write makes the next one, as in etcd."""
 
 EMPTY = Blob(b"")
-Place = tuple[bytes, int]
+HashPosition = tuple[bytes, int]
 """A position in the keyspace: a key and the index of one of its versions, oldest first."""
 TRIM_CHANGES = 256
 """Number of compacted changes freed in one step."""
@@ -394,8 +394,8 @@ class Keyspace:
         return self.hash_slice(b"", revision or self.revision, sys.maxsize)[0]
 
     def hash_slice(
-        self, after: "bytes | Place", revision: int, work: int, digest: int = 0
-    ) -> "tuple[int, Place | None]":
+        self, after: "bytes | HashPosition", revision: int, work: int, digest: int = 0
+    ) -> "tuple[int, HashPosition | None]":
         """Compute one part of the keyspace's hash, so that hashing can be spread over many calls.
 
         Hashes about ``work`` key versions. ``after`` and ``digest`` are the position and the hash

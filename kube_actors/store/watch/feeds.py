@@ -14,7 +14,7 @@ import anyio
 from attrs import define, frozen
 
 from kube_actors.store.messages import Event, EventType, Watch, Watched, WatchedPart
-from kube_actors.store.state import Keyspace, Steps, run_in_turns
+from kube_actors.store.state import Keyspace, Steps, run_cooperatively
 
 CHUNK_EVENTS = 128
 CHUNK_CHANGES = 4096
@@ -169,7 +169,7 @@ class Feeds:
                 self._spawn(self._go_on_telling, self._telling)
 
     async def _go_on_telling(self, telling: Steps[None]) -> None:
-        await run_in_turns(telling)
+        await run_cooperatively(telling)
         if self._telling is telling:
             self._telling = None
 
@@ -264,7 +264,7 @@ class Feeds:
                 self._spawn(self._go_on_reporting, self._reporting)
 
     async def _go_on_reporting(self, reporting: Steps[None]) -> None:
-        await run_in_turns(reporting)
+        await run_cooperatively(reporting)
         self._reporting = None
 
     def _report(self) -> Steps[None]:

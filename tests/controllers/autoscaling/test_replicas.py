@@ -8,7 +8,7 @@ from kube_actors.controllers.autoscaling.replicas import (
     Reading,
     Target,
     Tolerance,
-    for_shares,
+    for_average_value,
     for_total,
     wanted_replicas,
 )
@@ -54,8 +54,8 @@ def test_without_a_ready_pod_nothing_is_decided():
 
 
 def test_one_number_for_all_is_divided_or_compared():
-    assert for_shares(3, 95_000, 10_000, Tolerance()) == 10
-    assert for_shares(10, 95_000, 10_000, Tolerance()) == 10
+    assert for_average_value(3, 95_000, 10_000, Tolerance()) == 10
+    assert for_average_value(10, 95_000, 10_000, Tolerance()) == 10
     assert for_total(3, 3, 2.0, Tolerance()) == 6
     assert for_total(3, 3, 1.05, Tolerance()) == 3
     assert for_total(0, 0, 1.5, Tolerance()) == 2

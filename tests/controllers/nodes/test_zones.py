@@ -4,7 +4,7 @@ import pytest
 
 from kube_actors.controllers.loop import RequeueAfter
 from kube_actors.controllers.nodes import NODE_EVICTION, Grace, node_lifecycle
-from kube_actors.controllers.nodes.zones import pace_s
+from kube_actors.controllers.nodes.zones import eviction_interval_s
 from tests.controllers.objects import node
 from tests.controllers.world import World
 
@@ -23,7 +23,7 @@ LIFECYCLE = node_lifecycle(Grace())
     ],
 )
 def test_the_pace_follows_what_is_left_of_a_zone(well, lost, expected):
-    assert pace_s(well, lost) == expected
+    assert eviction_interval_s(well, lost) == expected
 
 
 def placed(name, zone, ready="True"):

@@ -11,7 +11,7 @@ from kube_actors.api import Taint
 from kube_actors.node.backoff import Backoff, BackoffPolicy, grow, retry_at
 from kube_actors.node.env import expand
 from kube_actors.node.env.encoding import from_bytes, to_bytes, valid_utf8
-from kube_actors.node.lifecycle import NodeAllocation, NodeInfo, Rejection, share_of, unsuited
+from kube_actors.node.lifecycle import NodeAllocation, NodeInfo, Rejection, allocation_of, unsuited
 from kube_actors.node.probes import ProbeTrack, ProbeView, is_settled, probe_of, record, view
 from kube_actors.node.registration import HEARTBEAT_SLOTS, slot_after
 from kube_actors.node.runtimes import ProbeKind
@@ -122,13 +122,13 @@ def asking(cpu: str = "1", memory: str = "1Gi") -> dict[str, Any]:
 
 def test_a_pod_asks_for_its_containers_or_its_largest_init_container() -> None:
     pod = a_pod(init=(asking("3", "1Mi"),), containers=[asking(), asking("500m", "1Gi")])
-    assert share_of(pod["spec"]).requests == {"pods": 1, "cpu": 3000, "memory": 2 * 2**30}
+    assert allocation_of(pod["spec"]).requests == {"pods": 1, "cpu": 3000, "memory": 2 * 2**30}
 
 
 def test_a_pod_that_does_not_fit_is_rejected_with_the_numbers() -> None:
     offer, room = NodeInfo("n1", {}, (), {"cpu": 2000, "pods": 2}), NodeAllocation()
     small, fitting, large = (
-        share_of({"containers": [asking(n)]}) for n in ("600m", "1400m", "1500m")
+        allocation_of({"containers": [asking(n)]}) for n in ("600m", "1400m", "1500m")
     )
     room.take(small)
     assert room.lacking(fitting, offer) is None

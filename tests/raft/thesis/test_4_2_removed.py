@@ -54,7 +54,7 @@ def removed_in_its_sight(group: Group) -> None:
 def untold(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Who was removed is forgotten at once, and a stranger is not noticed."""
     with monkeypatch.context() as planted:
-        planted.setattr(departing, "note_stranger", lambda *_: None)
+        planted.setattr(departing, "note_non_member", lambda *_: None)
         planted.setattr("kube_actors.raft.rules.membership.note_leaving", lambda *_: None)
         yield
 

@@ -6,21 +6,21 @@ from kube_actors.store.group.peers import Peers
 
 def test_those_who_are_silent_are_asked_now_and_then_and_all_the_time_without_a_majority() -> None:
     peers = Peers(1, ConfigState((1, 2, 3, 4, 5)), lost_ticks=10)
-    assert peers.to_greet() == [2, 3, 4, 5]
+    assert peers.due_for_probe() == [2, 3, 4, 5]
     asked: list[int] = []
     for _ in range(20):
         peers.tick()
         peers.hear(2)
         peers.hear(3)
-        asked += peers.to_greet()
+        asked += peers.due_for_probe()
     assert peers.has_quorum
     assert asked == [4, 5] * 4
     for _ in range(11):
         peers.tick()
     assert not peers.has_quorum
-    peers.to_greet()
+    peers.due_for_probe()
     peers.tick()
-    assert peers.to_greet() == [2, 3, 4, 5]
+    assert peers.due_for_probe() == [2, 3, 4, 5]
 
 
 def test_only_voters_count_and_both_halves_of_a_joint_configuration_must_answer() -> None:
@@ -47,12 +47,12 @@ def test_of_two_who_hear_nothing_from_each_other_only_one_asks() -> None:
     smaller, larger = (Peers(member, config, lost_ticks=10) for member in (2, 3))
     asked = {2: 0, 3: 0}
     for peers in (smaller, larger):
-        peers.to_greet()
+        peers.due_for_probe()
     for _ in range(100):
         for own, peers, other in ((2, smaller, larger), (3, larger, smaller)):
             peers.tick()
             peers.hear(1)
-            if peers.to_greet():
+            if peers.due_for_probe():
                 asked[own] += 1
                 other.greeted(own, 1)
                 peers.greeted(5 - own, 1)

@@ -55,7 +55,7 @@ from kube_actors.controllers.workloads.daemonset.nodes import (
     DaemonNode,
     daemon_node,
     daemon_pod,
-    places_for,
+    eligible_nodes,
     tolerations,
 )
 from kube_actors.controllers.workloads.pod_changes import create_pods, delete_pods, name_seed
@@ -82,7 +82,7 @@ def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
     by_node: dict[str, list[PodRecord]] = {}
     for pod in sorted(state.pods, key=lambda pod: (pod.created_s, pod.name)):
         by_node.setdefault(pod.node, []).append(pod)
-    places = places_for(template, state.nodes)
+    places = eligible_nodes(template, state.nodes)
     daemons = Daemons(spec, places, by_node, hash_, round_.now_s)
     written = _status_effects(daemonset, daemons, {node.name for node in state.nodes})
     if daemonset["metadata"].get("deletionTimestamp"):

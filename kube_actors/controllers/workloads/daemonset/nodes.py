@@ -68,7 +68,7 @@ def tolerations(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [*(spec.get("tolerations") or ()), *given]
 
 
-def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> EligibleNodes:
+def eligible_nodes(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> EligibleNodes:
     """Return the eligible nodes; resource fit is left to the scheduler."""
     spec = template.get("spec") or {}
     selector, terms = spec.get("nodeSelector") or {}, required_terms(spec)

@@ -10,7 +10,7 @@ from kube_actors.api import Object
 from kube_actors.controllers.loop import seconds
 from kube_actors.controllers.objects import find_condition, is_true
 from kube_actors.controllers.workloads.job.counting import Count
-from kube_actors.controllers.workloads.job.failure_policy import judge_failure
+from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy
 from kube_actors.controllers.workloads.job.intervals import read_intervals
 from kube_actors.controllers.workloads.job.records import JobState
 
@@ -38,7 +38,7 @@ def final_condition(job: Object) -> Object | None:
     return next((one for one in ended if one.get("status") == "True"), None)
 
 
-def judge_ending(state: JobState, now: Count, now_s: float) -> Ending | None:
+def decide_outcome(state: JobState, now: Count, now_s: float) -> Ending | None:
     """Decide whether the Job has succeeded or failed; None if it keeps running."""
     conditions = (state.job.get("status") or {}).get("conditions")
     for type_, announced in ANNOUNCED.items():
@@ -52,7 +52,7 @@ def _failure(state: JobState, now: Count, now_s: float) -> Ending | None:
     spec = state.job["spec"]
     for pod in state.pods:
         if "podFailurePolicy" in spec and state.failed(pod):
-            verdict = judge_failure(spec, pod)
+            verdict = match_failure_policy(spec, pod)
             if verdict.action == "FailJob":
                 return Ending("Failed", "PodFailurePolicy", verdict.message)
     limit = spec.get("backoffLimit", 6)

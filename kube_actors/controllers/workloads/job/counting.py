@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from attrs import frozen
 
-from kube_actors.controllers.workloads.job.failure_policy import judge_failure
+from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy
 from kube_actors.controllers.workloads.job.intervals import Intervals, read_intervals
 from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
@@ -81,7 +81,7 @@ def count(state: JobState) -> Count:
         succeeded=succeeded,
         failed=counted_failed
         + len(noted.failed)
-        + sum(1 for pod in new_failed if judge_failure(spec, pod).counted),
+        + sum(1 for pod in new_failed if match_failure_policy(spec, pod).counted),
         completed=completed,
         lost=lost,
         held={} if lost is None else _held(state, active, completed, lost),
@@ -100,7 +100,7 @@ def _lost(state: JobState, new_failed: Sequence[JobPod]) -> Intervals | None:
         return None
     over = []
     for pod in new_failed:
-        verdict = judge_failure(spec, pod)
+        verdict = match_failure_policy(spec, pod)
         if verdict.action == "FailIndex" or (verdict.counted and pod.failures >= limit):
             over.append(pod)
     lost = read_intervals(status.get("failedIndexes"), spec["completions"])

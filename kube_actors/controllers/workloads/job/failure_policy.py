@@ -25,7 +25,7 @@ class Verdict:
         return self.action != "Ignore"
 
 
-def judge_failure(spec: Mapping[str, Any], pod: JobPod) -> Verdict:
+def match_failure_policy(spec: Mapping[str, Any], pod: JobPod) -> Verdict:
     """Match a failed pod against the ``podFailurePolicy`` in a Job's ``spec``."""
     for place, rule in enumerate((spec.get("podFailurePolicy") or {}).get("rules") or ()):
         action = rule["action"]

@@ -33,11 +33,11 @@ from kube_actors.controllers.objects import (
 from kube_actors.controllers.workloads.job.completion import (
     Ending,
     deadline_left_s,
+    decide_outcome,
     final_condition,
-    judge_ending,
 )
 from kube_actors.controllers.workloads.job.counting import Count, count
-from kube_actors.controllers.workloads.job.failure_policy import judge_failure
+from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy
 from kube_actors.controllers.workloads.job.pods import MOVED_MAX, growth, surplus
 from kube_actors.controllers.workloads.job.records import (
     CONTROLLER,
@@ -66,7 +66,7 @@ def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
     if claims:
         return claims
     now = count(state)
-    ending = judge_ending(state, now, round_.now_s)
+    ending = decide_outcome(state, now, round_.now_s)
     moved = _moved(state, now, ending)
     status, events = job_status(state, now, ending, moved, round_)
     recorded, removals = (*write_status(job, status), *events), _removals(state, ending, moved)
@@ -104,7 +104,9 @@ def _moved(state: JobState, now: Count, ending: Ending | None) -> PodChanges:
 
 def _failures(state: JobState, settled: Iterable[JobPod], failed: set[str]) -> tuple[JobPod, ...]:
     spec = state.job["spec"]
-    return tuple(pod for pod in settled if pod.uid in failed and judge_failure(spec, pod).counted)
+    return tuple(
+        pod for pod in settled if pod.uid in failed and match_failure_policy(spec, pod).counted
+    )
 
 
 def _removals(state: JobState, ending: Ending | None, moved: PodChanges) -> tuple[Effect, ...]:

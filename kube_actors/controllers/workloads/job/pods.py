@@ -15,7 +15,7 @@ from kube_actors.controllers.loop import Effect, Round
 from kube_actors.controllers.objects import pod_from, safe_suffix
 from kube_actors.controllers.workloads.job.backoff import index_backoff_s, job_backoff_s
 from kube_actors.controllers.workloads.job.counting import Count
-from kube_actors.controllers.workloads.job.failure_policy import judge_failure
+from kube_actors.controllers.workloads.job.failure_policy import match_failure_policy
 from kube_actors.controllers.workloads.job.records import (
     FAILURES,
     IGNORED,
@@ -140,7 +140,7 @@ def _tries(state: JobState, now: Count, index: int | None) -> dict[str, str]:
     last = now.held.get(index)
     if last is None:
         return {FAILURES: "0"}
-    counted = judge_failure(state.job["spec"], last).counted
+    counted = match_failure_policy(state.job["spec"], last).counted
     failures, ignored = last.failures + counted, last.ignored + (not counted)
     return {FAILURES: str(failures)} | ({IGNORED: str(ignored)} if ignored else {})
 

@@ -12,7 +12,7 @@ from kube_actors.node.runtimes.protocol import SandboxConfig
 logger = logging.getLogger(__name__)
 
 
-async def lead_to_services(config: SandboxConfig, about: Any) -> None:
+async def route_to_services(config: SandboxConfig, about: Any) -> None:
     """Give a CRI pod a route to the cluster's Services and DNS on the host's loopback addresses.
 
     The route covers the /16 block that contains ``config.ip``. ``about`` is the sandbox's verbose

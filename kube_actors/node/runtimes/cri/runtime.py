@@ -26,7 +26,7 @@ from kube_actors.node.runtimes.cri import configs
 from kube_actors.node.runtimes.cri.container import CriContainer
 from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
-from kube_actors.node.runtimes.cri.network import lead_to_services
+from kube_actors.node.runtimes.cri.network import route_to_services
 from kube_actors.node.runtimes.cri.pod import CriPod
 from kube_actors.node.runtimes.cri.relister import RELIST_S, Relister
 from kube_actors.node.runtimes.cri.session import CommandSession, PortSession, streamed
@@ -230,7 +230,7 @@ class CriRuntime:
             except EngineError:
                 self._begin(partial(self._end, "Remove", made))
                 raise
-            await lead_to_services(config, about)
+            await route_to_services(config, about)
         config = evolve(config, ip=about.status.network.text or config.ip)
         who = (config.pod_uid, config.namespace, config.name, config.ip)
         status = protocol.SandboxStatus(*who, protocol.SandboxState.READY, now, configs.ENFORCED)

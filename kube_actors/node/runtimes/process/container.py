@@ -11,7 +11,7 @@ from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, family
 from kube_actors.node.runtimes.process.log_files import LogFile, last_words
-from kube_actors.node.runtimes.process.sandbox import BundlePlace, Place
+from kube_actors.node.runtimes.process.sandbox import BundleSandbox, ContainerSandbox
 from kube_actors.node.runtimes.process.session import AttachedSession
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX
 from kube_actors.node.runtimes.protocol import (
@@ -35,7 +35,7 @@ class ProcessContainer:
         config: ContainerConfig,
         sandbox: SandboxConfig,
         image: Image,
-        place: Place,
+        place: ContainerSandbox,
         base_env: Mapping[str, str],
         status: ContainerStatus,
         cgroup: Cgroup,
@@ -64,7 +64,7 @@ class ProcessContainer:
     def has_ended(self) -> bool:
         """Check whether the program has exited, even if its OCI runtime process is still alive."""
         group, place = self.group, self.place
-        return group is None or (isinstance(place, BundlePlace) and place.has_ended(group))
+        return group is None or (isinstance(place, BundleSandbox) and place.has_ended(group))
 
     def argv(self) -> list[str]:
         """Return the command line to execute. Raises RuntimeRefused if there is no command."""
@@ -78,7 +78,7 @@ class ProcessContainer:
 
     def _its(self, words: tuple[str, ...]) -> Sequence[str]:
         """Expand ``$(NAME)`` in a catalogue image's command, but not in an OCI image's."""
-        return words if isinstance(self.place, BundlePlace) else expand_all(words, self.env)
+        return words if isinstance(self.place, BundleSandbox) else expand_all(words, self.env)
 
     def spawn(self) -> ProcessGroup:
         """Spawn the container's process group and write its PID file.
@@ -161,21 +161,21 @@ class ProcessContainer:
     async def _wait_made(self, patience_s: float) -> None:
         place, pause_s = self.place, _LOOK_S
         with anyio.move_on_after(patience_s):
-            while isinstance(place, BundlePlace) and not (place.is_made() or self._is_given_up()):
+            while isinstance(place, BundleSandbox) and not (place.is_made() or self._is_given_up()):
                 await anyio.sleep(pause_s)
                 pause_s = min(pause_s * 1.2, 0.1)
 
     def _is_given_up(self) -> bool:
         """Check whether the OCI runtime exited without starting the container's program."""
         place, group = self.place, self.group
-        if not isinstance(place, BundlePlace):
+        if not isinstance(place, BundleSandbox):
             return False
         return (group is None or group.poll() is not None) and not place.is_made()
 
     def ended(self, exit_code: int, now: float, reason: str = "", message: str = "") -> None:
         """Mark the container as exited; ``message`` defaults to its termination log."""
         self.log.end()
-        if isinstance(self.place, BundlePlace) and (failure := self.place.failure()):
+        if isinstance(self.place, BundleSandbox) and (failure := self.place.failure()):
             exit_code, reason, message = START_FAILED, "StartError", failure
         reason = reason or ("OOMKilled" if exit_code and self.cgroup.has_killed() else "")
         self.cgroup.ended()

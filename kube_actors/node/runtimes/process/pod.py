@@ -12,10 +12,10 @@ from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, ImageSto
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.sandbox import (
-    BundlePlace,
-    LinkedPlace,
-    MountedPlace,
-    Place,
+    BundleSandbox,
+    ContainerSandbox,
+    LinkedSandbox,
+    MountedSandbox,
     PodNamespaces,
 )
 from kube_actors.node.runtimes.protocol import (
@@ -142,12 +142,14 @@ class ProcessPod:
             raise OSError(f'image "{mount.image}" has no "{mount.host_path}"')
         return Mount(mount.container_path, part, True, stored.root)
 
-    def _place(self, config: ContainerConfig, image: Image, stored: StoredImage | None) -> Place:
+    def _place(
+        self, config: ContainerConfig, image: Image, stored: StoredImage | None
+    ) -> ContainerSandbox:
         assert self.config.directory is not None
         own = self.config.directory / "containers" / config.name / str(config.attempt)
         if self.namespaces is None:
             config = evolve(config, mounts=(*_directories(image), *config.mounts))
-            return LinkedPlace(
+            return LinkedSandbox(
                 own, config, config.working_dir or image.working_dir, self.config.namespace
             )
         if self.oci and not self.namespaces.is_alone(config):
@@ -155,9 +157,11 @@ class ProcessPod:
             dropped = (*config.security.drop, "SYS_PTRACE")
             config = evolve(config, security=evolve(config.security, drop=dropped))
         if stored and self.oci:
-            return BundlePlace(self.namespaces, own, config, stored, self.oci)
+            return BundleSandbox(self.namespaces, own, config, stored, self.oci)
         config = evolve(config, managed=(*_directories(image), *config.managed))
-        return MountedPlace(self.namespaces, own, config, image, self.node_dir, bare=bool(self.oci))
+        return MountedSandbox(
+            self.namespaces, own, config, image, self.node_dir, bare=bool(self.oci)
+        )
 
     def _env(self) -> dict[str, str]:
         return {

@@ -1,7 +1,8 @@
 """Inter-pod plugins: PodTopologySpread and InterPodAffinity.
 
-``rules_around`` returns the filters for one pod on the current snapshot, and ``scores_around``
-scores the feasible nodes. Both read the topology counts in ``snapshot.census``.
+``inter_pod_rules`` returns the filters for one pod on the current snapshot, and
+``inter_pod_scores`` scores the feasible nodes. Both read the topology counts in
+``snapshot.census``.
 """
 
 from kube_actors.scheduler.cache import Snapshot
@@ -10,18 +11,18 @@ from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.plugins.rule import Rule
 from kube_actors.scheduler.pods import PodInfo
 
-__all__ = ["AROUND", "rules_around", "scores_around"]
+__all__ = ["AROUND", "inter_pod_rules", "inter_pod_scores"]
 
 AROUND = frozenset({"InterPodAffinity", "PodTopologySpread"})
 """Plugins that reject a node because of the pods in its topology domain."""
 
 
-def rules_around(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
+def inter_pod_rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     """Return the inter-pod filters for a pod, in kube-scheduler's order."""
     return [*pod_topology_spread.rules(pod, snapshot), *inter_pod_affinity.rules(pod, snapshot)]
 
 
-def scores_around(
+def inter_pod_scores(
     pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
 ) -> list[list[int]]:
     """Score the nodes with PodTopologySpread and InterPodAffinity.

@@ -96,7 +96,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
         tally = census.tally(CountQuery((term.scope,), Span(term.topology_key)))
         if tally.pods:
             found.append(AntiAffinityFilter(tally, AVOIDED))
-    for carried in census.speaking_of(company):
+    for carried in census.terms_selecting(company):
         if carried.required == "apart":
             found.append(AntiAffinityFilter(carried.tally, REPELLED))
     return found
@@ -116,7 +116,7 @@ def scores(
         (snapshot.census.tally(CountQuery((term.scope,), Span(term.topology_key))), term.weight)
         for term in pod.company.preferred
     ]
-    for carried in snapshot.census.speaking_of(pod.company):
+    for carried in snapshot.census.terms_selecting(pod.company):
         if carried.required == "near":
             wishes.append((carried.tally, profile.hard_pod_affinity_weight))
         elif carried.required == "":

@@ -61,7 +61,7 @@ def _propagation(mounts: Sequence[Mount]) -> str:
     return "rshared" if any(each.propagation == "Bidirectional" for each in mounts) else "rslave"
 
 
-class BundlePlace:
+class BundleSandbox:
     """A container sandbox as an OCI bundle in ``directory``, run by ``program`` (runc or crun).
 
     Raises RuntimeRefused, OSError.
@@ -106,7 +106,7 @@ class BundlePlace:
             "image": str(self._image.root),
             "mounts": self._volumes.order,
         }
-        order |= {"appear_as": (0, 0)} if self._rootless else {}
+        order |= {"map_user": (0, 0)} if self._rootless else {}
         group = self._pod.start(self._config, order, stdin)
         group.stands_in = True
         return group

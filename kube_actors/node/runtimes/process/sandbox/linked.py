@@ -20,7 +20,7 @@ from kube_actors.node.runtimes.security import User
 from kube_actors.serialization import remove_tree
 
 
-class LinkedPlace:
+class LinkedSandbox:
     """A container's file system without namespaces: a directory with symbolic links to its volumes.
 
     Creating one raises RuntimeRefused or OSError if it cannot be set up.
@@ -71,7 +71,7 @@ class LinkedPlace:
         """Return the last ``MESSAGE_BYTES_MAX`` bytes of the container's termination log."""
         config = self._config
         try:
-            base, parts = place_of(self._root, config.mounts, config.termination_message_path)
+            base, parts = locate_on_host(self._root, config.mounts, config.termination_message_path)
             if not parts:
                 # A volume of one file, mounted in its place.
                 base, parts = base.parent, (base.name,)
@@ -91,13 +91,13 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
     placed: list[Mount] = []
     try:
         for mount in sorted(mounts, key=lambda mount: len(parts_below(mount.container_path))):
-            base, parts = place_of(root, placed, mount.container_path)
+            base, parts = locate_on_host(root, placed, mount.container_path)
             if not parts_below(mount.container_path):
                 raise RuntimeRefused("CreateContainerError", "a volume cannot be mounted at /")
             if parts:
                 place_link(base, parts, mount.host_path)
             placed.append(mount)
-        base, parts = place_of(root, placed, working_dir)
+        base, parts = locate_on_host(root, placed, working_dir)
         # Links that the pod made in a volume may be followed if they stay inside it.
         if parts or base != root:
             inside_of(base, parts)
@@ -106,7 +106,7 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
     return inside(root, working_dir)
 
 
-def place_of(root: Path, mounts: Sequence[Mount], path: str) -> tuple[Path, tuple[str, ...]]:
+def locate_on_host(root: Path, mounts: Sequence[Mount], path: str) -> tuple[Path, tuple[str, ...]]:
     """Map a container path to a host directory (root or volume) and the components below it.
 
     Only the volume mounts are considered, never links that the container created. Raises Escapes.

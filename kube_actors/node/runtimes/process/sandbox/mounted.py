@@ -33,7 +33,7 @@ _OF_PROGRAMS = ("bin", "sbin", "lib", "lib64", "libexec", "pyvenv.cfg")
 _OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 
 
-class MountedPlace:
+class MountedSandbox:
     """Runs a host program as a container in Linux namespaces, with its files in ``directory``.
 
     The container sees the host's directories read-only, except the path ``hidden``. If ``bare`` is
@@ -112,7 +112,7 @@ def _identity(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]
     """Return the launcher's user and privilege settings; without root, the UID is only mapped."""
     uid, gid, held = user.uid, user.gid, asked.capabilities
     return {
-        **({"become": (uid, gid, list(user.groups))} if has_users else {"appear_as": (uid, gid)}),
+        **({"become": (uid, gid, list(user.groups))} if has_users else {"map_user": (uid, gid)}),
         "dropped": [number for number, name in enumerate(CAPABILITIES) if name not in held],
         "no_new_privileges": asked.no_new_privileges,
         "seccomp": compiled(asked.denied_calls),

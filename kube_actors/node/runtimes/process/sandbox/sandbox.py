@@ -7,7 +7,7 @@ from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.security import User
 
 
-class Place(Protocol):
+class ContainerSandbox(Protocol):
     """The sandbox of one container run: its root directory and its volumes.
 
     ``env`` holds extra environment variables with the sandbox's paths. ``user`` is the identity of

@@ -7,7 +7,7 @@ import os
 import signal
 from typing import NoReturn
 
-from kube_actors.node.runtimes.process.sandbox.launcher.kernel import call_itself, check, libc
+from kube_actors.node.runtimes.process.sandbox.launcher.kernel import check, libc, set_process_name
 
 # From linux/prctl.h.
 _PR_SET_CHILD_SUBREAPER = 36
@@ -20,7 +20,7 @@ def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn
     this process kills the command's process group, waiting if necessary until that exists. No other
     process knows the group's ID.
     """
-    call_itself("exec")
+    set_process_name("exec")
     check(libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
     awaited = {signal.SIGTERM, signal.SIGCHLD}
     signal.pthread_sigmask(signal.SIG_BLOCK, awaited)

@@ -56,7 +56,7 @@ def join(descriptor: int, names: Iterable[str]) -> None:
     check(libc.setns(descriptor, _flags(names)), "its namespaces")
 
 
-def appear_as(uid: int, gid: int) -> None:
+def map_user(uid: int, gid: int) -> None:
     """Create a user namespace that maps only our own user and group, to ``uid`` and ``gid``."""
     ours = os.geteuid(), os.getegid()
     unshare("user")
@@ -65,7 +65,7 @@ def appear_as(uid: int, gid: int) -> None:
     write("/proc/self/gid_map", f"{gid} {ours[1]} 1")
 
 
-def call_itself(name: str) -> None:
+def set_process_name(name: str) -> None:
     """Set the process name and command line that ``ps`` shows for this process.
 
     ``name`` must not be longer than the original command line, which it overwrites.

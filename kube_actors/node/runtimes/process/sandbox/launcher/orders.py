@@ -15,21 +15,24 @@ from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
     MS_SLAVE,
     SYS_CLONE,
     Refused,
-    appear_as,
-    call_itself,
     check,
     clone_tree,
     drop_capabilities,
     fork_sibling,
     join,
     libc,
+    map_user,
     mount,
+    set_process_name,
     share,
     unmount,
     unshare,
     write,
 )
-from kube_actors.node.runtimes.process.sandbox.launcher.root import furnish, lay_bundle
+from kube_actors.node.runtimes.process.sandbox.launcher.root import (
+    build_container_root,
+    mount_bundle,
+)
 
 # From linux/prctl.h and linux/seccomp.h.
 _PR_SET_SECCOMP, _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS, _FILTER = 22, 24, 38, 2
@@ -72,7 +75,7 @@ def _leave_host() -> list[str]:
     try:
         unshare("mnt")
     except OSError:
-        appear_as(os.geteuid(), os.getegid())
+        map_user(os.geteuid(), os.getegid())
         unshare("mnt")
     mount("none", "/", "", MS_REC | MS_SLAVE)
     os.close(clone_tree("/usr", read_only=True))
@@ -173,7 +176,7 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
 
 def _hold(empty: str, report: int) -> NoReturn:
     """Act as the pause process: drop all files and privileges, and wait for EOF on stdin."""
-    call_itself("pause")
+    set_process_name("pause")
     # Chroot into a detached mount, which has no parent directory to escape to.
     os.fchdir(clone_tree(empty, read_only=True))
     os.chroot(".")
@@ -207,13 +210,13 @@ def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
             raise Refused(0, f"sysctl {name}={value}: {error.strerror}") from None
     if "mounts" in order:
         unshare("mnt", "uts")
-        lay_bundle(order) if "bundle" in order else furnish(order)
+        mount_bundle(order) if "bundle" in order else build_container_root(order)
 
 
 def _restrict(order: dict[str, Any]) -> None:
     """Drop privileges; the order matters, as each step needs privileges that later ones remove."""
-    if "appear_as" in order:
-        appear_as(*order["appear_as"])
+    if "map_user" in order:
+        map_user(*order["map_user"])
         unshare("mnt")
     for capability in order.get("dropped", ()):
         libc.prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0)

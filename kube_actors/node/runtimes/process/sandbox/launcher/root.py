@@ -26,7 +26,7 @@ _DEV_OPTIONS = "mode=0755,size=65536k"
 _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 
 
-def furnish(order: dict[str, Any]) -> None:
+def build_container_root(order: dict[str, Any]) -> None:
     """Build the container's root from host directories and its own mounts, and chroot into it.
 
     ``order`` is the node's request that describes the container. Mount targets and links that come
@@ -99,7 +99,7 @@ def _guard(order: dict[str, Any]) -> None:
             os.symlink(f"/proc/{os.getpid()}/fd/{number}", f"/proc/1/fd/{number}")
 
 
-def lay_bundle(order: dict[str, Any]) -> None:
+def mount_bundle(order: dict[str, Any]) -> None:
     """Mount the root file system and the volumes that an OCI bundle refers to."""
     bundle, image = order["bundle"], order["image"]
     mounts = _volumes(order, bundle)
