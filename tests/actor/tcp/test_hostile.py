@@ -345,7 +345,7 @@ async def test_who_sends_as_somebody_else_is_hung_up_on(
         assert [envelope.source for envelope in came] == ["x"]
         assert (
             "b: x: the peer sent a message from controllers/1 to store/1, which x is not allowed"
-            in lines(caplog)
+            in "\n".join(lines(caplog))
         )
 
 

@@ -115,7 +115,7 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
         ([("a", "x/../" * 200 + "b"), ("b", "x/../" * 200), ("a/f", b"")], "too many levels"),
         ([("a/" * 11 + "f", b"")], "exceeds the size"),
         ([("a", {"pax_headers": {f"k{n}": "" for n in range(2000)}})], "a tar header"),
-        ([("a", bytes(4 << 20))], "exceeds the size"),
+        ([("a", bytes(4 << 20))], "unpacks to more"),
         ([(str(number), b"") for number in range(11)], "exceeds the size"),
         ([("a", {"linkname": "x" * 20_000})], "exceeds the size"),
         ([("a" * (2 << 20), b"")], "a tar header"),
@@ -159,7 +159,7 @@ def test_a_digest_that_lies_is_found_out(store: ImageStore, tmp_path: Path, part
     files = layout("x:1", LAYER)
     name = list(files)[part]
     files[name] = gzip.compress(tar(("b", b""))) if part == 1 else files[name] + b" "
-    with pytest.raises(BadImage, match="should be sha256:"):
+    with pytest.raises(BadImage, match="expected sha256:"):
         load(store, saved(tmp_path / "archive", files))
 
 

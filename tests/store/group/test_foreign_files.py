@@ -49,7 +49,7 @@ async def test_another_members_files_are_refused_by_name_and_left_as_they_are(
         shutil.copytree(own, tmp_path / "aside")
         carry(pattern, tmp_path / "2", own)
         before, first = content(own), min(own.glob(pattern))
-        said = f"{first} was written by store/2 .* is of store/1 .*: put .* store rebuild"
+        said = f"{first} was written by store/2 .* belongs to store/1 .*: restore .* store rebuild"
         with pytest.raises(ForeignDisk, match=said):
             await run_alone(group, 1, FileDisk(own))
         assert content(own) == before
@@ -73,7 +73,7 @@ async def test_files_without_the_identity_that_they_name_are_refused(tmp_path: P
         await fill_and_end(group)
         (tmp_path / "new").mkdir()
         carry("*-*", tmp_path / "2", tmp_path / "new")
-        with pytest.raises(ForeignDisk, match=r"written by store/2 .* is of nobody"):
+        with pytest.raises(ForeignDisk, match=r"written by store/2 .* belongs to nobody"):
             await run_alone(group, 1, FileDisk(tmp_path / "new"))
 
 
