@@ -13,6 +13,9 @@ nav:
       - pytest.md
       - recipes.md
       - connecting.md
+      - actors.md
+      - controllers.md
+      - plugins.md
       - faults.md
       - chaos-run.md
       - operators.md

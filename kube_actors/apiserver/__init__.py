@@ -6,6 +6,12 @@ cache.
 """
 
 from kube_actors.apiserver.actor import run_apiserver
+from kube_actors.apiserver.admission_functions import (
+    AdmissionContext,
+    AdmissionFunction,
+    Mutating,
+    Validating,
+)
 from kube_actors.apiserver.config import ApiServerConfig, StaticToken
 from kube_actors.apiserver.endpoints import create_app
 from kube_actors.apiserver.server import Server
@@ -13,7 +19,11 @@ from kube_actors.apiserver.target import parse_target
 
 __all__ = [
     "parse_target",
+    "AdmissionContext",
+    "AdmissionFunction",
     "ApiServerConfig",
+    "Mutating",
+    "Validating",
     "Server",
     "StaticToken",
     "create_app",

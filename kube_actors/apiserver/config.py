@@ -8,6 +8,7 @@ from attrs.validators import ge, gt
 
 from kube_actors.actor import Address
 from kube_actors.api import BUILTIN, Kinds
+from kube_actors.apiserver.admission_functions import AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 
@@ -67,6 +68,7 @@ class ApiServerConfig:
     static_tokens: Mapping[str, StaticToken] = attrs.field(factory=dict, repr=False)
     token_issuers: tuple[TokenIssuer, ...] = ()
     admission_plugins: tuple[str, ...] = ()
+    admission_functions: tuple[AdmissionFunction, ...] = ()
     dual_stack: bool = False
     anonymous: bool = True
     unenforced: Mapping[str, str] = attrs.field(factory=dict)

@@ -8,10 +8,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+import anyio
 import attrs
 import orjson
 
-from kube_actors.api import Object, StatusError, UnknownKind
+from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.api.manifest import (
     MANIFEST_SUFFIXES,
     ManifestObject,
@@ -24,6 +25,7 @@ from kube_actors.api.manifest import (
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
 
+_ESTABLISH_ATTEMPTS, _ESTABLISH_POLL_S = 50, 0.1
 MANAGER = "kube-actors"
 
 
@@ -104,7 +106,7 @@ async def apply_all(
 
 
 async def _apply(client: Verbs, obj: Object, namespace: str | None, force: bool) -> Object:
-    kind = await client.kind_of(obj)
+    kind = await _served_kind(client, obj)
     metadata = dict(obj.get("metadata") or {})
     place = None
     if kind.namespaced:
@@ -114,3 +116,28 @@ async def _apply(client: Verbs, obj: Object, namespace: str | None, force: bool)
     if not name:
         return await client.create(wanted, validation="Strict")
     return await client.patch(kind, name, wanted, place, type="apply", manager=MANAGER, force=force)
+
+
+async def _served_kind(client: Verbs, obj: Object) -> Kind:
+    """Find an object's kind, waiting for it if its CRD exists but is not established yet."""
+    for _ in range(_ESTABLISH_ATTEMPTS):
+        try:
+            return await client.kind_of(obj)
+        except UnknownKind:
+            if not await _is_defined(client, obj):
+                raise
+        await anyio.sleep(_ESTABLISH_POLL_S)
+    return await client.kind_of(obj)
+
+
+async def _is_defined(client: Verbs, obj: Object) -> bool:
+    group, _, version = str(obj.get("apiVersion")).partition("/")
+    try:
+        definitions = (await client.list("customresourcedefinitions"))["items"]
+    except StatusError:
+        return False
+    return any(
+        (spec["group"], spec["names"]["kind"]) == (group, obj.get("kind"))
+        and any(each["name"] == version and each["served"] for each in spec["versions"])
+        for spec in (each["spec"] for each in definitions)
+    )

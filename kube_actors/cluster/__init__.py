@@ -19,6 +19,7 @@ from kube_actors.cluster.master import Engine
 from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.cluster.simulated import simulating
+from kube_actors.cluster.spawning import SpawnedActor
 from kube_actors.debug import FaultRule
 from kube_actors.node.images import Image
 
@@ -41,6 +42,7 @@ __all__ = [
     "NotReady",
     "NotRunning",
     "AlreadyRunning",
+    "SpawnedActor",
     "Timings",
     "UnknownTarget",
     "claim_block",

@@ -16,10 +16,19 @@ from typing import Any
 import anyio
 
 from kube_actors._compat_hooks import OldAttribute
-from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
+from kube_actors.actor import (
+    Actor,
+    ActorSystem,
+    Address,
+    Child,
+    Clock,
+    MemoryNetwork,
+    Restart,
+    Supervisor,
+)
 from kube_actors.actor.loop import HostClock, serving
 from kube_actors.api import with_port
-from kube_actors.apiserver import ApiServerConfig
+from kube_actors.apiserver import AdmissionFunction, ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
@@ -35,6 +44,7 @@ from kube_actors.cluster.config import (
     Timings,
     check_argument,
     node_specs,
+    scheduler_with,
 )
 from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
 from kube_actors.cluster.directory import cluster_directory, record_master_count
@@ -55,13 +65,15 @@ from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_maste
 from kube_actors.cluster.node import kwok_child, plan_node, run_node
 from kube_actors.cluster.readiness import master_states, node_states, start_in_batches, wait_ready
 from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
+from kube_actors.cluster.spawning import ActorFunction, SpawnedActor, user_actor
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.cluster.store_status import ChaosDone, to_json_data
+from kube_actors.controllers import CustomController
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, FaultChange, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import Image
-from kube_actors.scheduler import SchedulerConfiguration
+from kube_actors.scheduler import SchedulerConfiguration, SchedulerPlugin
 from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
 
 _REPORTING_MAX = 64
@@ -101,6 +113,10 @@ class Cluster(Lifecycle, PodStreaming, Checks):
         ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
             simulated nodes.
         stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
+        controllers: Your own ``CustomController``s, which run in the controller manager. One with
+            a built-in controller's name replaces it, and "-NAME" switches a built-in one off.
+        scheduler_plugins: Your own ``SchedulerPlugin``s, enabled in every scheduler profile.
+        admission: Your own ``Mutating`` and ``Validating`` admission functions.
 
     Raises:
         InvalidConfig: An argument is invalid.
@@ -121,6 +137,7 @@ class Cluster(Lifecycle, PodStreaming, Checks):
     dashboard: DashboardApp
     wiring: PodNetwork
     _files: Path
+    _root: Supervisor
 
     page = OldAttribute()
     troubles = OldAttribute()
@@ -152,6 +169,9 @@ class Cluster(Lifecycle, PodStreaming, Checks):
         pod_network: str = "loopback",
         ip_family: str = "ipv4",
         stages: Any = None,
+        controllers: Sequence[CustomController | str] = (),
+        scheduler_plugins: Sequence[SchedulerPlugin] = (),
+        admission: Sequence[AdmissionFunction] = (),
     ) -> None:
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         self.config = ClusterConfig(
@@ -166,10 +186,12 @@ class Cluster(Lifecycle, PodStreaming, Checks):
             audit=audit,
             token_issuers=token_issuers,
             admission_plugins=admission_plugins,
-            scheduler=SchedulerConfiguration() if scheduler is None else scheduler,
+            scheduler=scheduler_with(scheduler, scheduler_plugins),
             dns=dns,
             pod_network=pod_network,
             ip_family=ip_family,
+            controllers=controllers,
+            admission=admission,
         )
         _check_arguments(ready_timeout_s, snapshot, engine, disk)
         self._ready_timeout_s = ready_timeout_s
@@ -215,6 +237,29 @@ class Cluster(Lifecycle, PodStreaming, Checks):
         return await wait_for(
             self.client, target, condition, timeout_s=timeout_s, namespace=namespace
         )
+
+    def spawn(
+        self, name: str, function: ActorFunction, *, restart: Restart = Restart.TRANSIENT
+    ) -> SpawnedActor:
+        """Run an actor of your own until it returns, it is stopped or the cluster ends.
+
+        If it raises, the traceback is logged and it is restarted with backoff.
+
+        Args:
+            name: Its address, such as "counter" or "worker/1". Faults can target this name.
+            function: An ``async def function(actor, client)``. The client is the actor's own, and
+                has an administrator's rights.
+            restart: Which exits it is restarted after; by default only crashes.
+
+        Returns:
+            A handle to send it messages and to stop it.
+
+        Raises:
+            ValueError: The name is invalid, reserved or in use.
+        """
+        actor = self.actor
+        self._root.start(user_actor(name, function, self._every("apiserver"), restart))
+        return SpawnedActor(name, self._root, actor)
 
     @property
     def _api(self) -> Client:
@@ -308,7 +353,7 @@ class Cluster(Lifecycle, PodStreaming, Checks):
                 system.client("client/embedder") as embedder,
                 anyio.create_task_group() as tasks,
             ):
-                self.system = system
+                self.system, self._root = system, root
                 self.actor = embedder
                 system.ports[embedder.address].library = CheckedLibrary(system.library, self._loop)
                 self.faults = Faults(root, network, self.app.faults)
@@ -379,6 +424,7 @@ class Cluster(Lifecycle, PodStreaming, Checks):
             engine=self._engine,
             quota_bytes=self.config.quota_bytes,
             scheduler=self.config.scheduler,
+            controllers=self.config.controllers,
         )
         machine = self.faults.machines[plan.name] = Machine(plan.name)
 

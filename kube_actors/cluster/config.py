@@ -9,10 +9,17 @@ from typing import Any
 import attrs
 
 from kube_actors.api import is_quantity, restricted_labels
+from kube_actors.apiserver import AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
-from kube_actors.controllers import NODE_MONITOR_GRACE_S, NODE_MONITOR_PERIOD_S
+from kube_actors.controllers import (
+    NODE_MONITOR_GRACE_S,
+    NODE_MONITOR_PERIOD_S,
+    ControllersConfig,
+    CustomController,
+    select_controllers,
+)
 from kube_actors.host import runs_processes
 from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
 from kube_actors.node.images import Image
@@ -73,6 +80,27 @@ def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> Non
         read_thresholds(value)
     except ValueError as error:
         raise InvalidConfig(f"{attribute.name}: {error}") from None
+
+
+def _controllers(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    check_argument(isinstance(value, tuple), attribute.name, "a list", value)
+    try:
+        if value:
+            select_controllers(ControllersConfig(1, ("apiserver/1",)), value)
+    except ValueError as error:
+        raise InvalidConfig(f"{attribute.name}: {error}") from None
+
+
+def scheduler_with(scheduler: Any, plugins: Any) -> Any:
+    """Return the ``scheduler`` argument of ``Cluster`` with ``scheduler_plugins`` enabled in it."""
+    scheduler = SchedulerConfiguration() if scheduler is None else scheduler
+    check_argument(isinstance(plugins, list | tuple), "scheduler_plugins", "a list", plugins)
+    if not plugins or not isinstance(scheduler, SchedulerConfiguration):
+        return scheduler
+    try:
+        return scheduler.with_plugins(plugins)
+    except ValueError as error:
+        raise InvalidConfig(f"scheduler_plugins: {error}") from None
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
@@ -289,6 +317,16 @@ class ClusterConfig:
     dns: bool = attrs.field(default=True, validator=_is("True or False", bool))
     pod_network: str = "loopback"
     ip_family: str = "ipv4"
+    controllers: tuple[CustomController | str, ...] = attrs.field(
+        default=(), converter=_tuple, validator=_controllers
+    )
+    admission: tuple[AdmissionFunction, ...] = attrs.field(
+        default=(),
+        converter=_tuple,
+        validator=_each(
+            "a list of Mutating and Validating", lambda item: isinstance(item, AdmissionFunction)
+        ),
+    )
 
     @property
     def dual_stack(self) -> bool:

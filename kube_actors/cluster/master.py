@@ -17,7 +17,7 @@ from kube_actors.cluster.config import QUOTA_BYTES, ClusterConfig, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
 from kube_actors.cluster.load_balancer import ApiLoadBalancer
-from kube_actors.controllers import ControllersConfig, SignToken, run_controllers
+from kube_actors.controllers import ControllersConfig, CustomController, SignToken, run_controllers
 from kube_actors.raft import SafetyViolation
 from kube_actors.scheduler import SchedulerConfig, SchedulerConfiguration, run_scheduler
 from kube_actors.store import (
@@ -69,6 +69,7 @@ class MasterPlan:
     commit_notice_s: float = 0.0
     scheduler: SchedulerConfiguration = attrs.field(factory=SchedulerConfiguration)
     joined: anyio.Event | None = None
+    controllers: tuple[CustomController | str, ...] = ()
 
     @property
     def name(self) -> str:
@@ -113,6 +114,7 @@ def api_config(config: ClusterConfig, wiring: PodNetwork, keys: ClusterKeys) -> 
         audit=config.audit,
         token_issuers=config.token_issuers,
         admission_plugins=config.admission_plugins,
+        admission_functions=config.admission,
     )
 
 
@@ -254,7 +256,7 @@ def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list
             dual_stack=plan.api.dual_stack,
             ipv6_alone=":" in plan.api.service_cidr,
         )
-        await run_controllers(actor, config)
+        await run_controllers(actor, config, plan.controllers)
 
     return [
         *([] if plan.engine else [Child(f"store/{number}", store, restart=Restart.TRANSIENT)]),

@@ -15,11 +15,24 @@ from kube_actors.controllers.config import (
     ControllersConfig,
     SignToken,
 )
+from kube_actors.controllers.custom import (
+    Context,
+    CustomController,
+    Result,
+    crd_of,
+    custom_resource,
+)
 from kube_actors.controllers.loop import Controller, Round, View, Watch
-from kube_actors.controllers.registry import controllers
+from kube_actors.controllers.registry import controllers, select_controllers
 
 __all__ = [
+    "Context",
     "Controller",
+    "CustomController",
+    "Result",
+    "crd_of",
+    "custom_resource",
+    "select_controllers",
     "ControllersConfig",
     "NODE_MONITOR_GRACE_S",
     "NODE_MONITOR_PERIOD_S",

@@ -5,6 +5,7 @@ standby master caches nothing and reads only the Lease. On losing the Lease all 
 before another master can acquire it: the renew deadline is shorter than the Lease duration.
 """
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
@@ -13,19 +14,23 @@ import anyio
 from kube_actors.actor import Actor, Child, Metrics, Supervisor, serve_metrics
 from kube_actors.client import QUEUE_MEANINGS, REQUEST_MEANINGS, Client, LeaderElector
 from kube_actors.controllers.config import GROUPS, USER, ControllersConfig
+from kube_actors.controllers.custom import CustomController
 from kube_actors.controllers.loop import Controller, run_controller
-from kube_actors.controllers.registry import controllers
+from kube_actors.controllers.registry import select_controllers
 
 LEASE_NAMESPACE = "kube-system"
 LEASE_NAME = "kube-controller-manager"
 
 
-async def run_controllers(actor: Actor, config: ControllersConfig) -> None:
+async def run_controllers(
+    actor: Actor, config: ControllersConfig, changes: Sequence[CustomController | str] = ()
+) -> None:
     """Take part in leader election forever, and run the controllers while leading.
 
+    ``changes`` adds users' controllers and removes built-in ones; see ``select_controllers``.
     Raises Escalated when a controller keeps crashing.
     """
-    chosen = controllers(config)
+    chosen = select_controllers(config, changes)
     metrics = Metrics({**QUEUE_MEANINGS, **REQUEST_MEANINGS})
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     elector = LeaderElector(
@@ -53,13 +58,27 @@ async def run_controllers(actor: Actor, config: ControllersConfig) -> None:
 async def _run_all(
     actor: Actor,
     config: ControllersConfig,
-    chosen: tuple[Controller[Any], ...],
+    chosen: Sequence[Controller[Any] | CustomController],
     metrics: Metrics,
 ) -> None:
     name = str(actor.address)
     async with Supervisor(actor.runtime, name=name, intensity=10, window_s=30.0) as supervisor:
         for controller in chosen:
             address = f"controller/{controller.name}/{config.master}"
-            run = partial(run_controller, controller=controller, config=config, metrics=metrics)
-            supervisor.start(Child(address, run))
+            supervisor.start(Child(address, partial(_run_one, controller, config, metrics)))
         await anyio.sleep_forever()
+
+
+async def _run_one(
+    controller: Controller[Any] | CustomController,
+    config: ControllersConfig,
+    metrics: Metrics,
+    actor: Actor,
+) -> None:
+    if isinstance(controller, CustomController):
+        user = f"system:controller:{controller.name}"
+        await controller.serve(
+            Client(actor, config.apiservers, user=user, metrics=metrics), metrics
+        )
+    else:
+        await run_controller(actor, controller, config, metrics)

@@ -37,6 +37,8 @@ NODE_QUARANTINE_S = 40.0
 """Seconds before a deleted node's pods are removed (quarantineTime in pkg/controller/podgc)."""
 TERMINATED_PODS_MAX = 12500
 """Maximum number of finished pods to keep: ``--terminated-pod-gc-threshold``."""
+EXPECTATIONS_TIMEOUT_S = 5.0
+"""Seconds that an object's next reconcile waits for the informer cache to show earlier writes."""
 
 
 def _positive(_instance: Any, attribute: Any, value: float) -> None:
@@ -82,7 +84,7 @@ class ControllersConfig:
     node_monitor_s: float = field(default=NODE_MONITOR_PERIOD_S, validator=_positive)
     node_quarantine_s: float = field(default=NODE_QUARANTINE_S, validator=_positive)
     terminated_pods_max: int = field(default=TERMINATED_PODS_MAX, validator=_positive)
-    patience_s: float = field(default=5.0, validator=_positive)
+    patience_s: float = field(default=EXPECTATIONS_TIMEOUT_S, validator=_positive)
     only: tuple[str, ...] = ()
     dual_stack: bool = False
     ipv6_alone: bool = False

@@ -1,5 +1,6 @@
 """Registry of all built-in controllers, in start order."""
 
+from collections.abc import Sequence
 from typing import Any
 
 from kube_actors.controllers.access import (
@@ -12,6 +13,7 @@ from kube_actors.controllers.access import (
 from kube_actors.controllers.autoscaling import AUTOSCALER
 from kube_actors.controllers.certificates import certificate_requests
 from kube_actors.controllers.config import ControllersConfig
+from kube_actors.controllers.custom import CustomController
 from kube_actors.controllers.definitions import (
     DEFINITION_CLEANUP,
     DEFINITION_NAMING,
@@ -121,3 +123,29 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
     if unknown:
         raise ValueError(f"no such controller: {', '.join(unknown)}; there are {', '.join(known)}")
     return tuple(known[name] for name in config.only)
+
+
+def select_controllers(
+    config: ControllersConfig, changes: Sequence[CustomController | str]
+) -> tuple[Controller[Any] | CustomController, ...]:
+    """Return the controllers that a controller manager runs: the built-in ones, with changes.
+
+    A ``CustomController`` is added, and replaces a built-in controller of the same name. The string
+    "-NAME" switches a built-in controller off, as in kube-controller-manager's ``--controllers``.
+    Raises ValueError for any other string, and for two custom controllers with one name.
+    """
+    built_in = {each.name: each for each in controllers(config)}
+    chosen: dict[str, Controller[Any] | CustomController] = dict(built_in)
+    for change in changes:
+        if isinstance(change, CustomController):
+            if isinstance(chosen.get(change.name), CustomController):
+                raise ValueError(f"two controllers are named {change.name!r}: rename one")
+            chosen[change.name] = change
+        elif not (isinstance(change, str) and change[:1] == "-" and change[1:] in built_in):
+            raise ValueError(
+                f"{change!r} is neither a CustomController nor '-NAME' with one of the built-in "
+                f"controllers: {', '.join(sorted(built_in))}"
+            )
+        elif chosen.get(change[1:]) is built_in[change[1:]]:
+            del chosen[change[1:]]
+    return tuple(chosen.values())

@@ -15,13 +15,15 @@ from kube_actors.scheduler.configuration import (
     read_scheduler,
 )
 from kube_actors.scheduler.cycle import Placement, Unschedulable, schedule
-from kube_actors.scheduler.plugins import Profile
+from kube_actors.scheduler.plugins import NodeView, Profile, SchedulerPlugin
 from kube_actors.scheduler.pods import project_pod
 from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
 
 __all__ = [
     "NodeState",
+    "NodeView",
     "Placement",
+    "SchedulerPlugin",
     "Profile",
     "QueueTimes",
     "SchedulingFailure",

@@ -31,8 +31,11 @@ from kube_actors.scheduler.metrics import MEANINGS, Attempts, Result
 from kube_actors.scheduler.plugins import (
     DEFAULT_PROFILE,
     VOLUME_PLUGINS,
+    CustomPlugins,
     DeviceChoice,
     Extender,
+    ObjectSource,
+    PluginFailed,
     Profile,
     VolumeChoice,
     choose_devices,
@@ -136,6 +139,9 @@ class _Scheduling:
             client, self._snapshot.devices, self._watching.device_claim_changed
         )
         self._start = 0
+        if custom := {each.name: each.custom for each in config.profiles if each.custom}:
+            objects = ObjectSource(self._watching.whole_pod, self._watching.whole_node)
+            self._snapshot.custom = CustomPlugins(custom, objects)
 
     async def run(self) -> None:
         send, receive = anyio.create_memory_object_stream[Attempt](self._config.binders)
@@ -158,7 +164,10 @@ class _Scheduling:
                 if pod is None:
                     await self._rest()
                     break
-                write = await self._decide(pod)
+                try:
+                    write = await self._decide(pod)
+                except PluginFailed as error:
+                    write = partial(self._postpone, pod, str(error))
                 self._attempts.decided(began_s)
                 # Do not yield after each pod: every binding and its follow-up writes would then go
                 # through the store and the watches unbatched.
@@ -264,7 +273,8 @@ class _Scheduling:
                 message += f" preemption: {preemption.message}"
                 if not preemption.keep:
                     self._snapshot.nominate(pod, "")
-        # No cluster event signals that an extender would now decide differently.
+        # No cluster event signals that an extender or a user's plugin would now decide differently.
+        asked = asked or any(each.name in decision.plugins for each in profile.custom)
         refusal = None if asked else SchedulingFailure(pod, alike, decision.plugins)
         return partial(self._say, pod, refusal, message, victims)
 

@@ -17,6 +17,7 @@ from kube_actors.scheduler.plugins import (
     AROUND,
     DEFAULT_PROFILE,
     UNNAMED,
+    EachNode,
     Profile,
     Rule,
     ask,
@@ -103,7 +104,8 @@ def schedule(
     nominated = snapshot.kept_from(pod)
     question = (profile.name, _likeness(pod, snapshot, bool(rules)), bool(nominated))
     refused: Unschedulable | None = snapshot.recall(question)
-    if refused is not None:
+    # A user's plugin may read anything, so its earlier results prove nothing.
+    if refused is not None and not profile.custom:
         return refused
     slots = _candidates(pod, snapshot)
     # Do not cache results for a pod pinned to specific nodes: no other pod would reuse them.
@@ -173,10 +175,12 @@ def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
 
 
 def _rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
+    custom = snapshot.custom.filters(pod) if snapshot.custom else ()
     return [
         *rules_of_volumes(pod, snapshot),
         *inter_pod_rules(pod, snapshot),
         *rules_of_devices(pod, snapshot),
+        *(EachNode(snapshot.slots, check) for check in custom),
     ]
 
 
@@ -234,6 +238,8 @@ def _totals(
         if most := max(shunned):
             weight = profile.weight("TaintToleration")
             weighed.append([weight * (100 - 100 * each // most) for each in shunned])
+    if snapshot.custom:
+        weighed += snapshot.custom.scores(pod, [_node(snapshot, slot) for slot in slots])
     for scores in weighed:
         totals = list(map(add, totals, scores))
     return totals

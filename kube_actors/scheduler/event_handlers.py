@@ -63,14 +63,15 @@ class EventHandlers:
         self._news = QueueingHints(snapshot)
         self._changed = anyio.Event()
         uncounted = frozenset(name for each in extenders for name in each.counts_alone)
+        keeps_objects = bool(extenders) or any(each.custom for each in mine.values())
         self._pods = Informer(
             client,
             "pods",
             project=partial(_as_configured, mine, uncounted),
-            keep_stored=bool(extenders),
+            keep_stored=keeps_objects,
             field_selector="status.phase!=Succeeded,status.phase!=Failed",
         )
-        self._nodes = Informer(client, "nodes", project=project_node, keep_stored=bool(extenders))
+        self._nodes = Informer(client, "nodes", project=project_node, keep_stored=keeps_objects)
         self._namespaces = Informer(client, "namespaces", project=_named_labels)
         self._budgets = Informer(client, "poddisruptionbudgets", project=project_budget)
         self._storage = StorageViews(client, snapshot.storage, self._on_storage, self._on_claim)

@@ -44,7 +44,7 @@ class StrictConverter:
         complete: bool = False,
         foreign: bool = False,
     ) -> None:
-        plainly: Rename = _camel if camel else str
+        plainly: Rename = camel_case if camel else str
         known = dict(spelled or {})
         self._rename: Rename = lambda name: known.get(name) or plainly(name)
         self._omit_defaults = omit_defaults
@@ -116,6 +116,7 @@ class StrictConverter:
         )
 
 
-def _camel(name: str) -> str:
+def camel_case(name: str) -> str:
+    """Spell a field name as Kubernetes does: ``size_bytes`` becomes ``sizeBytes``."""
     first, *rest = name.split("_")
     return first + "".join(map(str.capitalize, rest))

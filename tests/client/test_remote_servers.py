@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import anyio
+import attrs
 import pytest
 import yaml
 
@@ -21,9 +22,11 @@ from kube_actors.client import (
     Record,
 )
 from kube_actors.client.remote import connect
+from kube_actors.plugins import crd_of
 from kube_actors.testing import BlockingCluster
 from tests.client.real_apiserver import real_apiserver
 from tests.client.test_against_apiserver import WEB
+from tests.plugins.test_controllers import SHELVES, Shelf, shelf
 from tests.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -187,3 +190,18 @@ async def test_the_client_works(server: Path) -> None:
         assert (user["username"], user["groups"][:2]) == ("ann", ["a", "b"])
         with pytest.raises(StatusError, match="forbidden"):
             await client.wait_for("cm/a", "create")
+
+
+async def test_a_custom_controller_runs_through_connect(server: Path) -> None:
+    async with in_new_namespace(server) as client, anyio.create_task_group() as tasks:
+        tasks.start_soon(attrs.evolve(SHELVES, namespace=client.namespace).run, client)
+        await client.apply(crd_of(Shelf))
+        await client.wait_for("crd/shelves.example.com", "Established")
+        for names in (["a", "b"], ["b"]):
+            await client.apply(shelf(*names))
+            await client.wait_for("shelves/s", f"jsonpath={{.status.items}}={len(names)}")
+        await client.wait_for("configmap/a", "delete")
+        child = await client.get("configmaps", "b")
+        assert child["metadata"]["ownerReferences"][0]["kind"] == "Shelf"
+        assert (await client.get("leases", "shelves"))["spec"]["holderIdentity"]
+        tasks.cancel_scope.cancel()

@@ -6,7 +6,7 @@ restarts and heal one by one. A fault is validated whole before anything changes
 """
 
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
-from kube_actors.cluster.faults.machines import Machine
+from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
 from kube_actors.cluster.faults.requests import change_faults
 from kube_actors.faults import UnknownTarget
@@ -19,5 +19,6 @@ __all__ = [
     "FaultHandle",
     "Faults",
     "Machine",
+    "machine_of",
     "UnknownTarget",
 ]

@@ -26,6 +26,7 @@ from kube_actors.controllers.loop.effects import (
     Discover,
     Effect,
     Emit,
+    Fail,
     Fetch,
     Independent,
     Look,
@@ -42,7 +43,7 @@ from kube_actors.controllers.loop.effects import (
     independent,
     reference_to,
 )
-from kube_actors.controllers.loop.loop import run_controller
+from kube_actors.controllers.loop.loop import run_controller, run_loop
 from kube_actors.controllers.loop.records import (
     OwnerReference,
     Record,
@@ -66,6 +67,7 @@ __all__ = [
     "Discover",
     "Effect",
     "Emit",
+    "Fail",
     "Failure",
     "Fetch",
     "Independent",
@@ -98,6 +100,7 @@ __all__ = [
     "owners_of",
     "reference_to",
     "run_controller",
+    "run_loop",
     "seconds",
     "split_key",
     "whole",

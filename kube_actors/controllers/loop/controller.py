@@ -6,7 +6,7 @@ loop does, and passes in a ``Round``. To add one, define a ``Controller`` and li
 ``registry.py``.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Generic, Protocol, TypeVar
 
 from attrs import field, frozen
@@ -189,7 +189,7 @@ class Controller(Generic[S]):
     account: str
     watches: tuple[Watch, ...]
     gather: Callable[[View, Key], S | None]
-    reconcile: Callable[[S, Round], tuple[Effect, ...]]
+    reconcile: Callable[[S, Round], tuple[Effect, ...] | Awaitable[tuple[Effect, ...]]]
     workers: int = 2
     interval_s: float = 0.0
     idle_without: str = ""

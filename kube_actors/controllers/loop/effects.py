@@ -83,10 +83,12 @@ class Patch:
     namespace: str
     name: str
     body: Any
-    type: Literal["merge", "json", "strategic"] = "merge"
+    type: Literal["merge", "json", "strategic", "apply"] = "merge"
     subresource: str = ""
     gone_ok: bool = False
     announce: Announce | None = None
+    manager: str = ""
+    """The field manager of a server-side apply, which takes over conflicting fields."""
 
 
 @frozen
@@ -147,6 +149,14 @@ class Emit:
     reason: str
     message: str
     type: Literal["Normal", "Warning"] = "Normal"
+
+
+@frozen
+class Fail:
+    """An effect that fails the reconcile, so that its key is retried with backoff."""
+
+    reason: str
+    message: str
 
 
 @frozen
@@ -234,7 +244,7 @@ class Review:
 
 Question = Look | Survey | Count | Fetch | Discover | Review
 Write = Create | Update | Put | Patch | Delete | DeleteAll
-Effect = Write | Together | Independent | Emit | RequeueAfter | Remember | Question
+Effect = Write | Together | Independent | Emit | Fail | RequeueAfter | Remember | Question
 
 
 def independent(*branches: Iterable[Effect]) -> tuple[Effect, ...]:

@@ -28,6 +28,7 @@ from kube_actors.controllers.loop.effects import (
     Discover,
     Effect,
     Emit,
+    Fail,
     Fetch,
     Independent,
     Look,
@@ -44,7 +45,7 @@ from kube_actors.controllers.loop.effects import (
     Write,
 )
 from kube_actors.controllers.loop.expectations import Written
-from kube_actors.controllers.loop.records import controller_uid
+from kube_actors.controllers.loop.records import controller_uid, resource_of
 
 _APPLY = {"merge": merge_patch, "json": json_patch}
 _RACES = ("Conflict", "AlreadyExists")
@@ -85,8 +86,10 @@ class Api(Protocol):
         patch: Any,
         namespace: str | None = None,
         *,
-        type: Literal["merge", "json", "strategic"] = "merge",
+        type: Literal["merge", "json", "strategic", "apply"] = "merge",
         subresource: str = "",
+        manager: str = "",
+        force: bool = False,
     ) -> Object:
         """Patch an object; a wrong uid fails with 422, a stale resourceVersion with 409."""
 
@@ -182,6 +185,8 @@ class Executor:
                 continue
             elif isinstance(effect, Emit):
                 self._record(effect.regarding, effect.type, effect.reason, effect.message)
+            elif isinstance(effect, Fail):
+                outcome.failures.append(Failure("reconcile", "", "", effect.reason, effect.message))
             elif isinstance(effect, Together):
                 await self._together(effect, outcome)
             elif isinstance(effect, Question):
@@ -301,6 +306,9 @@ class Executor:
         return None
 
     async def _patch(self, effect: Patch) -> Object:
+        if effect.type == "apply":
+            where = (effect.kind, effect.name, effect.body, effect.namespace or None)
+            return await self._api.patch(*where, type="apply", manager=effect.manager, force=True)
         if not self._view.updated(effect.kind):
             return await self._api.patch(
                 effect.kind,
@@ -353,17 +361,6 @@ class Executor:
     def _failed(self, outcome: Outcome, verb: str, kind: str, name: str, error: Exception) -> None:
         outcome.failures.append(Failure(verb, kind, name, _reason(error), _text(error)))
         outcome.stale |= not isinstance(error, StatusError) or error.reason == "Conflict"
-
-
-def resource_of(kind: str) -> str:
-    """Return the group resource of a kind, such as ``deployments.apps``.
-
-    The name of a custom kind is returned unchanged, since it already is a group resource.
-    """
-    try:
-        return BUILTIN.find(kind).group_resource
-    except UnknownKind:
-        return kind
 
 
 def _written(kind: str, obj: Object, created: bool = False) -> Written:

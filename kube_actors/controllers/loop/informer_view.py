@@ -10,6 +10,7 @@ from typing import Any
 
 from kube_actors.api import BUILTIN, Object, restored_between
 from kube_actors.client import Informer
+from kube_actors.controllers.loop.records import resource_of
 
 DELETED_MAX = 4096
 
@@ -23,9 +24,7 @@ class InformerView:
     def __init__(self, informers: dict[str, Informer[Any]], updated: Iterable[str] = ()) -> None:
         self._informers = informers
         self._updated = frozenset(BUILTIN.find(kind).group_resource for kind in updated)
-        self._by_resource = {
-            BUILTIN.find(kind).group_resource: informer for kind, informer in informers.items()
-        }
+        self._by_resource = {resource_of(kind): informer for kind, informer in informers.items()}
         self.kinds = BUILTIN
         self._changed_s: dict[tuple[str, str, str], float] = {}
         self._deleted: OrderedDict[str, None] = OrderedDict()

@@ -5,7 +5,7 @@ is retried with backoff on failure, and is rate limited. The loop is level-trigg
 sees state, never the event. An exception crashes the actor, and its supervisor restarts it.
 """
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any
 
@@ -25,10 +25,11 @@ from kube_actors.controllers.config import (
 from kube_actors.controllers.loop.controller import Controller, Failure, Key, Round, Watch
 from kube_actors.controllers.loop.custom_kinds import CustomKinds
 from kube_actors.controllers.loop.effects import Question, Reference, Remember
-from kube_actors.controllers.loop.execution import Executor, Outcome, resource_of
+from kube_actors.controllers.loop.execution import Executor, Outcome
 from kube_actors.controllers.loop.expectations import Expectations
 from kube_actors.controllers.loop.informer_view import InformerView
 from kube_actors.controllers.loop.rate_limiter import KeyRateLimiter
+from kube_actors.controllers.loop.records import resource_of
 
 QUESTION_ROUNDS_MAX = 8
 _REQUEUE_AFTER_FAILURE_S_MIN = 1.0
@@ -140,6 +141,8 @@ class Loop:
                 self._memory.get(key),
             )
             effects = self._controller.reconcile(state, round_)
+            if isinstance(effects, Awaitable):  # only a user's controller waits
+                effects = await effects
             for effect in effects:
                 if isinstance(effect, Remember):
                     self._memory[key] = effect.value
@@ -191,6 +194,21 @@ async def run_controller(
     client = watcher
     if controller.account:
         client = watcher.acting_as(ACCOUNT_PREFIX + controller.account, ACCOUNT_GROUPS)
+    await run_loop(controller, watcher, client, metrics, config.patience_s)
+
+
+async def run_loop(
+    controller: Controller[Any],
+    watcher: Client,
+    client: Client,
+    metrics: Metrics,
+    expectations_timeout_s: float,
+) -> None:
+    """Run a controller's informers, work queue and workers until cancelled.
+
+    ``watcher`` is the client of the informers, and ``client`` makes all other requests.
+    """
+    actor = client.actor
     source = controller.source or f"{controller.name}-controller"
     recorder = EventRecorder(client, source, actor.clock)
 
@@ -209,7 +227,7 @@ async def run_controller(
     queue = WorkQueue(actor.clock)
     metrics.before[controller.name] = partial(queue.tell, metrics, controller.name)
     executor = Executor(client, record, view)
-    loop = Loop(controller, view, queue, executor, actor.clock, config.patience_s)
+    loop = Loop(controller, view, queue, executor, actor.clock, expectations_timeout_s)
     for watch in controller.watches:
         _subscribe(loop, watch, informers[watch.kind], resource_of(watch.kind))
     async with anyio.create_task_group() as group:

@@ -14,7 +14,7 @@ from typing import Any
 import orjson
 from attrs import field, frozen
 
-from kube_actors.api import Object, shared_labels
+from kube_actors.api import BUILTIN, Object, UnknownKind, shared_labels
 from kube_actors.api.manifest import kept_json
 
 
@@ -133,3 +133,14 @@ def attribute_index(name: str) -> Callable[[Any], Iterable[str]]:
         return (value,) if value else ()
 
     return values
+
+
+def resource_of(kind: str) -> str:
+    """Return the group resource of a kind, such as ``deployments.apps``.
+
+    The name of a custom kind is returned unchanged, since it already is a group resource.
+    """
+    try:
+        return BUILTIN.find(kind).group_resource
+    except UnknownKind:
+        return kind

@@ -7,19 +7,29 @@ priority must not take first.
 """
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, Protocol
 from zlib import crc32
 
 from kube_actors.scheduler.cache.budgets import Budget, Budgets
-from kube_actors.scheduler.cache.equivalence import EquivalenceCache
+from kube_actors.scheduler.cache.equivalence import EquivalenceCache, FilterFailure
 from kube_actors.scheduler.cache.node import NodeInfo, NodeState
 from kube_actors.scheduler.cache.services import Services
 from kube_actors.scheduler.cache.storage import Storage
 from kube_actors.scheduler.cache.topology_counts import TopologyCounts
 from kube_actors.scheduler.devices import Inventory
 from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, Scope
+
+
+class CustomRules(Protocol):
+    """The users' own filter and score plugins, as the scheduling cycle calls them."""
+
+    def filters(self, pod: PodInfo) -> list[Callable[[NodeState], FilterFailure | None]]:
+        """Return the functions that accept or reject a node for this pod."""
+
+    def scores(self, pod: PodInfo, nodes: Sequence[NodeState]) -> list[list[int]]:
+        """Return each plugin's weighted scores for the nodes."""
 
 
 class Snapshot:
@@ -54,6 +64,7 @@ class Snapshot:
         self.services = Services()
         self.storage = Storage()
         self.devices = Inventory()
+        self.custom: CustomRules | None = None
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> None:
         """Set a namespace's labels, or remove the namespace with None."""

@@ -1,5 +1,7 @@
 """Parsing of the scheduler configuration's top level and its profiles."""
 
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Literal
 
@@ -11,7 +13,9 @@ from kube_actors.scheduler.configuration.extenders import GivenExtender, extende
 from kube_actors.scheduler.configuration.points import (
     PREEMPTION,
     Plugins,
+    check_custom_names,
     check_plugins,
+    custom_of,
     weights_of,
 )
 from kube_actors.scheduler.configuration.process import (
@@ -22,7 +26,7 @@ from kube_actors.scheduler.configuration.process import (
     election_of,
     rate_of,
 )
-from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Extender, Profile
+from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Extender, Profile, SchedulerPlugin
 from kube_actors.scheduler.queue import QueueTimes
 from kube_actors.serialization import Malformed, StrictConverter
 
@@ -41,6 +45,13 @@ class SchedulerConfiguration:
     extenders: tuple[Extender, ...] = ()
     election: Election = attrs.field(factory=Election)
     rate: Rate | None = None
+
+    def with_plugins(self, plugins: Sequence[SchedulerPlugin]) -> "SchedulerConfiguration":
+        """Return a copy in which every profile also runs these plugins. Raises ValueError."""
+        profiles = [attrs.evolve(each, custom=(*each.custom, *plugins)) for each in self.profiles]
+        for each in profiles:
+            check_custom_names(each.custom)
+        return attrs.evolve(self, profiles=tuple(profiles))
 
 
 @attrs.frozen
@@ -76,17 +87,25 @@ class _File:
     delay_cache_until_active: bool = False
 
 
-def load_scheduler(path: Path) -> SchedulerConfiguration:
-    """Load a configuration file; raises InvalidConfiguration with the file and field path."""
-    return load_configuration(path, _configuration)
+def load_scheduler(path: Path, plugins: Sequence[SchedulerPlugin] = ()) -> SchedulerConfiguration:
+    """Load a KubeSchedulerConfiguration file, whose profiles may enable the given ``plugins``.
+
+    Raises InvalidConfiguration with the file and field path.
+    """
+    check_custom_names(plugins)
+    return load_configuration(path, partial(_configuration, plugins))
 
 
-def read_scheduler(text: bytes) -> SchedulerConfiguration:
-    """Read a configuration from YAML or JSON; raises InvalidConfiguration."""
-    return read_configuration(text, _configuration)
+def read_scheduler(text: bytes, plugins: Sequence[SchedulerPlugin] = ()) -> SchedulerConfiguration:
+    """Parse a KubeSchedulerConfiguration, whose profiles may enable the given ``plugins``.
+
+    ``text`` is YAML or JSON. Raises InvalidConfiguration.
+    """
+    check_custom_names(plugins)
+    return read_configuration(text, partial(_configuration, plugins))
 
 
-def _configuration(value: Any) -> SchedulerConfiguration:
+def _configuration(custom: Sequence[SchedulerPlugin], value: Any) -> SchedulerConfiguration:
     file = _BOUNDARY.read(_File, value)
     names = [profile.scheduler_name for profile in file.profiles]
     if not names or len(set(names)) != len(names):
@@ -94,7 +113,7 @@ def _configuration(value: Any) -> SchedulerConfiguration:
             "profiles", "there must be at least one profile, and each needs a unique schedulerName"
         )
     profiles = tuple(
-        _profile(profile, file, f"profiles[{number}]")
+        _profile(profile, file, custom, f"profiles[{number}]")
         for number, profile in enumerate(file.profiles)
     )
     first_s, most_s = file.pod_initial_backoff_seconds, file.pod_max_backoff_seconds
@@ -115,9 +134,11 @@ def _configuration(value: Any) -> SchedulerConfiguration:
     )
 
 
-def _profile(profile: _Profile, file: _File, path: str) -> Profile:
+def _profile(
+    profile: _Profile, file: _File, custom: Sequence[SchedulerPlugin], path: str
+) -> Profile:
     percentage = profile.percentage_of_nodes_to_score
-    check_plugins(profile.plugins, f"{path}.plugins")
+    check_plugins(profile.plugins, custom, f"{path}.plugins")
     if len({each.name for each in profile.plugin_config}) < len(profile.plugin_config):
         raise Malformed(f"{path}.pluginConfig", "a plugin may be named once")
     settings: dict[str, Any] = {
@@ -131,6 +152,6 @@ def _profile(profile: _Profile, file: _File, path: str) -> Profile:
     for number, each in enumerate(profile.plugin_config):
         settings |= settings_of(each, f"{path}.pluginConfig[{number}]")
     try:
-        return Profile(**settings)
+        return Profile(**settings, custom=custom_of(profile.plugins, custom))
     except ValueError as error:
         raise Malformed(path, str(error)) from None

@@ -4,9 +4,11 @@ Score plugins and preemption are configurable. Filter, sort and bind plugins alw
 kube-scheduler's order: a file may list them but must not disable them.
 """
 
+from collections.abc import Sequence
+
 import attrs
 
-from kube_actors.scheduler.plugins import VOLUME_PLUGINS, WEIGHTS
+from kube_actors.scheduler.plugins import VOLUME_PLUGINS, WEIGHTS, SchedulerPlugin
 from kube_actors.serialization import Malformed, shown
 
 PREEMPTION = "DefaultPreemption"
@@ -76,15 +78,17 @@ class Plugins:
         return self.at(point).has(name, otherwise=self.multi_point.has(name))
 
 
-def check_plugins(plugins: Plugins, path: str) -> None:
+def check_plugins(plugins: Plugins, custom: Sequence[SchedulerPlugin], path: str) -> None:
     """Raise Malformed if a plugin is unknown or a mandatory one is disabled."""
+    known = (*_KNOWN, *(each.name for each in custom))
     offered = {
-        "multiPoint": _KNOWN,
+        "multiPoint": known,
         **_FIXED,
+        "filter": (*_FIXED["filter"], *(each.name for each in custom if each.filter)),
         "preEnqueue": (*_FIXED["preEnqueue"], "DynamicResources", PREEMPTION),
         "postFilter": (PREEMPTION, "DynamicResources"),
         "preScore": WEIGHTS,
-        "score": WEIGHTS,
+        "score": (*WEIGHTS, *(each.name for each in custom if each.score)),
     }
     for point, names in offered.items():
         for each in plugins.at(point).enabled:
@@ -93,7 +97,7 @@ def check_plugins(plugins: Plugins, path: str) -> None:
                 text = f"there is no plugin {shown(each.name)} for this point; there are: {there}"
                 raise Malformed(f"{path}.{point}", text)
         for each in plugins.at(point).disabled:
-            if each.name not in (*_KNOWN, "*"):
+            if each.name not in (*known, "*"):
                 text = f"there is no plugin {shown(each.name)} to disable: leave this out"
                 raise Malformed(f"{path}.{point}", text)
     for point, names in _FIXED.items():
@@ -116,3 +120,28 @@ def weights_of(plugins: Plugins, path: str) -> dict[str, int]:
         if weight and not plugins.pre_score.has(name):
             raise Malformed(f"{path}.preScore", f"{name} still scores: disable its score too")
     return weights
+
+
+def check_custom_names(custom: Sequence[SchedulerPlugin]) -> None:
+    """Raise ValueError unless each of the user's plugins has a name of its own."""
+    taken = set(_KNOWN)
+    for each in custom:
+        if not isinstance(each, SchedulerPlugin):
+            raise ValueError(f"{each!r} is not a SchedulerPlugin")
+        if each.name in taken:
+            raise ValueError(f"two scheduler plugins are named {each.name}: rename yours")
+        taken.add(each.name)
+
+
+def custom_of(plugins: Plugins, custom: Sequence[SchedulerPlugin]) -> tuple[SchedulerPlugin, ...]:
+    """Return the user's plugins that a profile enables, each with only its enabled functions."""
+    weights = {e.name: e.weight for e in (*plugins.multi_point.enabled, *plugins.score.enabled)}
+    found = []
+    for each in custom:
+        everywhere = plugins.multi_point.has(each.name, otherwise=False)
+        filter_ = each.filter if plugins.filter.has(each.name, otherwise=everywhere) else None
+        score = each.score if plugins.score.has(each.name, otherwise=everywhere) else None
+        if filter_ or score:
+            weight = weights.get(each.name) or each.weight
+            found.append(attrs.evolve(each, filter=filter_, score=score, weight=weight))
+    return tuple(found)

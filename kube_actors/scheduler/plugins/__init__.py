@@ -5,6 +5,13 @@ inter-pod plugins, and ``profile`` their configuration. They are pure: they read
 return a filter failure or a score.
 """
 
+from kube_actors.scheduler.plugins.custom import (
+    CustomPlugins,
+    NodeView,
+    ObjectSource,
+    PluginFailed,
+    SchedulerPlugin,
+)
 from kube_actors.scheduler.plugins.dynamic_resources import (
     DEVICE_PLUGIN,
     DeviceChoice,
@@ -22,7 +29,7 @@ from kube_actors.scheduler.plugins.profile import (
     Scoring,
     Strategy,
 )
-from kube_actors.scheduler.plugins.rule import Rule
+from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.plugins.volumes import (
     VOLUME_PLUGINS,
     VolumeChoice,
@@ -33,6 +40,12 @@ from kube_actors.scheduler.plugins.volumes import (
 
 __all__ = [
     "AROUND",
+    "CustomPlugins",
+    "EachNode",
+    "NodeView",
+    "ObjectSource",
+    "PluginFailed",
+    "SchedulerPlugin",
     "DEFAULT_PROFILE",
     "DEVICE_PLUGIN",
     "UNNAMED",

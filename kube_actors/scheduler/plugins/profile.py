@@ -10,6 +10,8 @@ from typing import Any
 
 import attrs
 
+from kube_actors.scheduler.plugins.custom import SchedulerPlugin
+
 HOSTNAME = "kubernetes.io/hostname"
 ZONE = "topology.kubernetes.io/zone"
 
@@ -71,6 +73,7 @@ class Profile:
             preferred terms itself.
         candidates_min: Minimum number of candidate nodes that preemption looks for.
         candidates_percent: The same, as a percentage of the nodes where preemption could help.
+        custom: The user's own plugins that are enabled in this profile.
     """
 
     name: str = "default-scheduler"
@@ -85,6 +88,7 @@ class Profile:
     heeds_others: bool = True
     candidates_min: int = 100
     candidates_percent: int = 10
+    custom: tuple[SchedulerPlugin, ...] = ()
 
     def __attrs_post_init__(self) -> None:
         for plugin, weight in self.weights.items():

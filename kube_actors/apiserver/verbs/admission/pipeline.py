@@ -21,7 +21,7 @@ from kube_actors.apiserver.admission import (
 from kube_actors.apiserver.admission.webhooks import ReinvocationContext
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.metrics import AdmissionTimer
-from kube_actors.apiserver.verbs.admission import pod_security, policies, webhooks
+from kube_actors.apiserver.verbs.admission import functions, pod_security, policies, webhooks
 
 _UNMANAGED = (
     ".metadata.managedFields was in an invalid state after admission; this could be caused by an "
@@ -93,6 +93,7 @@ async def _mutated(
     if not (
         server.policies.mutating.current(server.cache)
         or server.admission_webhooks.mutating.current(server.cache)
+        or functions.any_for(call, operation)
     ):
         return obj
     request = policies.admission_request(call, operation, obj, old)
@@ -103,6 +104,7 @@ async def _mutated(
     async def go_round(asked: AdmissionRequest, *, again: bool) -> AdmissionRequest:
         with timed("MutatingAdmissionPolicy"):
             asked = await policies.mutated(call, asked, invoked, again=again)
+        asked = await functions.mutate(call, asked)
         if again:
             rounds.begin_second(asked.obj)
         with timed("MutatingAdmissionWebhook"):
@@ -128,6 +130,7 @@ async def validate(
         # Mutating webhooks are also called for a deletion.
         request = policies.admission_request(call, operation, None, old)
         with AdmissionTimer(call.server.metrics, "admit", operation):
+            await functions.mutate(call, request)
             await webhooks.mutated(call, request, ReinvocationContext())
     with AdmissionTimer(call.server.metrics, "validate", operation):
         await _validate(call, operation, obj, old)
@@ -148,6 +151,8 @@ async def _validate(call: Call, operation: str, obj: Object | None, old: Object 
     if server.policies.validating.current(server.cache):
         with AdmissionTimer(server.metrics, "validate", operation, "ValidatingAdmissionPolicy"):
             await policies.validate(call, operation, obj, old)
+    if functions.any_for(call, operation):
+        await functions.validate(call, policies.admission_request(call, operation, obj, old))
     if server.admission_webhooks.validating.current(server.cache):
         with AdmissionTimer(server.metrics, "validate", operation, "ValidatingAdmissionWebhook"):
             await webhooks.validate(call, operation, obj, old)

@@ -13,6 +13,7 @@ from kube_actors.apiserver.admission import restrict_update
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.transaction import Plan
+from kube_actors.apiserver.verbs.admission import functions
 
 _LEASES = ("coordination.k8s.io", "leases")
 _KEPT = ("uid", "creationTimestamp", "managedFields")
@@ -47,6 +48,7 @@ def _is_extended(call: Call) -> bool:
         or bound.validating.current(cache)
         or hooks.mutating.current(cache)
         or hooks.validating.current(cache)
+        or functions.any_for(call, "UPDATE")
     )
 
 

@@ -1,0 +1,63 @@
+"""Users' own actors in a running cluster."""
+
+import inspect
+import re
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any
+
+from kube_actors.actor import Actor, Address, Child, Restart, Supervisor
+from kube_actors.client import Client
+from kube_actors.cluster.faults import machine_of
+
+ActorFunction = Callable[[Actor, Client], Awaitable[None]]
+
+_NAME = re.compile(r"[\w.-]+(/[\w.-]+)*")
+
+
+class SpawnedActor:
+    """A handle on an actor that ``Cluster.spawn`` started.
+
+    Attributes:
+        address: Its address, for messages from other actors and as the target of faults.
+    """
+
+    def __init__(self, address: str, supervisor: Supervisor, sender: Actor) -> None:
+        self.address = address
+        self._supervisor = supervisor
+        self._sender = sender
+
+    def tell(self, message: Any) -> None:
+        """Send the actor a message without waiting for a reply."""
+        self._sender.tell(self.address, message)
+
+    async def call(self, message: Any, *, timeout_s: float = 30) -> Any:
+        """Send the actor a message and return its reply.
+
+        Raises:
+            ActorError: The actor is down or unreachable, crashed meanwhile, or did not reply in
+                time.
+        """
+        return await self._sender.call(self.address, message, timeout_s=timeout_s)
+
+    async def stop(self) -> None:
+        """Cancel the actor, wait until it has ended, and free its address."""
+        await self._supervisor.stop(self.address)
+
+
+def user_actor(
+    name: str, function: ActorFunction, apiservers: Sequence[Address], restart: Restart
+) -> Child:
+    """Build the supervisor's child for a user's actor. Raises ValueError or TypeError."""
+    if not isinstance(name, str) or not _NAME.fullmatch(name):
+        raise ValueError(f"an actor's name looks like 'counter' or 'worker/1', not {name!r}")
+    if machine_of(name) or name in ("leader", "follower"):
+        raise ValueError(f"the name {name!r} is reserved for the cluster's own actors")
+    try:
+        inspect.signature(function).bind(None, None)
+    except TypeError:
+        raise TypeError(f"{function!r} is not an `async def function(actor, client)`") from None
+
+    async def run(actor: Actor) -> None:
+        await function(actor, Client(actor, apiservers, user=f"system:actor:{name}"))
+
+    return Child(name, run, restart)

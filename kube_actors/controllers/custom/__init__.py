@@ -1,0 +1,12 @@
+"""Users' own controllers, run by the same reconcile loop as the built-in ones.
+
+A ``CustomController`` is a reconcile function with the kinds that it watches and owns. The function
+returns the children and status that should exist, and the loop writes them and retries with
+backoff. ``custom_resource`` derives a CustomResourceDefinition from an attrs class.
+"""
+
+from kube_actors.controllers.custom.context import Context, Result
+from kube_actors.controllers.custom.controller import CustomController
+from kube_actors.controllers.custom.resources import crd_of, custom_resource
+
+__all__ = ["Context", "CustomController", "Result", "crd_of", "custom_resource"]

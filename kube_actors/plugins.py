@@ -1,0 +1,25 @@
+"""Everything that a program needs to extend a cluster with its own Python code.
+
+Pass ``CustomController``, ``SchedulerPlugin``, ``Mutating`` and ``Validating`` objects to
+``Cluster``. ``Cluster.spawn`` runs an ``Actor``, which exchanges classes declared with ``message``.
+"""
+
+from kube_actors.actor import Actor, message
+from kube_actors.apiserver import AdmissionContext, Mutating, Validating
+from kube_actors.controllers import Context, CustomController, Result, crd_of, custom_resource
+from kube_actors.scheduler import NodeView, SchedulerPlugin
+
+__all__ = [
+    "Actor",
+    "AdmissionContext",
+    "Context",
+    "CustomController",
+    "Mutating",
+    "NodeView",
+    "Result",
+    "SchedulerPlugin",
+    "Validating",
+    "crd_of",
+    "custom_resource",
+    "message",
+]
