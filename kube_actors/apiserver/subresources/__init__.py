@@ -1,4 +1,7 @@
-"""Handlers for the subresources other than ``status``, such as ``log``, ``exec`` and ``scale``."""
+"""Handlers for the subresources other than ``status``, such as ``log``, ``exec`` and ``scale``.
+
+``find_subresource`` and ``find_review`` look up the handler of a request.
+"""
 
 from kube_actors.apiserver.subresources.binding import bind
 from kube_actors.apiserver.subresources.reviews import find_review
