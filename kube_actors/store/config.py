@@ -28,6 +28,8 @@ class MemberConfig:
         tick_s: Length of one Raft tick.
         election_ticks: Raft election timeout. Loss of quorum is detected within this time.
         heartbeat_ticks: Raft heartbeat interval.
+        quiesce: Stop heartbeats while the group is healthy and all its members are in one actor
+            system, which reports faults as they begin.
         snapshot_entries: Take a snapshot after this many log entries.
         snapshot_log_bytes: Take a snapshot after this many log bytes.
         keep_entries: Entries kept in memory after a snapshot, for slightly lagging followers.
@@ -56,6 +58,7 @@ class MemberConfig:
     tick_s: float = 0.05
     election_ticks: int = 10
     heartbeat_ticks: int = 1
+    quiesce: bool = True
     request_timeout_ticks: int = 100
     progress_ticks: int = 100
     snapshot_entries: int = 10_000
