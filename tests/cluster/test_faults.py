@@ -191,7 +191,7 @@ async def test_every_verb_refuses_what_it_does_not_know() -> None:
 
 
 async def test_the_command_line_offers_every_verb() -> None:
-    assert tuple(chaos.commands) == (*VERBS, "api", "run")
+    assert tuple(chaos.commands) == (*VERBS, "inject", "end", "list", "api", "run")
 
 
 async def test_the_command_line_can_say_all_that_a_rule_has() -> None:

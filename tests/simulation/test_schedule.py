@@ -49,7 +49,7 @@ def test_a_schedule_survives_its_file() -> None:
         ('{"at_s": 1e999, "verb": "crash"}', "at_s: expected a number, got"),
         (
             '{"at_s": 1, "verb": "crash", "at_s": 2}',
-            'not JSON: the name "at_s" stands twice in one object',
+            'not JSON: the name "at_s" appears twice in one object',
         ),
         ('{"at_s": 1' + "0" * 400 + ', "verb": "crash"}', "at_s: expected a number, got"),
     ],

@@ -7,6 +7,8 @@ from typing import Any
 
 import click
 
+from kube_actors.cli.output import echo, echo_report
+
 
 @click.group()
 def lab() -> None:
@@ -55,11 +57,11 @@ def run(
     except ValueError as error:
         raise click.UsageError(str(error)) from error
     if outcome.violation is None:
-        click.echo(f"{len(numbers)} seeds, {completed} completed requests, no violation")
+        echo(f"{len(numbers)} seeds, {completed} completed requests, no violation")
         return
-    click.echo(f"seed {seed} violates {outcome.violation.invariant}: {outcome.violation.text}")
+    echo_report(f"seed {seed} violates {outcome.violation.invariant}: {outcome.violation.text}")
     for node, status in outcome.statuses.items():
-        click.echo(f"node/{node} {status.role} term {status.term}, log ends {status.log[-5:]}")
-    click.echo(f"To replay, save this as FILE and use --seeds {seed} --schedule FILE:")
-    click.echo(faults.to_text(), nl=False)
+        echo(f"node/{node} {status.role} term {status.term}, log ends {status.log[-5:]}")
+    echo(f"To replay, save this as FILE and use --seeds {seed} --schedule FILE:")
+    echo_report(faults.to_text())
     raise SystemExit(1)
