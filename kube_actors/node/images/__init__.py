@@ -13,6 +13,7 @@ from kube_actors.node.images.logins import logins_for
 from kube_actors.node.images.platforms import ARCHITECTURE
 
 if TYPE_CHECKING:
+    from kube_actors.node.images.entries import parse_images
     from kube_actors.node.images.layers import BadImage
     from kube_actors.node.images.manifests import load
     from kube_actors.node.images.registry import pull
@@ -32,6 +33,7 @@ __all__ = [
     "StoredImage",
     "load",
     "logins_for",
+    "parse_images",
     "pull",
     "split_name",
 ]
