@@ -20,6 +20,7 @@ from kube_actors.node.lifecycle.actions import (
     Stop,
     StopSandbox,
     decide,
+    hides_exit,
 )
 from kube_actors.node.lifecycle.admission import (
     NodeAllocation,
@@ -76,6 +77,7 @@ __all__ = [
     "allocation_of",
     "compute_status",
     "decide",
+    "hides_exit",
     "definition_of",
     "eviction_rank",
     "exceeded_limit",

@@ -9,7 +9,7 @@ terminated within its grace period and then cleaned up.
 from collections.abc import Container, Iterator
 
 from kube_actors._frozen import frozen
-from kube_actors.api import Object, readonly
+from kube_actors.api import Object, container_statuses, readonly
 from kube_actors.node.lifecycle.assessment import (
     Assessment,
     BackoffPolicies,
@@ -143,6 +143,17 @@ def decide(pod: Object, observed: Observed, patience: BackoffPolicies, now: floa
         return Plan(signals, min(signal_at, deadline))
     actions, wake_at = _advance(pod, containers, observed, now)
     return Plan((*actions, *signals), min(wake_at, signal_at, deadline))
+
+
+def hides_exit(pod: Object, observed: Observed, plan: Plan) -> bool:
+    """Check whether the plan restarts a container whose exit the pod's status does not show yet."""
+    for action in plan.actions:
+        if isinstance(action, Start) and (run := observed.newest(action.name)) is not None:
+            reported = container_statuses(pod).get(action.name) or {}
+            exits = ((reported.get(key) or {}).get("terminated") for key in ("state", "lastState"))
+            if not any(ended and ended.get("containerID", "") == run.id for ended in exits):
+                return True
+    return False
 
 
 def is_deleted(pod: Object, observed: Observed) -> bool:

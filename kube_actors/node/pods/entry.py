@@ -51,6 +51,7 @@ class PodEntry:
     - ``acknowledged``: the hash of the last status written (the API may normalize it). It is valid
       only at resourceVersion ``acknowledged_on``: a later write may have changed the status.
     - ``timer_at``: the earliest scheduled sync.
+    - ``restart_by``: while a restart waits for the exit to be published, when it stops waiting.
     - ``over``: the pod has finished and released its resources.
     - ``share``: the resources allocated to the pod; None until it is admitted.
     - ``hooking``: containers whose postStart hook has not succeeded, with the error if it failed.
@@ -75,6 +76,7 @@ class PodEntry:
     again: bool = False
     timer_at: float = float("inf")
     finish_at: float = 0.0
+    restart_by: float | None = None
     wanted: bytes | None = field(default=None, repr=False)
     wanted_on: int = 0
     acknowledged: int = 0

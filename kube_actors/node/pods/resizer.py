@@ -40,11 +40,12 @@ class Resizer:
             entry.resize = None
             return
         errors, restarting = [], False
-        for run in list(self._runtime.containers(entry.uid)):
-            if run.state is not ContainerState.RUNNING:
-                continue
+        newest = {run.name: run for run in self._runtime.containers(entry.uid)}
+        for run in newest.values():
             container = container_of(pod, run.name)
-            if is_outdated(container, run):
+            if run.state is not ContainerState.RUNNING:
+                restarting |= run.id in (entry.stopping or ()) and is_outdated(container, run)
+            elif is_outdated(container, run):
                 restarting = True
             elif error := await self._limit(pod, run, limits_of(pod, container)):
                 errors.append(error)

@@ -118,6 +118,7 @@ class StatusWriter:
             if (
                 _runs_on(written)
                 and entry.resize is None
+                and entry.restart_by is None
                 and entry.record.resource_version <= version
             ):
                 return

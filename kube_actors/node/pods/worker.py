@@ -36,6 +36,7 @@ from kube_actors.node.lifecycle import (
     StopSandbox,
     compute_status,
     decide,
+    hides_exit,
     images_of,
     recover_runs,
     unenforced,
@@ -61,6 +62,8 @@ from kube_actors.node.runtimes import (
 
 RUNS_KEPT = 2
 HELD_S = 60.0
+PUBLISH_EXIT_S = 1.0
+"""The longest that a restart waits for the API server to store the container's exit."""
 _GONE = (404, 409)
 
 
@@ -153,9 +156,28 @@ class PodWorker:
         plan = decide(pod, observed, self._patience, now)
         if not plan.actions or isinstance(plan.actions[0], Finish):
             self._report(entry, pod, observed, now)
+        plan = self._publish_exits(entry, pod, observed, plan, now)
         retry_at = now + self._config.retry_s if entry.resize and entry.resize.error else inf
         self._queue.enqueue_at(entry, min(plan.wake_at, retry_at))
         return await self._act(entry, pod, observed, plan)
+
+    def _publish_exits(
+        self, entry: PodEntry, pod: Object, observed: Observed, plan: Plan, now: float
+    ) -> Plan:
+        """Report an exit before the restart, and return the part of the plan that may run now.
+
+        Status writes are coalesced, so an immediate restart would hide that the pod was not ready.
+        The wait is bounded, because a node must restart containers without an API server too.
+        """
+        if hides_exit(pod, observed, plan):
+            self._report(entry, pod, observed, now)
+            if entry.restart_by is None:
+                entry.restart_by = now + PUBLISH_EXIT_S
+            if entry.wanted is not None and now < entry.restart_by:
+                others = tuple(action for action in plan.actions if not isinstance(action, Start))
+                return Plan(others, min(plan.wake_at, entry.restart_by))
+        entry.restart_by = None
+        return plan
 
     def _observe(self, entry: PodEntry, pod: Object, now: float) -> Observed:
         known: dict[str, list[ContainerStatus]] = {}
