@@ -12,12 +12,13 @@ from kube_actors.apiserver.admission_functions import (
     Mutating,
     Validating,
 )
-from kube_actors.apiserver.config import ApiServerConfig, StaticToken
+from kube_actors.apiserver.config import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.endpoints import create_app
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import parse_target
 
 __all__ = [
+    "EVENT_TTL_S",
     "parse_target",
     "AdmissionContext",
     "AdmissionFunction",

@@ -35,6 +35,7 @@ from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import ServedKinds
 from kube_actors.apiserver.endpoints import ChannelServer
+from kube_actors.apiserver.event_expiry import run_event_expiry
 from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
 from kube_actors.apiserver.metrics import MEANINGS, MeasuredStore, RequestCounts
 from kube_actors.apiserver.oidc import id_tokens
@@ -71,6 +72,8 @@ async def run_apiserver(
     if config.compacts:
         actor.spawn(run_compaction, server, name="compaction")
     await filled.wait()
+    if config.event_ttl_s:
+        actor.spawn(run_event_expiry, server, name="event-expiry")
     moved = config.relocates and await relocate(server)
     if config.bootstrap and is_bootstrapped(server) and not moved:
         # Reads need no quorum, so do not delay them for bootstrap writes that do.

@@ -14,6 +14,9 @@ from kube_actors.apiserver.admission_functions import AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 
+EVENT_TTL_S = 3600.0
+"""The default of kube-apiserver's ``--event-ttl``."""
+
 
 @frozen
 class StaticToken:
@@ -118,6 +121,8 @@ class ApiServerConfig:
     """Move stored objects into ``service_cidr`` if they were written with another range."""
     pod_cidrs: Mapping[str, str] = attrs.field(factory=dict)
     """The pod CIDR that each Node gets when ``relocates`` moves objects, by node name."""
+    event_ttl_s: float = attrs.field(default=EVENT_TTL_S, validator=ge(0.0))
+    """How long an Event is kept after its last write; 0 keeps Events forever."""
 
     def __attrs_post_init__(self) -> None:
         if "" in self.static_tokens:

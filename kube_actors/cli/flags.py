@@ -97,6 +97,13 @@ def api(command: Any) -> Any:
             help="Admission plugins to enable in addition to kube-apiserver's defaults.",
         ),
         click.option(
+            "--event-ttl",
+            default="1h",
+            show_default=True,
+            metavar="DURATION",
+            help="How long an Event is kept after its last write; 0: forever.",
+        ),
+        click.option(
             "--scheduler-config",
             type=FILE,
             help="Profiles of the scheduler: a kubescheduler.config.k8s.io/v1 "

@@ -10,7 +10,7 @@ import click
 from kube_actors.cli.etcd import listen_of, serve_master
 from kube_actors.cli.foreground import run_until_signal, serve_dashboard, wait_with_notices
 from kube_actors.cli.log_lines import begin_log
-from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
+from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
 from kube_actors.cluster import InvalidConfig, Timings, write_kubeconfig
 from kube_actors.cluster.processes import (
@@ -41,6 +41,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             learner=given["learner"],
             client_urls=(listen.url,) if listen is not None else (),
             quota_bytes=quota_of(given["store_quota"]),
+            event_ttl_s=event_ttl_of(given["event_ttl"]),
             audit=audit_of(given),
             token_issuers=issuers_of(given),
             admission_plugins=given["enable_admission_plugins"],

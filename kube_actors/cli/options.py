@@ -1,13 +1,14 @@
 """Parsers of shared options: ``--store-quota``, ``--audit-…``, ``--authentication-config``, …"""
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 import click
 
 from kube_actors.api import MalformedQuantity, parse_quantity
 from kube_actors.api.manifest import InvalidConfiguration
+from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver.audit import AuditConfig, AuditFlags
 from kube_actors.apiserver.oidc import TokenIssuer, load_issuers
 from kube_actors.scheduler import SchedulerConfiguration, load_scheduler
@@ -26,6 +27,16 @@ def quota_of(text: str) -> int:
             f"--store-quota takes at least 1Mi, as in 512Mi or 2Gi, or 0 for no limit, not {text!r}"
         )
     return value
+
+
+def event_ttl_of(text: str) -> float:
+    """Parse ``--event-ttl`` into seconds (0: Events never expire). Raises UsageError."""
+    with suppress(ValueError):
+        if (ttl_s := duration_s(text)) >= 0:
+            return ttl_s
+    raise click.UsageError(
+        f"--event-ttl takes a duration such as 90s, 30m or 1h30m, or 0 for no expiry, not {text!r}"
+    )
 
 
 def issuers_of(options: Mapping[str, Any]) -> tuple[TokenIssuer, ...]:

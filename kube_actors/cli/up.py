@@ -19,7 +19,7 @@ from kube_actors.cli.foreground import serve_dashboard
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import exit_when_out_of_memory
-from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
+from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.parameters import parse_assignments
 from kube_actors.cli.signals import until_signal
@@ -108,6 +108,7 @@ async def _up(options: dict[str, Any]) -> None:
         listen=options["listen"],
         engine=engine or None,
         quota_bytes=quota_of(options["store_quota"]),
+        event_ttl_s=event_ttl_of(options["event_ttl"]),
         audit=audit_of(options),
         token_issuers=issuers_of(options),
         images=read_images(options["images"]),

@@ -17,7 +17,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Restart,
 )
-from kube_actors.apiserver import AdmissionFunction
+from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.apiserver.oidc import TokenIssuer
@@ -111,6 +111,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         admission: Your own ``Mutating`` and ``Validating`` admission functions.
         raft: The store's ``RaftOptions``, or a dict of them: timeouts, pre-vote, check-quorum and
             the quorum system.
+        event_ttl_s: How long an Event is kept after its last write; 0 keeps Events forever.
 
     Raises:
         InvalidConfig: An argument is invalid.
@@ -152,6 +153,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         scheduler_plugins: Sequence[SchedulerPlugin] = (),
         admission: Sequence[AdmissionFunction] = (),
         raft: RaftOptions | Mapping[str, Any] | None = None,
+        event_ttl_s: float = EVENT_TTL_S,
     ) -> None:
         runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         specs = node_specs(nodes, runtime, isolation)
@@ -175,6 +177,7 @@ class Cluster(Assembly, PodStreaming, Checks):
             controllers=controllers,
             admission=admission,
             raft=raft,
+            event_ttl_s=event_ttl_s,
         )
         if raft is not None and engine is not None:
             raise InvalidConfig("raft configures the embedded store: omit it or engine")

@@ -10,7 +10,7 @@ import attrs
 
 from kube_actors._frozen import frozen
 from kube_actors.api import is_quantity, names, restricted_labels
-from kube_actors.apiserver import AdmissionFunction
+from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
@@ -184,6 +184,11 @@ def _raft(value: Any) -> RaftOptions | None:
         return RaftOptions.from_mapping(value)
     except ValueError as error:
         raise InvalidConfig(f"raft: {error}") from None
+
+
+def _ttl(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    is_valid = isinstance(value, int | float) and not isinstance(value, bool) and value >= 0
+    check_argument(is_valid, attribute.name, "a number of seconds, or 0 for no expiry", value)
 
 
 def _all_seconds(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[attrs.Attribute[Any]]":
@@ -383,6 +388,7 @@ class ClusterConfig:
         ),
     )
     raft: RaftOptions | None = attrs.field(default=None, converter=_raft)
+    event_ttl_s: float = attrs.field(default=EVENT_TTL_S, validator=_ttl)
 
     @property
     def quorum(self) -> QuorumSystem:

@@ -119,6 +119,7 @@ def api_config(config: ClusterConfig, wiring: PodNetwork, keys: ClusterKeys) -> 
         token_issuers=config.token_issuers,
         admission_plugins=config.admission_plugins,
         admission_functions=config.admission,
+        event_ttl_s=config.event_ttl_s,
     )
 
 

@@ -27,7 +27,7 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import HostClock
 from kube_actors.api import with_port
-from kube_actors.apiserver import ApiServerConfig, StaticToken
+from kube_actors.apiserver import EVENT_TTL_S, ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
@@ -91,7 +91,7 @@ class MasterOptions:
     ``listen`` is the API address; ``data_dir`` must not be shared. A master that joins a running
     cluster becomes a voter once it has caught up; a ``learner`` only when it is promoted.
     ``client_urls`` is where it serves etcd's API. Above ``quota_bytes`` the store rejects writes
-    (0: no limit).
+    (0: no limit). An Event expires ``event_ttl_s`` after its last write (0: never).
     """
 
     name: str
@@ -107,6 +107,7 @@ class MasterOptions:
     token_issuers: tuple[TokenIssuer, ...] = ()
     admission_plugins: tuple[str, ...] = ()
     scheduler: SchedulerConfiguration = attrs.field(factory=SchedulerConfiguration)
+    event_ttl_s: float = EVENT_TTL_S
 
 
 class MasterProcess:
@@ -335,6 +336,7 @@ class MasterProcess:
             audit=self.options.audit,
             token_issuers=self.options.token_issuers,
             admission_plugins=self.options.admission_plugins,
+            event_ttl_s=self.options.event_ttl_s,
         )
 
     async def _listen(self) -> Any:
