@@ -3,12 +3,13 @@ from pathlib import Path
 
 import pytest
 
-ARCHIVES = sorted((Path(__file__).parent / "releases").glob("*.tar.xz"))
+FOLDER = Path(__file__).parent / "releases"
+ARCHIVES = sorted(FOLDER.glob("*.tar.xz"))
 RELEASES = [path.name.partition(".")[0] for path in ARCHIVES]
 
 
 def unpack(release, directory):
-    with tarfile.open(ARCHIVES[RELEASES.index(release)]) as archive:
+    with tarfile.open(FOLDER / f"{release}.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "tar_filter", None)
         archive.extractall(directory)
     return directory

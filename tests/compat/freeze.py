@@ -3,8 +3,8 @@
     git worktree add ../release COMMIT
     PYTHONPATH=../release python tests/compat/freeze.py COMMIT
 
-It adds lines to ``released.txt`` and writes ``releases/COMMIT.tar.xz``. The keys in there protect
-nothing. This script uses only what every release offers.
+It adds lines to ``released.txt`` and writes ``COMMIT.tar.xz`` in ``releases`` and ``releases/lab``.
+The keys in there protect nothing.
 """
 
 import json
@@ -15,9 +15,11 @@ import tempfile
 from pathlib import Path
 
 import anyio
+import lab_samples
 import surface
 
 from kube_actors import Cluster
+from kube_actors.faults import Schedule, Topology, generate
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import find_scenario
 
@@ -38,6 +40,37 @@ KINDS = [
     "pods",
 ]
 SETTLE_S = 6
+CLUSTER_FILE = """
+masters: 5
+runtime: simulated
+isolation: auto
+podNetwork: loopback
+ipFamily: dual
+dns: false
+listen: 127.0.0.1:0
+dataDir: kept
+quick: true
+seed: 4
+admissionPlugins: [PodNodeSelector]
+nodeGroups:
+- {count: 2, labels: {zone: a}}
+- {name: big, runtime: simulated, cpu: 64, memory: 256Gi, pods: 250}
+"""
+EXPERIMENT_FILE = """
+title: Two protocols, near and far
+seeds: 0..1
+nodes: [us, us, eu]
+latency_ms:
+  us: {us: 1, eu: 35..45}
+duration_s: 2
+think_ms: 50
+sweep:
+  protocol: [raft, abd]
+  location:
+    near: {clients: {us: 1}}
+    far: {clients: {eu: 1}}
+metrics: [latency_p50_ms, messages_per_op]
+"""
 
 
 def cli(out, *args):
@@ -79,10 +112,35 @@ def simulate(out):
     (out / "run.recording").write_text("".join(f"{x}\n" for v in samples.values() for x in v[:40]))
 
 
+async def fill_lab(out):
+    async with lab_samples.ledgers(out) as replicas:
+        for entry in lab_samples.ENTRIES:
+            await replicas[0].write(lab_samples.Ledger.append, entry)
+    for protocol in lab_samples.PROTOCOLS:
+        await lab_samples.request_once(out, protocol, "write", 7)
+
+
+def write_files(out):
+    search = ["lab", "run", "primary-backup", "--seeds", "0..99", "--report", "finding"]
+    subprocess.run([*COMMAND, *search], cwd=out, check=False)
+    next(out.glob("finding/*.html")).unlink()
+    topology = Topology(3, ("node-1", "node-2"), ("pod[app=web]",))
+    schedule = Schedule(e for seed in range(40) for e in generate(seed, topology, 300).entries)
+    (out / "catalogue.schedule").write_text(schedule.to_text())
+    (out / "cluster.yaml").write_text(CLUSTER_FILE)
+    (out / "experiment.yaml").write_text(EXPERIMENT_FILE)
+
+
 def anonymous(member):
     member.uid = member.gid = member.mtime = 0
     member.uname = member.gname = ""
     return member
+
+
+def pack(out, target):
+    with tarfile.open(target, "w:xz", preset=9) as archive:
+        for path in sorted(out.iterdir()):
+            archive.add(path, path.name, filter=anonymous)
 
 
 def main(commit):
@@ -97,9 +155,12 @@ def main(commit):
         cli(out, "pki", "init", "pki")
         cli(out, "pki", "issue", "pki", "m1", "--days", "3650")
         cli(out, "pki", "issue", "pki", "--node", "n1", "--days", "3650")
-        with tarfile.open(HERE / "releases" / f"{commit}.tar.xz", "w:xz", preset=9) as archive:
-            for path in sorted(out.iterdir()):
-                archive.add(path, path.name, filter=anonymous)
+        pack(out, HERE / "releases" / f"{commit}.tar.xz")
+    with tempfile.TemporaryDirectory() as directory:
+        out = Path(directory)
+        anyio.run(fill_lab, out)
+        write_files(out)
+        pack(out, HERE / "releases" / "lab" / f"{commit}.tar.xz")
 
 
 if __name__ == "__main__":

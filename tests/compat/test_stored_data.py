@@ -130,7 +130,7 @@ def test_a_schedule_is_read_whole_and_runs(stored, scenario):
     schedule = FaultSchedule.from_json_lines(text)
     written = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
     assert [(each.verb, each.at_s) for each in schedule.faults] == [
-        (each["verb"], each["at_s"]) for each in written
+        (each["verb"], each["at_s"]) for each in written if "schedule" not in each
     ]
     run = find_scenario(scenario).run(3, schedule=schedule)
     assert (run.findings, run.schedule.faults) == ((), schedule.faults)

@@ -1,0 +1,54 @@
+"""The programs that write the lab's stored formats for ``freeze.py``, and read them in tests."""
+
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+
+import anyio
+
+from kube_actors.actor import ActorError
+from kube_actors.lab import load_protocol
+from kube_actors.lab.real import Replicated, connect, serve
+from tests.ports import free_ports
+
+PROTOCOLS = ("raft", "multi-paxos", "abd")
+ENTRIES = [(number, f"entry {number}", b"\xff", {"tags": {number}}) for number in range(25)]
+
+
+class Ledger:
+    def __init__(self):
+        self.entries = []
+
+    def append(self, entry):
+        self.entries.append(entry)
+
+
+def _peers():
+    return [f"127.0.0.1:{port}" for port in free_ports(3)]
+
+
+@asynccontextmanager
+async def ledgers(directory):
+    """Three replicas. ``ENTRIES`` leave each with a snapshot, and a log after it."""
+    options = {"peers": _peers(), "snapshot_entries": 10}
+    async with AsyncExitStack() as stack:
+        yield [
+            await stack.enter_async_context(
+                Replicated(Ledger, node=node, data_dir=directory / f"ledger-{node}", **options)
+            )
+            for node in (1, 2, 3)
+        ]
+
+
+async def request_once(directory, protocol, *request):
+    """Start three nodes of ``lab serve``, and return their response to one request."""
+    peers = _peers()
+    async with AsyncExitStack() as stack:
+        for node in (1, 2, 3):
+            data_dir = directory / f"{protocol}-{node}"
+            server = serve(load_protocol(protocol), node=node, peers=peers, data_dir=data_dir)
+            await stack.enter_async_context(server)
+        client = await stack.enter_async_context(connect(peers))
+        with anyio.fail_after(120):
+            while True:
+                for node in (1, 2, 3):
+                    with suppress(ActorError):
+                        return await client.request(node, *request, timeout_s=0.3)

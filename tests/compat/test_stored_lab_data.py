@@ -1,0 +1,70 @@
+"""The lab's directories and traces, and the files that users write, open as a release left them."""
+
+import shutil
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from kube_actors import Cluster, Timings
+from kube_actors.cli import main
+from kube_actors.faults import Schedule
+from kube_actors.lab import compare
+from tests.compat import lab_samples
+from tests.compat.conftest import RELEASES, unpack
+
+BEFORE_THE_LAB = {"96f4fcb8", "5208e456"}
+
+
+@pytest.fixture(scope="module", params=sorted({*RELEASES} - BEFORE_THE_LAB))
+def stored(request, tmp_path_factory):
+    return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"))
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_every_replica_has_every_write_and_takes_more(stored, tmp_path):
+    for directory in stored.glob("ledger-*"):
+        shutil.copytree(directory, tmp_path / directory.name)
+    async with lab_samples.ledgers(tmp_path) as replicas:
+        await replicas[0].write(lab_samples.Ledger.append, "new")
+        for replica in replicas:
+            entries = await replica.read(lambda ledger: ledger.entries)
+            assert entries == [*lab_samples.ENTRIES, "new"]
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+@pytest.mark.parametrize("protocol", lab_samples.PROTOCOLS)
+async def test_served_nodes_remember_their_write(stored, protocol):
+    assert await lab_samples.request_once(stored, protocol, "read") == 7
+
+
+def test_a_trace_replays_to_its_violation(stored):
+    (trace,) = stored.glob("finding/*.trace.json")
+    result = CliRunner().invoke(main, ["lab", "step", "--trace", str(trace), "--print"])
+    assert result.exit_code == 1
+    assert "violates linearizability" in result.output
+
+
+def test_a_catalogue_schedule_is_read_whole(stored):
+    path = stored / "catalogue.schedule"
+    written = yaml.safe_load(path.read_text())["faults"]
+    assert len({entry["fault"] for entry in written}) > 5
+    assert Schedule.read(path).to_data()["faults"] == written
+
+
+def test_a_cluster_file_keeps_its_meaning(stored):
+    config = Cluster.from_file(stored / "cluster.yaml").config
+    assert (config.masters, config.seed, config.timings) == (5, 4, Timings.quick())
+    assert (config.data_dir, config.dns, config.ip_family) == (stored / "kept", False, "dual")
+    assert [(node.name, node.cpu, node.labels) for node in config.nodes] == [
+        ("node-1", "4", {"zone": "a"}),
+        ("node-2", "4", {"zone": "a"}),
+        ("big", "64", {}),
+    ]
+
+
+def test_an_experiment_file_runs_its_sweep(stored):
+    rows = compare(stored / "experiment.yaml").rows
+    assert [row.metrics["messages_per_op"].value > 0 for row in rows] == [True] * 4
