@@ -174,7 +174,7 @@ async def test_hooks_run_before_ready_and_before_the_end(tmp_path: Path) -> None
         {"name": "shared", "hostPath": {"path": str(out), "type": "DirectoryOrCreate"}},
     ]
     hooks["postStart"]["exec"]["command"][2] = "echo starting > out/started"
-    containers = shell("exec sleep 100", lifecycle=hooks, volumeMounts=mounts)
+    containers = shell("trap exit TERM; sleep 100 & wait", lifecycle=hooks, volumeMounts=mounts)
     async with open_process_node(tmp_path) as node:
         node.add_pod("web", containers=containers, volumes=volumes)
         await node.wait_ready("web")

@@ -8,7 +8,20 @@ place. Real images are loaded from files or pulled from registries into the mach
 from typing import TYPE_CHECKING
 
 from kube_actors._lazy import lazy_exports
-from kube_actors.node.images.catalogue import BUILTIN_IMAGES, PYTHON, Catalogue, Image, split_name
+from kube_actors.node.images.catalogue import (
+    BUILTIN_IMAGES,
+    Catalogue,
+    Image,
+    resolve_user,
+    split_name,
+)
+from kube_actors.node.images.interpreter import (
+    PYTHON,
+    missing_names,
+    python_paths,
+    script_directories,
+    site_directories,
+)
 from kube_actors.node.images.logins import logins_for
 from kube_actors.node.images.platforms import ARCHITECTURE
 
@@ -33,7 +46,12 @@ __all__ = [
     "StoredImage",
     "load",
     "logins_for",
+    "missing_names",
     "parse_images",
     "pull",
+    "python_paths",
+    "resolve_user",
+    "script_directories",
+    "site_directories",
     "split_name",
 ]

@@ -1,24 +1,25 @@
 """Image catalogue: maps image names to host programs for the process runtime.
 
 An image needs an entry here or a ``command`` in the pod; otherwise its pull fails with a message
-that explains this. A name is looked up with its tag first, then without it. The tag is passed to
-the program in the ``VERSION`` environment variable.
+that explains this. The image's tag is passed to the program in the ``VERSION`` environment
+variable.
 """
 
 import os
+import re
 import signal
-import sys
 from collections.abc import Mapping
+from contextlib import suppress
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
 from attrs import evolve, field
 
 from kube_actors._frozen import frozen
+from kube_actors.node.images.interpreter import PYTHON, python_environment
 
 HUB, HUB_ALIAS = "docker.io", "index.docker.io"
-PYTHON = os.path.abspath(sys.executable)
-"""The interpreter's path, normalized because ``..`` resolves differently inside a container."""
 WEB_PROGRAM = os.path.abspath(Path(__file__).with_name("web.py"))
 _PAUSE: Final = """
 f=tmp/pause; mkfifo "$f" && exec 3<>"$f" && rm "$f"
@@ -33,6 +34,8 @@ class Image:
 
     A container's ``command`` overrides ``entrypoint``, and its ``args`` override ``arguments``.
     ``directories`` maps container paths to host directories, which are mounted read-only.
+    Without an ``entrypoint``, the arguments are the command. ``user`` is a UID, ``"UID:GID"`` or
+    the name of one of the machine's users; ``runAsUser`` overrides it.
     """
 
     entrypoint: tuple[str, ...] = ()
@@ -41,6 +44,21 @@ class Image:
     working_dir: str = ""
     directories: Mapping[str, str | Path] = field(factory=dict)
     stop_signal: int = signal.SIGTERM
+    user: int | str | None = None
+
+
+def resolve_user(user: int | str) -> tuple[int, int | None]:
+    """Return the UID of an image's ``user``, and the GID if it implies one. Raises ValueError."""
+    if found := re.fullmatch(r"([0-9]{1,10})(?::([0-9]{1,10}))?", str(user)):
+        if all(int(number) < 1 << 31 for number in found.groups("0")):
+            return int(found[1]), int(found[2]) if found[2] else None
+    elif isinstance(user, str) and os.name == "posix":
+        import pwd
+
+        with suppress(KeyError, ValueError):
+            account = pwd.getpwnam(user)
+            return account.pw_uid, account.pw_gid
+    raise ValueError(f'expected a UID, "UID:GID" or a user of this machine, got {user!r}')
 
 
 BUILTIN_IMAGES: Mapping[str, Image] = {
@@ -48,11 +66,24 @@ BUILTIN_IMAGES: Mapping[str, Image] = {
     "registry.k8s.io/pause": Image(("/bin/sh", "-c", _PAUSE)),
     "kube-actors/web": Image((PYTHON, "-I", "-S", WEB_PROGRAM)),
 }
+_BASH: Final = 'case "$1" in -*) exec bash "$@";; esac; exec "$@"'
+STOCK_IMAGES: Mapping[str, Image] = {
+    "alpine": Image(arguments=("/bin/sh",)),
+    "bash": Image(("bash", "-c", _BASH, "bash"), ("bash",)),
+    "busybox": Image(arguments=("sh",)),
+    "python": Image(arguments=("python3",)),
+}
+"""Substitutes for public images, for nodes that cannot pull the real ones."""
+_WILDCARD = re.compile(r"[*?]|\[[^]]*\]")
 
 
 @frozen
 class Catalogue:
-    """Images by name; an entry for ``name:tag`` takes precedence over one for ``name``."""
+    """Images by name or glob; ``docker.io/library/`` is optional in both.
+
+    The entry for ``name:tag`` wins, then a glob over that name's tags, then the entry for ``name``,
+    then any other glob. Among globs, the one with the most literal characters wins, then the first.
+    """
 
     images: Mapping[str, Image] = field(factory=lambda: dict(BUILTIN_IMAGES))
 
@@ -64,14 +95,52 @@ class Catalogue:
         }
         return Catalogue({**self.images, **added})
 
-    def find(self, name: str) -> Image | None:
-        """Return the program for an image name, with ``VERSION`` set to its tag."""
+    def find(self, name: str, *, stock: bool = True) -> Image | None:
+        """Return the program for an image name, with ``VERSION`` set to its tag.
+
+        ``stock`` includes the substitutes for public images, which get no ``VERSION``.
+        """
+        key = self.key_for(name, stock=stock)
+        if key is None:
+            return None
+        if image := self.images.get(key):
+            return evolve(image, env={"VERSION": split_name(name)[1], **image.env})
+        return evolve(STOCK_IMAGES[key], env=python_environment() if key == "python" else {})
+
+    def key_for(self, name: str, *, stock: bool = True) -> str | None:
+        """Return the key of the entry that applies to an image name, or None."""
         bare, tag = split_name(name)
-        for candidate in (name, bare, bare.removeprefix("docker.io/").removeprefix("library/")):
-            image = self.images.get(candidate)
-            if image is not None:
-                return evolve(image, env={"VERSION": tag, **image.env})
-        return None
+        host, path = repository_of(name)
+        short = (path, path.removeprefix("library/")) if host == HUB else ()
+        names = (bare, *(f"{HUB}/{form}" for form in short), *short)
+        endings = (name[len(bare) :] or ":latest", f":{tag}")
+        tagged = [form + ending for ending in endings for form in names]
+        globs = [
+            key
+            for key in self.images
+            if _WILDCARD.search(key) and any(fnmatchcase(form, key) for form in (*tagged, *names))
+        ]
+        globs.sort(key=lambda key: -len(_WILDCARD.sub("", key)))
+        of_tags = [key for key in globs if split_name(key)[0] in names]
+        keys = [key for key in (name, *tagged, *of_tags, *names) if key in self.images]
+        keys += [key for key in short if stock and key in STOCK_IMAGES]
+        return next(iter((*keys, *globs)), None)
+
+    def substitution(self, name: str, *, stock: bool = True) -> str:
+        """Describe what runs in place of an image, for an event; "" for our own images."""
+        key = self.key_for(name, stock=stock)
+        if key is None:
+            return (
+                f'Image "{name}" was not pulled or checked, and is not in the image catalogue: '
+                "the container's command runs with this machine's programs"
+            )
+        if key in BUILTIN_IMAGES and self.images[key] == BUILTIN_IMAGES[key]:
+            return ""
+        source = "catalogue" if key in self.images else "stock"
+        return (
+            f'Image "{name}" was not pulled: the {source} entry "{key}" stands in for it, '
+            "with this machine's programs"
+        )
 
 
 def split_name(name: str) -> tuple[str, str]:

@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.node.images.catalogue import Image
+from kube_actors.node.images.catalogue import Image, resolve_user
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
 
@@ -20,6 +20,7 @@ class _Entry:
     working_dir: str = ""
     directories: Mapping[str, str] = field(factory=dict)
     stop_signal: int | str = "SIGTERM"
+    user: int | str | None = None
 
 
 _ENTRIES = StrictConverter(camel=True)
@@ -51,6 +52,11 @@ def _image(name: str, entry: _Entry, base: Path) -> Image:
     for inside, ours in directories.items():
         if not os.path.exists(ours):
             raise Malformed(f"{name}.directories.{inside}", f"{ours} does not exist")
+    if entry.user is not None:
+        try:
+            resolve_user(entry.user)
+        except ValueError as error:
+            raise Malformed(f"{name}.user", str(error)) from None
     return Image(
         entry.entrypoint,
         entry.arguments,
@@ -58,4 +64,5 @@ def _image(name: str, entry: _Entry, base: Path) -> Image:
         entry.working_dir,
         directories,
         signals[entry.stop_signal],
+        entry.user,
     )

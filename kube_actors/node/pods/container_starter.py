@@ -36,6 +36,7 @@ from kube_actors.node.pods.referenced_objects import ReferencedObjects, Referenc
 from kube_actors.node.probes import ProbeFailed, run_hook
 from kube_actors.node.runtimes import (
     ContainerConfig,
+    ImageSpec,
     Origin,
     RuntimeRefused,
     runs_to_completion,
@@ -132,6 +133,10 @@ class ContainerStarter:
             pulled = f'Successfully pulled image "{image}"'
             self._events.record(entry, "Normal", "Pulled", pulled, action.name)
             (entry.backoffs or {}).pop(f"image/{action.name}", None)
+        if self._runtime.uses_files:
+            found = self._runtime.image(entry.uid, ImageSpec(image, bool(config.command)))
+            if text := found.substitution:
+                self._events.record(entry, "Normal", "ImageSubstituted", text, action.name)
         if action.attempt > 0:
             self._grow(entry, f"restart/{action.name}", self._patience.restart)
         try:

@@ -40,7 +40,7 @@ from kube_actors.node.runtimes.simulated import (
 )
 
 if TYPE_CHECKING:
-    from kube_actors.node.runtimes.process import ProcessRuntime
+    from kube_actors.node.runtimes.process import ProcessRuntime, namespaces_unavailable
 else:
     __getattr__ = lazy_exports(__name__)
 
@@ -77,6 +77,7 @@ __all__ = [
     "SimulatedRuntime",
     "Stage",
     "ImageLister",
+    "namespaces_unavailable",
     "runs_to_completion",
     "User",
     "simulated_usage",

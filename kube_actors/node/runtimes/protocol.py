@@ -138,13 +138,17 @@ class ImageSpec:
 
 @frozen
 class ImageStatus:
-    """An image's pull state; if FAILED, with a ``reason`` (ErrImagePull …) and ``message``."""
+    """An image's pull state; if FAILED, with a ``reason`` (ErrImagePull …) and ``message``.
+
+    ``substitution`` says what runs in place of the image, if it is not the real one.
+    """
 
     state: ImageState
     ref: str = ""
     reason: str = ""
     message: str = ""
     failed_at: float = 0.0
+    substitution: str = ""
 
 
 @frozen

@@ -4,6 +4,7 @@ These calls block: run them in a thread.
 """
 
 import os
+import re
 import stat
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -53,6 +54,7 @@ def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> Disk
 
 def _below(top: Path) -> Iterator[os.stat_result]:
     """Yield the stat of each file below ``top``, skipping link targets and other file systems."""
+    overlay_work = re.compile(rf"{re.escape(str(top))}/\d+/layers/overlays/work")
     todo, device = [str(top)], None
     while todo:
         with suppress(OSError):
@@ -60,5 +62,6 @@ def _below(top: Path) -> Iterator[os.stat_result]:
             device = found.st_dev if device is None else device
             if found.st_dev == device or not stat.S_ISDIR(found.st_mode):
                 yield found
-                if stat.S_ISDIR(found.st_mode):
+                # The work directories of overlay mounts hold nothing that a container wrote.
+                if stat.S_ISDIR(found.st_mode) and not overlay_work.fullmatch(place):
                     todo += (f"{place}/{name}" for name in os.listdir(place))

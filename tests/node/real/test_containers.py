@@ -114,7 +114,7 @@ def test_hooks_call_another_pod(site: Site, how: str) -> None:
     )
     site.running(
         "a",
-        "exec sleep 999",
+        "trap exit TERM; sleep 999 & wait",
         f"lifecycle: {{{', '.join(hooks)}}}",
         "terminationGracePeriodSeconds: 99",
     )

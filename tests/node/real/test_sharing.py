@@ -29,7 +29,7 @@ def test_no_process_that_a_tracer_sees_leads_to_the_machine(site: Site, tmp_path
     site.wait("pod/a", lambda pod: "exitCode" in str(pod["status"]))
     assert (site.log("a", "d"), list(tmp_path.iterdir())) == ("tried", [])
     if site.mode.startswith("process"):
-        assert site.says("grep CapPrm /proc/1/status").endswith(" " + "0" * 16)
+        assert site.says("grep CapPrm /proc/1/status", "", SHARES).endswith(" " + "0" * 16)
     else:
         site.comes(lambda: sum("SYS_PTRACE" in each for each in site.events("NotEnforced")), 2)
 

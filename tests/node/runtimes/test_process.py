@@ -168,7 +168,7 @@ async def test_the_children_of_a_program_that_ended_end_too(tmp_path: Path) -> N
 
 
 async def test_a_signal_is_told_as_an_exit_code(tmp_path: Path) -> None:
-    async with open_bench(tmp_path) as bench:
+    async with open_bench(tmp_path, "none") as bench:
         container = await bench.start("sleep", "100")
         await bench.runtime.stop_container(container, 30, time.time())
         assert (await bench.ended(container)).exit_code == 143

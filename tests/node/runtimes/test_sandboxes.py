@@ -17,6 +17,7 @@ from attrs import evolve
 
 from kube_actors.node.runtimes import MemoryVolume, Mount, RuntimeRefused, SandboxConfig
 from kube_actors.node.runtimes.process.sandbox import launching
+from kube_actors.node.runtimes.process.sandbox.isolation import _warn_once
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 
@@ -122,11 +123,11 @@ async def test_what_is_read_only_stays_as_it_is(tmp_path: Path) -> None:
     place = volume(tmp_path, message="hello\n")
     mounts = (Mount("/ro", place, read_only=True), Mount("/rw", place))
     # Of the machine's own files it is only asked: a mistake would be written there.
-    asked = "for f in /usr /etc/passwd /proc/sys/kernel/hostname; do test -w $f || echo no; done"
+    asked = "for f in /sys/kernel /proc/sys/kernel/hostname; do test -w $f || echo no; done"
     script = f"{asked}; echo x > /ro/x || echo no; echo x > /rw/x"
     async with open_bench(tmp_path / "node") as bench:
         lines = await said(bench, script, mounts=mounts)
-        assert lines.count("no") == 4
+        assert lines.count("no") == 3
         again = "mount -o remount,rw /ro || echo no"
         assert (await said(bench, again, mounts=mounts))[-1] == "no"
     assert sorted(path.name for path in place.iterdir()) == ["message", "x"]
@@ -236,14 +237,17 @@ anyio.run(main)
 
 
 async def test_where_the_kernel_refuses_it_says_so_and_goes_on_without(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    _warn_once.cache_clear()
     script = tmp_path / "refusing.py"
     script.write_text("import os; os.write(0, b'refused: Operation not permitted')")
     monkeypatch.setattr(launching, "_SCRIPT", script.read_text())
     async with open_bench(tmp_path / "node") as bench:
         assert "(Operation not permitted)" in bench.runtime.shortcoming()
         assert (await said(bench, "pwd"))[0].startswith(str(tmp_path / "node"))
+    async with open_bench(tmp_path / "other"):
+        assert capsys.readouterr().err.count("signal every process of this user") == 1
 
 
 @pytest.mark.usefixtures("isolated")

@@ -12,7 +12,11 @@ if TYPE_CHECKING:
     from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
     from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
     from kube_actors.node.runtimes.process.runtime import ProcessRuntime
-    from kube_actors.node.runtimes.process.sandbox import Volumes, oci_program
+    from kube_actors.node.runtimes.process.sandbox import (
+        Volumes,
+        namespaces_unavailable,
+        oci_program,
+    )
     from kube_actors.node.runtimes.process.watch import GroupWatch
 else:
     __getattr__ = lazy_exports(__name__)
@@ -26,6 +30,7 @@ __all__ = [
     "behind_shell",
     "group_members",
     "last_words",
+    "namespaces_unavailable",
     "oci_program",
     "read_log",
 ]

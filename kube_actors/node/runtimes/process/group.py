@@ -108,6 +108,7 @@ class ProcessGroup:
         outputs: Maps the read ends of the pipes to "stdout" or "stderr". Terminal output counts as
             stdout.
         input: The write end of stdin, or -1.
+        is_init: True if the leader is PID 1, so that it gets only the signals that it handles.
         stands_in: True if the leader is a wrapper such as runc, whose children have their own
             groups.
         kills_when_asked: True if the leader kills its children when it gets ``stop_signal``, even
@@ -116,7 +117,7 @@ class ProcessGroup:
             dying of SIGUSR1.
     """
 
-    stands_in = kills_when_asked = failed_to_start = False
+    is_init = stands_in = kills_when_asked = failed_to_start = False
     stop_signal: int = signal.SIGTERM
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:
@@ -200,6 +201,15 @@ class ProcessGroup:
         """Send the stop signal to the leader only, as container runtimes do to PID 1."""
         with contextlib.suppress(ProcessLookupError):
             pidfd_send_signal(self.pidfd, self.stop_signal)
+
+    def handles_stop_signal(self) -> bool:
+        """Check whether the leader has installed a handler for the stop signal."""
+        try:
+            status = Path(f"/proc/{self.pid}/status").read_bytes()
+        except OSError:
+            return False
+        caught = status.partition(b"\nSigCgt:")[2].split()
+        return bool(caught and int(caught[0], 16) >> (self.stop_signal - 1) & 1)
 
     def poll(self) -> int | None:
         """Reap the leader; its exit code (128 + signal when killed) or None while it runs."""

@@ -8,7 +8,17 @@ from pathlib import Path
 
 from attrs import Factory, define, evolve
 
-from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, ImageStore, StoredImage
+from kube_actors.node.images import (
+    PYTHON,
+    BadImage,
+    Catalogue,
+    Image,
+    ImageStore,
+    StoredImage,
+    missing_names,
+    resolve_user,
+    script_directories,
+)
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.sandbox import (
@@ -28,7 +38,10 @@ from kube_actors.node.runtimes.protocol import (
     SandboxConfig,
     SandboxStatus,
 )
+from kube_actors.node.runtimes.security import Security
 from kube_actors.serialization import remove_tree
+
+_LINKS = "/run/kube-actors/bin"
 
 
 @define
@@ -81,21 +94,23 @@ class ProcessPod:
         key = f"{self.config.directory}/{config.name}/{config.attempt}/{self.status.created_at}"
         digest = hashlib.sha256(key.encode()).hexdigest()
         stored = self.stored(config.image) if self.oci else None
-        image = stored.program if stored else catalogue.find(config.image) or Image()
+        entry = catalogue.find(config.image, stock=not self.oci)
+        image = stored.program if stored else entry or Image()
         status = ContainerStatus(
             f"{'oci' if stored else 'process'}://{digest}", config.pod_uid, config.name,
             config.attempt, ContainerState.CREATED, config.image,
             stored.id if stored else f"process://{config.image}", now, origin=config.origin,
         )  # fmt: skip
         try:
-            asked = config.security
-            if text := asked.refusal(stored.user(asked.user, 0)[0] if stored else os.geteuid()):
-                raise RuntimeRefused("CreateContainerConfigError", text)
+            config = evolve(config, security=_security(config.security, image, stored))
             config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
             ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
             cgroup = Cgroup(cgroups, ours[:16], digest[:16])
             if self.namespaces is not None:
                 config = evolve(config, managed=(*cgroup.seen(config.limits), *config.managed))
+            if missing_names() and not self.oci:
+                links = Mount(_LINKS, self._link_python(), True)
+                config = evolve(config, managed=(links, *config.managed))
             place = self._place(config, image, stored)
             made = ProcessContainer(
                 config, self.config, image, place, self._env(), status, cgroup, clock
@@ -163,9 +178,23 @@ class ProcessPod:
             self.namespaces, own, config, image, self.node_dir, bare=bool(self.oci)
         )
 
+    def _link_python(self) -> Path:
+        """Return a directory in which ``python`` and ``python3`` are our interpreter."""
+        assert self.config.directory is not None
+        directory = self.config.directory / "bin"
+        if not directory.exists():
+            directory.mkdir()
+            directory.chmod(0o755)
+            for name in missing_names():
+                (directory / name).symlink_to(PYTHON)
+        return directory
+
     def _env(self) -> dict[str, str]:
+        path = [*script_directories(), os.environ.get("PATH", os.defpath)]
+        if missing_names() and not self.oci:
+            path.insert(0, _LINKS if self.namespaces else str(self._link_python()))
         return {
-            "PATH": f"{Path(PYTHON).parent}:{os.environ.get('PATH', os.defpath)}",
+            "PATH": ":".join(path),
             "HOSTNAME": self.config.hostname or self.config.name,
             "KUBE_ACTORS_NODE_DIR": str(self.node_dir),
             "KUBE_ACTORS_POD_DIR": str(self.config.directory),
@@ -174,6 +203,21 @@ class ProcessPod:
             "POD_NAMESPACE": self.config.namespace,
             "NODE_NAME": self.config.node_name,
         }
+
+
+def _security(asked: Security, image: Image, stored: StoredImage | None) -> Security:
+    """Check a container's security context, and fill in the user of its catalogue entry."""
+    uid = stored.user(asked.user, 0)[0] if stored else os.geteuid()
+    effective = asked
+    if asked.user is None and image.user is not None:
+        try:
+            uid, gid = resolve_user(image.user)
+        except ValueError as error:
+            raise RuntimeRefused("CreateContainerError", f"the image's user: {error}") from None
+        effective = evolve(asked, user=uid, group=gid if asked.group is None else asked.group)
+    if text := asked.refusal(uid):
+        raise RuntimeRefused("CreateContainerConfigError", text)
+    return effective
 
 
 def _directories(image: Image) -> list[Mount]:

@@ -51,8 +51,9 @@ class Pulls:
         if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):
             pod.hold(name, found)
         real = pod is not None and self._is_real(pod, spec)
-        if not real and (spec.has_command or self._catalogue.find(name) is not None):
-            return ImageStatus(ImageState.PRESENT, ref=f"process://{name}")
+        if not real and (spec.has_command or self._catalogue.key_for(name) is not None):
+            text = self._catalogue.substitution(name, stock=not (pod and pod.oci))
+            return ImageStatus(ImageState.PRESENT, f"process://{name}", substitution=text)
         if pod is None or name in pod.pulls:
             return pod.pulls[name] if pod else ImageStatus(ImageState.ABSENT)
         stored = pod.stored(name) if real else None
@@ -61,7 +62,7 @@ class Pulls:
         )
 
     def _is_real(self, pod: ProcessPod, spec: ImageSpec) -> bool:
-        stands_in = self._catalogue.find(spec.image) and not spec.has_command
+        stands_in = self._catalogue.key_for(spec.image, stock=False) and not spec.has_command
         return bool(spec.volume or (pod.oci and (pod.stored(spec.image) or not stands_in)))
 
     def give_up(self, pod: ProcessPod) -> None:

@@ -86,7 +86,8 @@ class ProcessRuntime:
     ) -> None:
         self.root_dir = root_dir = root_dir.absolute()
         self.name, self._network, self.version = handler, network, oci_version(handler) or "0.1.0"
-        self._isolation = Isolation(isolation, network.fabric.inside if network else ())
+        inside = network.fabric.inside if network else ()
+        self._isolation = Isolation(isolation, inside, root_dir / "overlay-probe")
         self.catalogue = Catalogue().with_images(images or {})
         self._now: Callable[[], float] = float
         self._listener: Listener | None = None
@@ -121,11 +122,7 @@ class ProcessRuntime:
 
     def shortcoming(self) -> str:
         """Return a warning if namespace isolation was requested but is unavailable, else ""."""
-        refused = self._isolation.refused
-        return refused and (
-            f"containers have no namespaces of their own here ({refused}): their volumes lie below "
-            "$KUBE_ACTORS_ROOT, not at their paths, and readOnly is not enforced"
-        )
+        return self._isolation.shortcoming()
 
     def handles(self, handler: str) -> bool:
         """Check whether a RuntimeClass handler is "process" or an installed OCI runtime."""
@@ -282,9 +279,14 @@ class ProcessRuntime:
             self.pause(True)
 
     async def _start(self, container: ProcessContainer) -> None:
-        namespaces = self._pods[container.config.pod_uid].namespaces
+        pod = self._pods[container.config.pod_uid]
+        namespaces = pod.namespaces
         await self._isolation.open()
         await self._stragglers.sweep()
+        # Only the logs of earlier runs are kept, so that their files count against no limit.
+        for earlier in list(pod.containers):
+            if earlier.config.name == container.config.name and earlier.status.finished_at:
+                await anyio.to_thread.run_sync(earlier.place.remove)
         try:
             # In a thread: on a busy machine, spawning would block the event loop too long.
             group = await anyio.to_thread.run_sync(container.spawn)

@@ -17,6 +17,8 @@ from kube_actors.node.runtimes.process.group import ProcessGroup
 from kube_actors.node.runtimes.process.reaper import Reaper
 
 REAP_S_MAX = 5.0
+_STARTUP_S, _HANDLER_POLL_S = 5.0, 0.02
+"""For how long a new PID 1 may still install its signal handler, and how often that is checked."""
 _INF = float("inf")
 
 
@@ -25,6 +27,7 @@ class _Watched:
     group: ProcessGroup
     write: Callable[[str, bytes], None]
     ended: Callable[[int], None]
+    started_at: float
 
 
 class GroupWatch:
@@ -33,6 +36,7 @@ class GroupWatch:
     def __init__(self) -> None:
         self._ends: dict[int, _Watched] = {}
         self._kill_at: dict[ProcessGroup, float] = {}
+        self._unsignalled: dict[ProcessGroup, float] = {}
         self._keeper = Reaper()
         self._poller = select.epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
@@ -51,7 +55,7 @@ class GroupWatch:
         piece, the callback ``ended`` gets the exit code.
         """
         self._keeper.add(group.pid)
-        watched = _Watched(group, write, ended)
+        watched = _Watched(group, write, ended, anyio.current_time())
         for end in (group.pidfd, *group.outputs):
             self._ends[end] = watched
             self._poller.register(end, select.EPOLLIN)
@@ -61,6 +65,9 @@ class GroupWatch:
         """Send the stop signal, and SIGKILL after ``grace_s``; later calls can only shorten it."""
         deadline = anyio.current_time() + grace_s
         if group not in self._kill_at and grace_s > 0:
+            watched = self._ends.get(group.pidfd)
+            if watched and group.is_init and not group.handles_stop_signal():
+                self._unsignalled[group] = watched.started_at + _STARTUP_S
             group.terminate()
         self._kill_at[group] = min(deadline, self._kill_at.get(group, deadline))
         os.eventfd_write(self._waker, 1)
@@ -76,6 +83,8 @@ class GroupWatch:
         """Handle the groups' output, exits and kill deadlines, until cancelled."""
         while True:
             due = min(self._kill_at.values(), default=_INF)
+            if self._unsignalled:
+                due = min(due, anyio.current_time() + _HANDLER_POLL_S)
             with anyio.CancelScope(deadline=due):
                 await anyio.wait_readable(self._poller.fileno())
             now = anyio.current_time()
@@ -83,7 +92,21 @@ class GroupWatch:
                 if at <= now:
                     del self._kill_at[group]
                     group.signal(signal.SIGKILL)
+            self._repeat_stop_signals(now)
             self._collect()
+
+    def _repeat_stop_signals(self, now: float) -> None:
+        """Signal programs again that were still starting, so that the kernel dropped the signal.
+
+        A pod is Running within milliseconds here, and would lose that race far more often than in
+        Kubernetes.
+        """
+        for group, until in list(self._unsignalled.items()):
+            if now > until:
+                del self._unsignalled[group]
+            elif group.handles_stop_signal():
+                del self._unsignalled[group]
+                group.terminate()
 
     async def wait_end(self) -> None:
         """Wait until any watched process group exits."""
@@ -150,6 +173,7 @@ class GroupWatch:
         self._poller.unregister(group.pidfd)
         del self._ends[group.pidfd]
         self._kill_at.pop(group, None)
+        self._unsignalled.pop(group, None)
         group.close()
         watched.ended(code)
         self._changed.set()

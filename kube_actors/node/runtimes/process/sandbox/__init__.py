@@ -7,7 +7,11 @@ an OCI image with runc or crun.
 """
 
 from kube_actors.node.runtimes.process.sandbox.bundle import BundleSandbox, oci_program, oci_version
-from kube_actors.node.runtimes.process.sandbox.isolation import ISOLATIONS, Isolation
+from kube_actors.node.runtimes.process.sandbox.isolation import (
+    ISOLATIONS,
+    Isolation,
+    namespaces_unavailable,
+)
 from kube_actors.node.runtimes.process.sandbox.linked import LinkedSandbox
 from kube_actors.node.runtimes.process.sandbox.mounted import MountedSandbox
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
@@ -23,6 +27,7 @@ __all__ = [
     "MountedSandbox",
     "PodNamespaces",
     "Volumes",
+    "namespaces_unavailable",
     "oci_program",
     "oci_version",
 ]

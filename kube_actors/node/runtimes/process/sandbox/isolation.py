@@ -1,6 +1,9 @@
 """Detects once whether Linux namespaces are available, and which pod fields they enforce."""
 
+import sys
 from collections.abc import Sequence
+from functools import cache
+from pathlib import Path
 
 from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 
@@ -19,6 +22,34 @@ _WITH_USERS = (
     *("added capabilities", "Bidirectional mountPropagation"),
     *("fsGroup", "privileged", "supplementalGroups"),
 )
+_NO_PID_NAMESPACE = "the kernel allows no PID namespace with its own /proc"
+_SIGNALS = "a pod can see and signal every process of this user, including your shells"
+_LAYER_PROBLEMS = {
+    "": "the kernel allows no overlay mounts: the machine's directories are read-only in pods",
+    "memory-layer": (
+        "the node's directory cannot hold an overlay: what containers write over the machine's "
+        "directories is kept in memory, and does not count as ephemeral storage"
+    ),
+}
+
+
+@cache
+def namespaces_unavailable() -> str | None:
+    """Return why process pods cannot have their own mount and PID namespaces, or None if they can.
+
+    The first call blocks while it starts one small process.
+    """
+    if sys.platform != "linux":
+        return "namespaces need Linux"
+    launcher = Launcher()
+    return launcher.probe() or (None if "pid" in launcher.can else _NO_PID_NAMESPACE)
+
+
+@cache
+def _warn_once(text: str) -> None:
+    # Not a Python warning: a filter that turns those into errors would crash the kubelet.
+    if sys.stderr is not None:
+        sys.stderr.write(f"kube-actors: warning: {text}.\n")
 
 
 class Isolation:
@@ -29,10 +60,12 @@ class Isolation:
     namespaces, and is None if they are not used.
     """
 
-    def __init__(self, wanted: str, inside: Sequence[str] = ()) -> None:
+    def __init__(
+        self, wanted: str, inside: Sequence[str] = (), scratch: Path | None = None
+    ) -> None:
         if wanted not in ISOLATIONS:
             raise ValueError(f"unknown isolation {wanted!r}: use one of {', '.join(ISOLATIONS)}")
-        self.launcher = Launcher(inside) if wanted == "auto" else None
+        self.launcher = Launcher(inside, scratch) if wanted == "auto" else None
         self._proven = False
         self.refused = ""
 
@@ -43,6 +76,21 @@ class Isolation:
             if refused and not self._proven:
                 self.refused, self.launcher = refused, None
             self._proven = not self.refused
+            if not (refused and self._proven) and _SIGNALS in (text := self.shortcoming()):
+                _warn_once(text)
+
+    def shortcoming(self) -> str:
+        """Describe the isolation that was requested but is unavailable, or return ""."""
+        if self.refused:
+            return (
+                f"containers have no namespaces of their own here ({self.refused}): {_SIGNALS}, "
+                "and write to your files; volumes lie below $KUBE_ACTORS_ROOT, not at their paths, "
+                "and readOnly is not enforced"
+            )
+        if self.launcher is None or not self.launcher.running:
+            return ""
+        signals = "" if "pid" in self.launcher.can else f"{_NO_PID_NAMESPACE}: {_SIGNALS}"
+        return "; ".join(filter(None, (signals, _LAYER_PROBLEMS.get(self.launcher.layer))))
 
     @property
     def enforces(self) -> frozenset[str]:

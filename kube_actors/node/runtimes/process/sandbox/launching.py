@@ -24,6 +24,7 @@ from kube_actors.node.runtimes.process.descriptors import (
 )
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, Streams
 from kube_actors.node.runtimes.protocol import RuntimeRefused
+from kube_actors.serialization import remove_tree
 
 _PACKAGE = f"{__package__}.launcher"
 _SCRIPT = f"""
@@ -31,7 +32,7 @@ import sys
 package = sys.modules[{_PACKAGE!r}] = type(sys)("launcher")
 package.__path__ = [{str(Path(__file__).with_name("launcher"))!r}]
 from {_PACKAGE}.orders import main
-main()
+main(sys.argv[1])
 """
 Joined = Sequence[tuple[int, tuple[str, ...]]]
 """The namespaces to join: pairs of a pidfd or namespace descriptor, and namespace types."""
@@ -43,11 +44,12 @@ class Launcher:
 
     The helper exits whenever our process does. ``inside`` is a command prefix to run it with.
     ``can`` lists its abilities: ``users`` if it can switch users, and ``pid`` if it can create PID
-    namespaces.
+    namespaces. Given a ``scratch`` directory on the node's disk, it also lists where containers can
+    have a writable layer: ``disk-layer`` or ``memory-layer``.
     """
 
-    def __init__(self, inside: Sequence[str] = ()) -> None:
-        self._inside = inside
+    def __init__(self, inside: Sequence[str] = (), scratch: Path | None = None) -> None:
+        self._inside, self._scratch = inside, scratch
         self.lives = 0
         self.can: Sequence[str] = ()
         self._popen: subprocess.Popen[bytes] | None = None
@@ -73,13 +75,37 @@ class Launcher:
             except OSError as error:
                 return str(error)
             await anyio.wait_readable(orders)
-            answer = orders.recv(4096).decode("utf-8", "replace")
-            self._ready = answer.startswith("ready")
-            self.can = answer.split()[1:] if self._ready else ()
-            if not self._ready:
-                self.close()
-                return answer.removeprefix("refused: ") or "the launcher ended"
-            return ""
+            return self._read_greeting(orders)
+
+    def probe(self) -> str:
+        """Start and stop the launcher, blocking; return why it cannot work here, or ""."""
+        try:
+            orders = self._start()
+            orders.settimeout(_ANSWER_S_MAX)
+            return self._read_greeting(orders)
+        except OSError as error:
+            return str(error)
+        finally:
+            self.close()
+
+    @property
+    def layer(self) -> str:
+        """Where writable layers are kept: ``disk-layer``, ``memory-layer``, or "" for nowhere."""
+        return next((feature for feature in self.can if feature.endswith("-layer")), "")
+
+    def _read_greeting(self, orders: socket.socket) -> str:
+        answer = orders.recv(4096).decode("utf-8", "replace")
+        self._clear_scratch()
+        self._ready = answer.startswith("ready")
+        self.can = answer.split()[1:] if self._ready else ()
+        if not self._ready:
+            self.close()
+            return answer.removeprefix("refused: ") or "the launcher ended"
+        return ""
+
+    def _clear_scratch(self) -> None:
+        if self._scratch is not None:
+            remove_tree(self._scratch)
 
     def close(self) -> None:
         """Stop the launcher; the processes that it started keep running."""
@@ -156,11 +182,12 @@ class Launcher:
         return answer
 
     def _start(self) -> socket.socket:
+        self._clear_scratch()
         self._orders, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         close_on_fork(self._orders)
         with other:
             self._popen = subprocess.Popen(
-                [*self._inside, sys.executable, "-I", "-S", "-c", _SCRIPT],
+                [*self._inside, sys.executable, "-I", "-S", "-c", _SCRIPT, self._scratch or ""],
                 stdin=other.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,

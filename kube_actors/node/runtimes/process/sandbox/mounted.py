@@ -1,17 +1,18 @@
 """Container sandbox with its own mount, PID, UTS and user namespaces.
 
-The host's directories are mounted read-only instead of an image, and volumes are at their real
-paths. The root is a directory on disk, so writes outside volumes use no memory. The ``launcher``
-creates the mounts for each run; they disappear when its last process exits.
+The host's directories, below a private writable layer, take the place of an image, and volumes are
+at their real paths. The ``launcher`` creates the mounts for each run; they disappear when its last
+process exits.
 """
 
 import os
+import stat
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from kube_actors.node.images import Image
+from kube_actors.node.images import Image, python_paths, site_directories
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.sandbox.seccomp import compiled
@@ -26,9 +27,8 @@ from kube_actors.node.runtimes.security import (
 )
 from kube_actors.serialization import remove_tree
 
-# A container gets its own copy of these; all other host directories are mounted read-only.
+# A container gets its own copy of these; all other host directories are overlaid.
 _PRIVATE = ("dev", "proc", "run", "sys", "tmp")
-_OURS = tuple({sys.prefix, sys.base_prefix, str(Path(__file__).parents[5])})
 _OF_PROGRAMS = ("bin", "sbin", "lib", "lib64", "libexec", "pyvenv.cfg")
 _OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 
@@ -36,7 +36,7 @@ _OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 class MountedSandbox:
     """Runs a host program as a container in Linux namespaces, with its files in ``directory``.
 
-    The container sees the host's directories read-only, except the path ``hidden``. If ``bare`` is
+    The container sees a copy of the host's directories, except the path ``hidden``. If ``bare`` is
     true, as in a pod that otherwise runs OCI images, it sees only the host's programs and libraries
     and the files named in the image's command. Raises RuntimeRefused, OSError.
     """
@@ -54,31 +54,50 @@ class MountedSandbox:
         bare: bool = False,
     ) -> None:
         self._pod, self._directory, self._config = pod, directory, config
-        named = (*image.entrypoint, *image.arguments)
-        shown = _programs(named) if bare else filter(_is_private, (*_OURS, *named))
-        ours = [Mount(path, Path(path), True) for path in shown]
-        guarded = not config.security.privileged
-        volumes = Volumes(config, directory / "message", (*ours, pod.shared_memory))
-        self.termination_message = volumes.termination_message
-        (directory / "root").mkdir(exist_ok=True)
         asked, has_users = config.security, "users" in pod.launcher.can
         uid = os.geteuid() if asked.user is None else asked.user
         gid = os.getegid() if asked.group is None else asked.group
         self.user = User.of(uid, gid, asked.groups if has_users else ())
+        named = (*image.entrypoint, *image.arguments)
+        if bare:
+            shown, closed = _programs(named), list[str]()
+        else:
+            shown, closed = _unreachable(
+                (*python_paths(), *named), self.user if has_users else None
+            )
+        ours = [Mount(path, Path(path), True) for path in shown]
+        covers = [Mount(path, directory / f"cover-{n}") for n, path in enumerate(closed)]
+        guarded = not config.security.privileged
+        volumes = Volumes(config, directory / "message", (*covers, *ours, pod.shared_memory))
+        self.termination_message = volumes.termination_message
+        for place in (directory / "root", *(cover.host_path for cover in covers)):
+            place.mkdir(exist_ok=True)
+            place.chmod(0o755)
+        host = _top_level(links_only=bare)
+        layered = [
+            path for path, mount in volumes.mounts.items() if mount in ours and os.path.isdir(path)
+        ]
+        trees = (p for p in (*host, "/usr/local", *site_directories()) if os.path.realpath(p) == p)
+        homes = (image.env.get("HOME"), image.working_dir) if image.user is not None else ()
         self._program = {
             "directory": clean(config.working_dir or image.working_dir),
             **_identity(asked, self.user, has_users=has_users),
         }
         self._root = {
             "root": str(directory / "root"),
-            "private": (*_PRIVATE, *_directories()) if bare else _PRIVATE,
+            "host": host,
+            "layer": pod.launcher.layer,
+            "layered": [] if bare or asked.read_only_root else layered,
+            "skeleton": "" if has_users else str(hidden / "skeleton"),
+            "skeleton_trees": list(trees) if pod.launcher.layer and not bare else [],
+            "owned": [clean(path) for path in homes if path],
             "own_terminals": bare,
             "layers": str(directory / "layers"),
             "hostname": pod.hostname,
             "hidden": [str(hidden), *MASKED_PATHS * guarded],
             "mounts": volumes.order,
             "protected": READ_ONLY_PATHS * guarded,
-            "is_first": pod.has_pids and pod.is_alone(config),
+            "is_init": pod.has_pids and pod.is_alone(config),
             "sealed": config.security.read_only_root,
         }
 
@@ -119,8 +138,10 @@ def _identity(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]
     }
 
 
-def _directories() -> list[str]:
-    return [each.name for each in Path("/").iterdir() if not each.is_symlink()]
+def _top_level(*, links_only: bool) -> list[str]:
+    """Return the host's top-level directories and links that a container sees."""
+    entries = [entry for entry in os.scandir("/") if entry.name not in (*_PRIVATE, "lost+found")]
+    return sorted(e.path for e in entries if e.is_symlink() or (e.is_dir() and not links_only))
 
 
 def _programs(named: Sequence[str]) -> list[str]:
@@ -134,7 +155,30 @@ def _programs(named: Sequence[str]) -> list[str]:
     return [*map(str, (*found, *(e for e in files if set(e.parents).isdisjoint(every))))]
 
 
-def _is_private(path: str) -> bool:
-    """Check whether a host path is below a directory that containers replace, such as /tmp."""
-    parts = Path(path).parts
-    return len(parts) > 2 and parts[0] == "/" and parts[1] in _PRIVATE and Path(path).exists()
+def _unreachable(paths: Sequence[str], user: User | None) -> tuple[list[str], list[str]]:
+    """Find the host paths that a container needs, but reaches only through mounts of their own.
+
+    They lie below a directory that containers replace, such as /tmp, or that ``user`` may not
+    enter, such as /root. Returns them, and the directories of the second kind. Those are replaced
+    by empty ones, so that nothing else in them becomes readable.
+    """
+    shown: list[Path] = []
+    closed: set[Path] = set()
+    for path in sorted({Path(os.path.normpath(path)) for path in paths if path.startswith("/")}):
+        if len(path.parts) <= 2 or not os.path.exists(path) or set(shown) & set(path.parents):
+            continue
+        if path.parts[1] in _PRIVATE:
+            shown.append(path)
+        elif user and (barriers := [up for up in path.parents if not _may_enter(up, user)]):
+            shown.append(path)
+            closed.add(barriers[-1])
+    return list(map(str, shown)), sorted(map(str, closed))
+
+
+def _may_enter(directory: Path, user: User) -> bool:
+    if user.uid == 0:
+        return True
+    found = directory.stat()
+    if found.st_uid == user.uid:
+        return bool(found.st_mode & stat.S_IXUSR)
+    return bool(found.st_mode & (stat.S_IXGRP if found.st_gid in user.groups else stat.S_IXOTH))

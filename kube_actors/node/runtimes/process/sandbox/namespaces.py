@@ -1,9 +1,10 @@
 """A pod's Linux namespaces, held open by pause processes that wait for EOF on a pipe.
 
-A pause process ("holder") is PID 1 of its container, as with ``docker run --init``. The program
-thus handles signals normally, and when the pipe closes for any reason, the kernel kills the whole
-PID namespace. It has no files or privileges, because a container with ptrace could control it. The
-IPC and network namespaces outlive containers: a descriptor and a path keep them open.
+A pause process ("holder") is PID 1 of a PID namespace: when its pipe closes for any reason, the
+kernel kills everything in there. A container's program is PID 1 of a namespace nested in that one,
+or, with ``shareProcessNamespace``, runs beside the holder. The holder has no files or privileges,
+because a container with ptrace could control it. The IPC and network namespaces outlive containers:
+a descriptor and a path keep them open.
 """
 
 import os
@@ -38,6 +39,7 @@ class PodNamespaces:
         self._pid = ("pid",) * self.has_pids
         self._in_network = {"network": network} if network else {}
         self._holders: dict[str, ProcessGroup] = {}
+        self._inits: dict[str, ProcessGroup] = {}
         self._ipc_descriptor = -1
         self.unwatched: list[ProcessGroup] = []
         assert config.directory is not None
@@ -90,18 +92,23 @@ class PodNamespaces:
         if self.has_pids and not self._config.shares_processes:
             runs = [name for name in self._holders if name.startswith(f"{config.target}/")]
             name, living = _run(config), self._living(runs[-1]) if runs else None
+            if (target := self._inits.get(config.target)) and target.pidfd >= 0:
+                living = target
         else:
             name, living = "", self._living("")
         holder, new = (living, None) if living else self._hold(name)
         try:
             # Use the IPC descriptor: a new pause process may still be in the host's namespace.
             joined = ((self._ipc_descriptor, self._ipc), (holder.pidfd, self._pid))
-            return self.launcher.start(order | self._in_network, stdin, joined, new)
+            group = self.launcher.start(order | self._in_network, stdin, joined, new)
         except (OSError, RuntimeRefused):
             if new and new.refusal():
                 holder.kill()
                 raise RuntimeRefused("RunContainerError", new.refusal()) from None
             raise
+        if order.get("is_init"):
+            group.is_init, self._inits[config.name] = True, group
+        return group
 
     def is_alone(self, config: ContainerConfig) -> bool:
         """Check whether a container should see only its own processes."""

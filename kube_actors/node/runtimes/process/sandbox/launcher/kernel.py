@@ -86,7 +86,7 @@ def drop_capabilities() -> None:
 def clone_tree(path: str, read_only: bool = False, propagation: str = "HostToContainer") -> int:
     """Clone a mount tree and return its descriptor; it stays detached until ``move_tree``."""
     flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
-    tree = check(libc.syscall(_SYS_OPEN_TREE, _AT_FDCWD, path.encode(), flags), path)
+    tree = check(libc.syscall(_SYS_OPEN_TREE, _AT_FDCWD, os.fsencode(path), flags), path)
     return _adjusted(tree, path, read_only, propagation)
 
 
@@ -119,20 +119,20 @@ def share(path: str) -> None:
 def move_tree(tree: int, path: str) -> None:
     """Attach a mount tree at ``path``, and close its descriptor."""
     flags = _FROM_DESCRIPTOR | _TO_FOLLOWED
-    check(libc.syscall(_SYS_MOVE_MOUNT, tree, b"", _AT_FDCWD, path.encode(), flags), path)
+    check(libc.syscall(_SYS_MOVE_MOUNT, tree, b"", _AT_FDCWD, os.fsencode(path), flags), path)
     os.close(tree)
 
 
-def seal(path: str) -> None:
+def seal(descriptor: int) -> None:
     """Make one mount read-only, without affecting the mounts below it."""
     wanted = (ctypes.c_uint64 * 4)(MS_RDONLY, 0, 0, 0)
-    check(libc.syscall(_SYS_MOUNT_SETATTR, _AT_FDCWD, path.encode(), 0, wanted, 32), path)
+    check(libc.syscall(_SYS_MOUNT_SETATTR, descriptor, b"", _AT_EMPTY_PATH, wanted, 32))
 
 
 def mount(source: str, target: str, kind: str, flags: int, data: str = "") -> None:
     """Mount a file system; see mount(2)."""
-    texts = source.encode(), target.encode(), kind.encode()
-    check(libc.mount(*texts, ctypes.c_ulong(flags), data.encode()), target)
+    texts = os.fsencode(source), os.fsencode(target), kind.encode()
+    check(libc.mount(*texts, ctypes.c_ulong(flags), os.fsencode(data)), target)
 
 
 def unmount(path: str) -> None:

@@ -29,23 +29,31 @@ from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
     unshare,
     write,
 )
+from kube_actors.node.runtimes.process.sandbox.launcher.overlays import probe_overlays
 from kube_actors.node.runtimes.process.sandbox.launcher.root import (
     build_container_root,
     mount_bundle,
 )
+from kube_actors.node.runtimes.process.sandbox.launcher.skeleton import build_skeleton
 
 # From linux/prctl.h and linux/seccomp.h.
 _PR_SET_SECCOMP, _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS, _FILTER = 22, 24, 38, 2
 # From asm-generic/ioctls.h.
 _TIOCSCTTY = 0x540E
+_Forks = list[tuple[str, ...]]
+"""Successive forks, each with the types of namespace that it creates."""
 
 
-def main() -> None:
-    """Report which namespaces the kernel allows, then serve requests until the node exits."""
+def main(scratch: str) -> None:
+    """Report what the kernel allows, then serve requests until the node exits.
+
+    Overlay mounts are tried in the directory ``scratch``, unless it is "".
+    """
     orders = _socket.socket(fileno=0)
     os.umask(0o022)
     try:
-        orders.send(" ".join(("ready", *_leave_host())).encode())
+        features = _leave_host() + (probe_overlays(scratch) if scratch else [])
+        orders.send(" ".join(("ready", *features)).encode())
     except (OSError, KeyError) as error:
         orders.send(f"refused: {error}".encode())
         return
@@ -115,39 +123,43 @@ def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> 
     if "share" in order:
         share(order["share"])
         return []
+    if order.get("skeleton") and order["skeleton_trees"]:
+        build_skeleton(order["skeleton"], order["skeleton_trees"])
     joined = zip(received[5:], order["join"], strict=True)
     among = next((descriptor for descriptor, names in joined if "pid" in names), None)
+    # Only children enter a joined PID namespace, and only its members can nest another in it.
+    nested: _Forks = [("pid",)] if order.get("is_init") else []
     if among is None or home is None:
-        return _fork(order, received, by_heir=among is not None)
+        return _fork(order, received, [] if among is None else [(), *nested])
     join(among, ("pid",))
     try:
-        return _fork(order, received, by_heir=False)
+        return _fork(order, received, nested)
     finally:
         join(home, ("pid",))
 
 
-def _fork(order: dict[str, Any], received: list[int], *, by_heir: bool) -> list[int]:
-    """Fork the process; ``by_heir`` forks twice, as only children enter a joined PID namespace."""
-    if not by_heir:
+def _fork(order: dict[str, Any], received: list[int], forks: _Forks) -> list[int]:
+    """Fork the process, which then makes the further ``forks``; return all PIDs in order."""
+    if not forks:
         if (child := fork_sibling(*order.get("new", ()))) == 0:
-            _become(order, received, None)
+            _become(order, received, forks, -1)
         return [child]
     heard, told = os.pipe()
     with open(heard, "rb") as heirs, open(told, "wb") as ours:
         if (child := fork_sibling()) == 0:
-            _become(order, received, told)
+            _become(order, received, forks, told)
         ours.close()
         return [child, *map(int, heirs.read().split())]
 
 
-def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> None:
+def _become(order: dict[str, Any], received: list[int], forks: _Forks, heirs: int) -> None:
     """Set up the forked process and exec the program; first report "+" if ready, or the error."""
     gate, report, *streams = received[:5]
     try:
         if order["terminal"]:
             # Open the terminal now: in the new namespaces this path may be another terminal.
             streams = [os.open(order["terminal"], os.O_RDWR | os.O_NOCTTY)] * 3
-        _enter(order, received[5:], heirs)
+        _enter(order, received[5:], forks, heirs)
         os.chdir(order["directory"])
         if order["terminal"]:
             check(libc.ioctl(streams[0], _TIOCSCTTY, 0), "its terminal")
@@ -189,13 +201,17 @@ def _hold(empty: str, report: int) -> NoReturn:
     os._exit(0)
 
 
-def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
+def _enter(order: dict[str, Any], others: list[int], forks: _Forks, heirs: int) -> None:
+    # The node's /proc gives each process its PID as the node sees it.
+    processes = os.open("/proc", os.O_PATH)
     for descriptor, names in zip(others, order["join"], strict=True):
         join(descriptor, names)
-    if heirs is not None:
-        if heir := fork_sibling():
-            os.write(heirs, b"%d" % heir)
+    for new in forks:
+        if fork_sibling(*new):
             os._exit(0)
+        os.write(heirs, os.readlink(b"self", dir_fd=processes) + b" ")
+    os.close(processes)
+    if forks:
         os.close(heirs)
     os.setsid()
     if "pid" in order.get("new", ()):

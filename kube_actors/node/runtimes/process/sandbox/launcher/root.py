@@ -19,6 +19,7 @@ from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
     move_tree,
     seal,
 )
+from kube_actors.node.runtimes.process.sandbox.launcher.overlays import ESCAPES, WritableLayer
 
 _DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
 # The same options as runc's.
@@ -33,30 +34,21 @@ def build_container_root(order: dict[str, Any]) -> None:
     from the pod are followed only after the chroot, so they cannot lead out of it.
     """
     root: str = order["root"]
-    private: tuple[str, ...] = order["private"]
     check(libc.sethostname(order["hostname"].encode(), len(order["hostname"].encode())))
+    layer = WritableLayer(order)
     mounts = _volumes(order, order["layers"])
-    host = [each for each in os.scandir("/") if each.name not in (*private, "lost+found")]
-    trees = [
-        (f"/{e.name}", clone_tree(e.path, True)) for e in host if e.is_dir(follow_symlinks=False)
-    ]
     _own_processes(order)
     own = [("/proc", clone_tree("/proc")), ("/sys", clone_tree("/sys", True))]
     # Mount host devices read-only: they can still be written, but not chmod-ed.
     names = _DEVICES if order["own_terminals"] else (*_DEVICES, "ptmx", "pts")
     devices = filter(os.path.exists, (f"/dev/{name}" for name in names))
     own += [(path, clone_tree(path, path != "/dev/pts")) for path in devices]
-    wanted = [(path, _is_directory(tree)) for path, tree in mounts]
-    layers = _missing([*wanted, (order["directory"], True)], order["layers"], private)
     mount(root, root, "", MS_BIND)
-    for each in host:
-        if each.is_symlink():
-            os.symlink(os.readlink(each.path), root + each.path)
-    for path, tree in trees:
-        os.mkdir(root + path)
-        move_tree(tree, root + path)
-    for above, layer in layers:
-        _add_layer(above, layer, root + above)
+    layer.add([(path, root + path) for path in order["host"]])
+    for number, (path, tree) in enumerate(mounts):
+        if path in order["layered"]:
+            os.close(tree)
+            mounts[number] = path, _layered(layer, path, f"{order['layers']}/views/{number}")
     os.chdir(root)
     # Cover the old root instead of unmounting it: it becomes unreachable, and unmounting would wait
     # for every CPU.
@@ -79,9 +71,23 @@ def build_container_root(order: dict[str, Any]) -> None:
     _guard(order)
     for path, tree in mounts:
         _attach(tree, path)
+    for path in order["owned"]:
+        if not os.path.lexists(path):
+            os.makedirs(path)
+            if "become" in order:
+                os.chown(path, *order["become"][:2])
     os.makedirs(order["directory"], exist_ok=True)
     if order["sealed"]:
-        seal("/")
+        layer.seal()
+        seal(os.open("/", os.O_PATH))
+
+
+def _layered(layer: WritableLayer, path: str, place: str) -> int:
+    """Return a detached, writable view of a host directory that every user may enter."""
+    layer.add([(os.path.realpath(path), place)])
+    if os.access(place, os.W_OK):
+        os.chmod(place, stat.S_IMODE(os.stat(place).st_mode) | 0o055)
+    return clone_tree(place)
 
 
 def _guard(order: dict[str, Any]) -> None:
@@ -92,11 +98,6 @@ def _guard(order: dict[str, Any]) -> None:
             mount("tmpfs", path, "tmpfs", MS_RDONLY, "mode=0555,size=4k")
         else:
             mount("/dev/null", path, "", MS_BIND)
-    if order["is_first"]:
-        # PID 1 is the pause process, so redirect /proc/1/fd/* to the program's descriptors.
-        mount("tmpfs", "/proc/1/fd", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0555,size=4k")
-        for number in range(3):
-            os.symlink(f"/proc/{os.getpid()}/fd/{number}", f"/proc/1/fd/{number}")
 
 
 def mount_bundle(order: dict[str, Any]) -> None:
@@ -110,7 +111,7 @@ def mount_bundle(order: dict[str, Any]) -> None:
     for name in ("rootfs", "upper", "work"):
         os.mkdir(name)
     try:
-        layers = f"lowerdir={image.translate(_ESCAPES)},upperdir=upper,workdir=work"
+        layers = f"lowerdir={image.translate(ESCAPES)},upperdir=upper,workdir=work"
         # "volatile" skips fsync: the container's writes are discarded when it is removed.
         mount("overlay", "rootfs", "overlay", 0, f"{layers},userxattr,volatile")
     except OSError:
@@ -132,54 +133,6 @@ def _volumes(order: dict[str, Any], aside: str) -> list[tuple[str, int]]:
 def _own_processes(order: dict[str, Any]) -> None:
     if any("pid" in names for names in order["join"]):
         mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV)
-
-
-def _missing(
-    wanted: list[tuple[str, bool]], layers: str, private: tuple[str, ...]
-) -> list[tuple[str, str]]:
-    """Create overlay layers with the mount points that the read-only host directories lack."""
-    found: dict[str, str] = {}
-    for path, is_directory in wanted:
-        real = os.path.realpath(path)
-        if real.split("/")[1] in private or os.path.lexists(real):
-            continue
-        above = real
-        while not os.path.isdir(above):
-            above = os.path.dirname(above)
-        if above != "/":
-            layer = found.setdefault(above, f"{layers}/{len(found)}")
-            _make(layer + real[len(above) :], is_directory)
-    return sorted(found.items())
-
-
-def _add_layer(above: str, layer: str, place: str) -> None:
-    """Mount a merged view of the host directory ``above`` and our ``layer`` at ``place``.
-
-    An overlay needs one call, but hides submounts and is not always permitted. In those cases each
-    directory entry is mounted separately.
-    """
-    with open("/proc/self/mountinfo") as lines:
-        below = any(line.split()[4].startswith(above + "/") for line in lines)
-    if not below:
-        lower = ":".join(each.translate(_ESCAPES) for each in (layer, above))
-        try:
-            mount("overlay", place, "overlay", MS_RDONLY, f"lowerdir={lower},userxattr")
-        except OSError:
-            below = True
-    if below:
-        entries = [e for e in os.scandir(above) if not e.is_symlink()]
-        links = [e for e in os.scandir(above) if e.is_symlink()]
-        trees = [(e.name, clone_tree(e.path, True)) for e in entries]
-        for link in links:
-            os.symlink(os.readlink(link.path), f"{layer}/{link.name}")
-        for name, tree in trees:
-            _make(f"{layer}/{name}", _is_directory(tree))
-        _attach(clone_tree(layer, True), place)
-        for name, tree in trees:
-            _attach(tree, f"{place}/{name}")
-
-
-_ESCAPES = {ord(each): f"\\{each}" for each in "\\:,"}
 
 
 def _source(aside: str, path: str, volume: str, read_only: bool, propagation: str) -> int:
