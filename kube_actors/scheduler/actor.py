@@ -1,7 +1,8 @@
 """Scheduler actor: while it is the leader, it watches pods and nodes, schedules and binds.
 
 Pods are scheduled one at a time on a snapshot that includes earlier decisions (assumed pods), while
-a bounded number of binder tasks write to the API server. A standby scheduler has no cache.
+a bounded number of binder tasks write to the API server. A pod that waits for a Permit plugin or
+for its volumes stays assumed, in a task of its own. A standby scheduler has no cache.
 """
 
 import math
@@ -10,6 +11,7 @@ from functools import partial
 
 import anyio
 import attrs
+from anyio.abc import TaskGroup
 from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStream
 
 from kube_actors._frozen import frozen
@@ -38,23 +40,25 @@ from kube_actors.scheduler.plugins import (
     ObjectSource,
     PluginFailed,
     Profile,
+    Reservation,
     VolumeChoice,
     choose_devices,
     choose_volumes,
 )
-from kube_actors.scheduler.pod_writer import FAILED, Binding, PodWriter
+from kube_actors.scheduler.pod_writer import FAILED, UNSCHEDULABLE, Binding, PodWriter
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import NoPreemption, Preemption, best_of, preempt
 from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
 from kube_actors.scheduler.rate_limiter import paced
 from kube_actors.scheduler.volume_writer import VolumeWriter
+from kube_actors.scheduler.waiting_pods import WaitingPods
 
 USER = "system:kube-scheduler"
 GROUPS = ("system:authenticated",)
 DECISIONS_PER_TURN = 32
 
-Writing = Callable[[], Awaitable[Result | None]]
-"""A write that a binder task performs; it returns the attempt's result, or None if pending."""
+Writing = Callable[[], Awaitable[Result]]
+"""A write that a binder task performs; it returns the attempt's result."""
 Attempt = tuple[str, float, Writing]
 """The pod's profile name, the start time of the attempt, and the write to perform."""
 
@@ -104,6 +108,18 @@ async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
         await elector.run(lead)
 
 
+@frozen
+class _Waiting:
+    """An assumed pod that is not ready to be bound, and what is held for it."""
+
+    pod: PodInfo
+    node_name: str
+    volumes: tuple[VolumeChoice, ...]
+    devices: DeviceChoice
+    reservation: Reservation | None
+    scope: anyio.CancelScope
+
+
 class _Scheduling:
     """Scheduling state for one leadership term; the cache starts empty in each term."""
 
@@ -126,23 +142,34 @@ class _Scheduling:
         self._events = EventRecorder(paced(client, config.rate, metrics), name, actor.clock)
         client = paced(client, config.rate, metrics)
         self._writer = PodWriter(actor, client, self._events, name)
+        self._volumes = VolumeWriter(client, self._snapshot, config.binders)
+        self._waiting = WaitingPods()
+        self._bind_slots = anyio.Semaphore(config.binders)
         self._watching = EventHandlers(
             client,
             actor.clock,
             self._profiles,
             self._snapshot,
             self._queue,
-            self._writer.forget,
+            self._forget,
+            self._volumes.claim_changed,
             config.extenders,
         )
-        self._volumes = VolumeWriter(client, self._snapshot.storage)
         self._devices = DeviceWriter(
             client, self._snapshot.devices, self._watching.device_claim_changed
         )
         self._start = 0
-        if custom := {each.name: each.custom for each in config.profiles if each.custom}:
-            objects = ObjectSource(self._watching.whole_pod, self._watching.whole_node)
-            self._snapshot.custom = CustomPlugins(custom, objects)
+        custom = {profile.name: profile.custom for profile in config.profiles if profile.custom}
+        objects = ObjectSource(
+            self._watching.whole_pod, self._watching.whole_node, self._snapshot.nodes.values
+        )
+        self._plugins = CustomPlugins(custom, objects)
+        if custom:
+            self._snapshot.custom = self._plugins
+
+    def _forget(self, uid: str) -> None:
+        self._writer.forget(uid)
+        self._waiting.cancel(uid)
 
     async def run(self) -> None:
         send, receive = anyio.create_memory_object_stream[Attempt](self._config.binders)
@@ -152,11 +179,13 @@ class _Scheduling:
                 await self._watching.start(tasks)
                 for _ in range(self._config.binders):
                     tasks.start_soon(self._write_all, receive)
-                await self._decide_all(send)
+                await self._decide_all(send, tasks)
         finally:
             self._attempts.close()
 
-    async def _decide_all(self, attempts: MemoryObjectSendStream[Attempt]) -> None:
+    async def _decide_all(
+        self, attempts: MemoryObjectSendStream[Attempt], tasks: TaskGroup
+    ) -> None:
         while True:
             self._watching.pass_on()
             for _ in range(DECISIONS_PER_TURN):
@@ -170,6 +199,10 @@ class _Scheduling:
                 except PluginFailed as error:
                     write = partial(self._postpone, pod, str(error))
                 self._attempts.decided(began_s)
+                if isinstance(write, _Waiting):
+                    # Not in a binder task: a gang may have more pods than there are binders.
+                    tasks.start_soon(self._wait_and_bind, write, began_s)
+                    continue
                 # Do not yield after each pod: every binding and its follow-up writes would then go
                 # through the store and the watches unbatched.
                 try:
@@ -185,7 +218,7 @@ class _Scheduling:
         with anyio.move_on_after(max(0.0, left_s)):
             await self._watching.changed()
 
-    async def _decide(self, pod: PodInfo) -> Writing:
+    async def _decide(self, pod: PodInfo) -> Writing | _Waiting:
         """Choose a node, assume the pod on it, and return the write to perform."""
         profile = self._profiles[pod.scheduler_name]
         decision = schedule(
@@ -198,7 +231,9 @@ class _Scheduling:
             return await self._extend(self._extenders, pod, decision)
         return self._place(pod, decision.node_name)
 
-    async def _extend(self, extenders: Extenders, pod: PodInfo, decision: Placement) -> Writing:
+    async def _extend(
+        self, extenders: Extenders, pod: PodInfo, decision: Placement
+    ) -> Writing | _Waiting:
         """Let extenders choose among the feasible nodes; no other pod is scheduled meanwhile."""
         nodes = (self._snapshot.slots[slot] for slot in decision.slots)
         scores = {n.info.name: score for n, score in zip(nodes, decision.scores, strict=True) if n}
@@ -216,40 +251,102 @@ class _Scheduling:
             return partial(self._postpone, pod, "")
         return self._place(pod, best)
 
-    async def _postpone(self, pod: PodInfo, failure: str) -> Result:
+    async def _postpone(self, pod: PodInfo, failure: str, reason: str = FAILED) -> Result:
         """Try a pod again after its backoff."""
-        if failure:
-            await self._writer.say_why(pod, failure, self._snapshot.nomination(pod.uid), FAILED)
+        if failure and pod.uid in self._queue:
+            await self._writer.say_why(pod, failure, self._snapshot.nomination(pod.uid), reason)
         self._queue.failed(pod.uid, self._actor.clock.monotonic())
         self._watching.wake()
-        return "error"
+        return "error" if reason == FAILED else "unschedulable"
 
-    def _place(self, pod: PodInfo, node_name: str) -> Writing:
+    def _place(self, pod: PodInfo, node_name: str) -> Writing | _Waiting:
+        """Assume a pod on a node, and run the Reserve plugins. Raises PluginFailed."""
         node = self._snapshot.nodes[node_name]
-        if pod.volumes.claims:
-            chosen = choose_volumes(pod, self._snapshot, node)
-            if chosen and not isinstance(chosen, FilterFailure):
-                return self._claim(pod, node_name, chosen)
+        volumes = choose_volumes(pod, self._snapshot, node) if pod.volumes.claims else ()
         devices = choose_devices(pod, self._snapshot, node) if pod.devices else []
+        assert not isinstance(volumes, FilterFailure), "the node has just been found to fit"
         assert not isinstance(devices, FilterFailure), "the node has just been found to fit"
         self._devices.promise(devices)
         self._snapshot.assume(pod, node_name)
         self._queue.placed(pod.uid)
         self._watching.news.arrived(pod)
-        return partial(self._bind, pod, node_name, devices)
+        reservation = self._plugins.reservation(pod, node) if self._snapshot.custom else None
+        if not volumes and reservation is None:
+            return partial(self._bind, pod, node_name, devices)
+        self._volumes.promise(pod, volumes, node_name)
+        scope = self._waiting.add(pod.uid)
+        waiting = _Waiting(pod, node_name, volumes, devices, reservation, scope)
+        try:
+            rejection = self._plugins.reserve(reservation) if reservation else ""
+        except PluginFailed:
+            self._release(waiting)
+            raise
+        if rejection:
+            self._release(waiting)
+            return partial(self._postpone, pod, rejection, UNSCHEDULABLE)
+        return waiting
 
-    def _claim(self, pod: PodInfo, node_name: str, chosen: tuple[VolumeChoice, ...]) -> Writing:
-        """Assign volumes to the pod's claims, reserving room on the node until it is bound."""
-        self._snapshot.nominate(pod, node_name)
-        self._volumes.promise(chosen)
+    def _release(self, waiting: _Waiting) -> None:
+        """Give back everything that is held for a waiting pod."""
+        pod = waiting.pod
+        self._waiting.remove(pod.uid)
+        self._volumes.withdraw(pod, waiting.volumes)
+        self._devices.withdraw(waiting.devices)
+        self._snapshot.forget(pod.uid)
+        self._snapshot.nominate(pod, "")
+        self._watching.news.left(pod, waiting.node_name)
+        if waiting.volumes:
+            self._snapshot.changed()
+            self._watching.news.plugins(*VOLUME_PLUGINS)
+        if waiting.reservation:
+            self._plugins.unreserve(waiting.reservation)
 
-        async def write() -> None:
-            await self._volumes.write(chosen, node_name)
-            refusal = SchedulingFailure(pod, pod.uid, frozenset(VOLUME_PLUGINS))
-            self._queue.failed(pod.uid, self._actor.clock.monotonic(), refusal)
-            self._watching.wake()
+    async def _wait_and_bind(self, waiting: _Waiting, began_s: float) -> None:
+        pod = waiting.pod
+        # A cancelled wait keeps this value. It is reported only if the pod still needs a node.
+        rejection: tuple[str, str] | None = ("preempted while waiting to be bound", UNSCHEDULABLE)
+        try:
+            with waiting.scope:
+                outcome = await self._wait(waiting)
+                await anyio.lowlevel.checkpoint_if_cancelled()
+                rejection = outcome
+        finally:
+            # Also when leadership ends, because the plugins' state outlives the term.
+            if rejection:
+                self._release(waiting)
+        result = await (self._postpone(pod, *rejection) if rejection else self._finish(waiting))
+        self._attempts.ended(pod.scheduler_name, result, began_s)
 
-        return write
+    async def _wait(self, waiting: _Waiting) -> tuple[str, str] | None:
+        """Run Permit, then bind the volumes. Return None, or a PodScheduled message and reason."""
+        if reservation := waiting.reservation:
+            for plugin in reservation.plugins:
+                reason: str | None = f"timed out after {plugin.permit_timeout_s:g}s"
+                try:
+                    with anyio.move_on_after(plugin.permit_timeout_s):
+                        reason = await self._plugins.permit(plugin, reservation)
+                except PluginFailed as error:
+                    return str(error), FAILED
+                if reason:
+                    return f'rejected by "{plugin.name}" permit plugin: {reason}', UNSCHEDULABLE
+        if waiting.node_name not in self._snapshot.nodes:
+            return f'node "{waiting.node_name}" was deleted', FAILED
+        if failure := await self._volumes.bind(waiting.volumes, waiting.node_name):
+            return f'running PreBind plugin "VolumeBinding": binding volumes: {failure}', FAILED
+        return None
+
+    async def _finish(self, waiting: _Waiting) -> Result:
+        """Bind a pod whose wait is over, and run Unreserve if that fails."""
+        self._waiting.remove(waiting.pod.uid)
+        self._volumes.withdraw(waiting.pod, waiting.volumes)
+        result: Result = "error"
+        try:
+            async with self._bind_slots:
+                result = await self._bind(waiting.pod, waiting.node_name, waiting.devices)
+        finally:
+            if waiting.reservation and result != "scheduled":
+                self._plugins.unreserve(waiting.reservation)
+        return result
 
     async def _refuse(
         self, pod: PodInfo, decision: Unschedulable, *, asked: bool = False
@@ -269,7 +366,11 @@ class _Scheduling:
             if isinstance(preemption, Preemption):
                 # Nominate before evicting, so that the freed capacity is reserved for this pod.
                 self._snapshot.nominate(pod, preemption.node_name)
-                victims, alike = preemption.victims, pod.uid
+                # A victim that is not bound yet goes back to the queue, and is not deleted.
+                victims = tuple(
+                    victim for victim in preemption.victims if not self._waiting.cancel(victim.uid)
+                )
+                alike = pod.uid
             else:
                 message += f" preemption: {preemption.message}"
                 if not preemption.keep:
@@ -343,6 +444,4 @@ class _Scheduling:
 
     async def _write_all(self, attempts: MemoryObjectReceiveStream[Attempt]) -> None:
         async for profile, began_s, write in attempts:
-            result = await write()
-            if result is not None:
-                self._attempts.ended(profile, result, began_s)
+            self._attempts.ended(profile, await write(), began_s)

@@ -41,6 +41,13 @@ class DeviceWriter:
             if claim.allocation is None:
                 self._inventory.promise(claim.key, allocation)
 
+    def withdraw(self, chosen: DeviceChoice) -> None:
+        """Undo ``promise`` for a pod that was rejected before ``reserve``."""
+        for claim, _ in chosen:
+            if claim.allocation is None:
+                self._inventory.withdraw(claim.key)
+                self._changed(claim.key, True)
+
     async def reserve(self, pod: PodInfo, chosen: DeviceChoice) -> bool:
         """Allocate every claim and reserve it for the pod; return whether all succeeded."""
         done = True

@@ -41,7 +41,8 @@ class EventHandlers:
     """Runs the informers that keep the scheduler's cache and queue up to date while it leads.
 
     ``mine`` has this scheduler's profiles by name; only pods that name one of them are queued.
-    ``forget`` is called with the uid of every pod that no longer needs a node. If there are
+    ``forget`` is called with the uid of every pod that no longer needs a node, and
+    ``claim_changed`` with the namespace and name of every claim that changes. If there are
     extenders, the full pod and node objects are kept, to be sent to them.
     """
 
@@ -53,6 +54,7 @@ class EventHandlers:
         snapshot: Snapshot,
         queue: SchedulingQueue,
         forget: Callable[[str], None],
+        claim_changed: Callable[[str, str], None],
         extenders: Collection[Extender] = (),
     ) -> None:
         self._clock = clock
@@ -60,6 +62,7 @@ class EventHandlers:
         self._snapshot = snapshot
         self._queue = queue
         self._forget = forget
+        self._claim_changed = claim_changed
         self._news = QueueingHints(snapshot)
         self._changed = anyio.Event()
         uncounted = frozenset(name for each in extenders for name in each.counts_alone)
@@ -196,6 +199,7 @@ class EventHandlers:
     def _on_claim(self, namespace: str, name: str) -> None:
         self._snapshot.changed()
         self.news.claim(namespace, name)
+        self._claim_changed(namespace, name)
 
     def _on_storage(self) -> None:
         self._snapshot.changed()
@@ -211,7 +215,11 @@ class EventHandlers:
         elif new.deleting:
             self.dismiss(new.uid)
             self._renounce(new)
-        elif new.scheduler_name in self._mine and not self._snapshot.is_assumed(new.uid):
+        elif self._snapshot.is_assumed(new.uid):
+            if new.uid in self._queue:
+                # If it is rejected while it waits, the next attempt needs the current pod.
+                self._queue.add(new, self._clock.monotonic())
+        elif new.scheduler_name in self._mine:
             self._queue.add(new, self._clock.monotonic())
             if new.nominated_node and not self._snapshot.nomination(new.uid) and old is None:
                 # A previous leader preempted for this pod.

@@ -166,6 +166,8 @@ class SchedulingQueue:
 
     def placed(self, uid: str) -> None:
         """Record that a pod was scheduled, and retry the next equivalent unschedulable pod."""
+        # It may now wait for minutes, and no cluster change needs to be kept for it.
+        self._trying.pop(uid, None)
         if uid in self._waiting:
             self._leave(self._waiting[uid])
 
@@ -207,6 +209,8 @@ class SchedulingQueue:
         self._news_number += 1
         if self._trying:
             self._news.append((self._news_number, hint))
+        else:
+            self._news.clear()
         for plugins, groups in list(self._by_plugins.items()):
             if not hint.concerns(plugins):
                 continue

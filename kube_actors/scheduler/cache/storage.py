@@ -72,11 +72,13 @@ class Storage:
 
     ``users`` counts, for each PVC, the bound or assumed pods that mount it. ``promised`` maps each
     volume that the scheduler has chosen to its PVC, until the API shows the binding. ``measuring``
-    holds the CSI drivers that publish their storage capacity.
+    holds the CSI drivers that publish their storage capacity. ``selected`` has, for each PVC that
+    awaits provisioning, the node of the assumed pods that mount it, by pod UID.
     """
 
     def __init__(self) -> None:
         self.promised: dict[str, Key] = {}
+        self.selected: dict[Key, dict[str, str]] = {}
         self.claims: dict[Key, Claim] = {}
         self.volumes: dict[str, Volume] = {}
         self.classes: dict[str, StorageClass] = {}
@@ -131,6 +133,11 @@ class Storage:
             if storage_class == claim.storage_class
             for each in places.get(tuple(labels.get(key, "") for key in keys), {}).values()
         )
+
+    def selected_node(self, claim: Claim) -> str:
+        """Return the node for which a claim is, or is about to be, provisioned; else ""."""
+        assumed = self.selected.get((claim.namespace, claim.name), {})
+        return claim.selected_node or next(iter(assumed.values()), "")
 
     def volume_of(self, claim: Claim) -> Volume | None:
         """Return the volume that a claim is bound to, if it exists."""

@@ -175,7 +175,7 @@ def _preemption(given: _DefaultPreemption) -> Settings:
 
 def _volumes(given: _VolumeBinding) -> Settings:
     if given != _VolumeBinding():
-        text = "a pod waits for its volumes for as long as it takes: leave this out"
+        text = "a pod always waits 600 seconds for its volumes: leave this out"
         raise Malformed("bindTimeoutSeconds", text)
     return {}
 

@@ -5,11 +5,12 @@ kube-scheduler's order: a file may list them but must not disable them.
 """
 
 from collections.abc import Sequence
+from typing import Any
 
 import attrs
 
 from kube_actors._frozen import frozen
-from kube_actors.scheduler.plugins import VOLUME_PLUGINS, WEIGHTS, SchedulerPlugin
+from kube_actors.scheduler.plugins import EXTENSION_POINTS, VOLUME_PLUGINS, WEIGHTS, SchedulerPlugin
 from kube_actors.serialization import Malformed, shown
 
 PREEMPTION = "DefaultPreemption"
@@ -90,6 +91,8 @@ def check_plugins(plugins: Plugins, custom: Sequence[SchedulerPlugin], path: str
         "postFilter": (PREEMPTION, "DynamicResources"),
         "preScore": WEIGHTS,
         "score": (*WEIGHTS, *(each.name for each in custom if each.score)),
+        "reserve": (*_RESERVING, *(own.name for own in custom if own.reserve or own.unreserve)),
+        "permit": tuple(own.name for own in custom if own.permit),
     }
     for point, names in offered.items():
         for each in plugins.at(point).enabled:
@@ -140,9 +143,13 @@ def custom_of(plugins: Plugins, custom: Sequence[SchedulerPlugin]) -> tuple[Sche
     found = []
     for each in custom:
         everywhere = plugins.multi_point.has(each.name, otherwise=False)
-        filter_ = each.filter if plugins.filter.has(each.name, otherwise=everywhere) else None
-        score = each.score if plugins.score.has(each.name, otherwise=everywhere) else None
-        if filter_ or score:
+        functions: dict[str, Any] = {
+            name: getattr(each, name)
+            if plugins.at(point).has(each.name, otherwise=everywhere)
+            else None
+            for name, point in EXTENSION_POINTS.items()
+        }
+        if any(functions.values()):
             weight = weights.get(each.name) or each.weight
-            found.append(attrs.evolve(each, filter=filter_, score=score, weight=weight))
+            found.append(attrs.evolve(each, **functions, weight=weight))
     return tuple(found)

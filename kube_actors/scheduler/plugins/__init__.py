@@ -6,10 +6,12 @@ return a filter failure or a score.
 """
 
 from kube_actors.scheduler.plugins.custom import (
+    EXTENSION_POINTS,
     CustomPlugins,
     NodeView,
     ObjectSource,
     PluginFailed,
+    Reservation,
     SchedulerPlugin,
 )
 from kube_actors.scheduler.plugins.dynamic_resources import (
@@ -41,6 +43,7 @@ from kube_actors.scheduler.plugins.volumes import (
 __all__ = [
     "AROUND",
     "CustomPlugins",
+    "EXTENSION_POINTS",
     "EachNode",
     "NodeView",
     "ObjectSource",
@@ -54,6 +57,7 @@ __all__ = [
     "DeviceChoice",
     "Extender",
     "Profile",
+    "Reservation",
     "Rule",
     "Scoring",
     "Strategy",

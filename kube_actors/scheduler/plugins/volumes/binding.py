@@ -92,18 +92,19 @@ def choose_volumes(
             if not volume.reaches(info.labels, info.name):
                 return UNREACHED
             continue
-        if claim.selected_node and claim.selected_node != info.name:
+        selected = storage.selected_node(claim)
+        if selected and selected != info.name:
             return UNFOUND
         taken = [choice.volume for choice in chosen]
         volume = smallest(
             volume
-            for volume in (() if claim.selected_node else storage.free_for(claim))
+            for volume in (() if selected else storage.free_for(claim))
             if volume.name not in taken and volume.reaches(info.labels, info.name)
         )
         if volume is None and not _can_make(claim, node, storage):
             return UNFOUND
         # A volume that is already being provisioned has used its capacity.
-        if volume is None and not (claim.selected_node or storage.has_room(claim, info.labels)):
+        if volume is None and not (selected or storage.has_room(claim, info.labels)):
             return FULL
         chosen.append(VolumeChoice(claim, volume.name if volume else ""))
     return tuple(chosen)
