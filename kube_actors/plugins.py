@@ -6,8 +6,16 @@ An image that maps to an async function gets a ``Container``.
 """
 
 from kube_actors.actor import Actor, message
+from kube_actors.api.resource_classes import ObjectMeta, OwnerReference
 from kube_actors.apiserver import AdmissionContext, Mutating, Validating
-from kube_actors.controllers import Context, CustomController, Result, crd_of, custom_resource
+from kube_actors.controllers import (
+    Context,
+    CustomController,
+    Result,
+    crd_of,
+    custom_resource,
+    generation_changed,
+)
 from kube_actors.node.runtimes.programs import Container, HttpClient, Response
 from kube_actors.scheduler import NodeView, SchedulerPlugin
 
@@ -20,11 +28,14 @@ __all__ = [
     "HttpClient",
     "Mutating",
     "NodeView",
+    "ObjectMeta",
+    "OwnerReference",
     "Response",
     "Result",
     "SchedulerPlugin",
     "Validating",
     "crd_of",
     "custom_resource",
+    "generation_changed",
     "message",
 ]

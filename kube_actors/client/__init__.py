@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from kube_actors._compat_hooks import old_names
 from kube_actors.client import messages
+from kube_actors.client.apply import MANAGER as APPLY_MANAGER
 from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
 from kube_actors.client.conditions import Predicate, parse_condition, pod_unready_reason
@@ -58,6 +59,7 @@ from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
 
 __all__ = [
+    "APPLY_MANAGER",
     "STORED",
     "AddressAssigned",
     "ApiRefused",

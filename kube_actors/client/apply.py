@@ -22,6 +22,7 @@ from kube_actors.api.manifest import (
     malformed,
     parse_manifest,
 )
+from kube_actors.api.resource_classes import Model, is_resource, to_object
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
 
@@ -58,6 +59,8 @@ def _parts(manifest: Any) -> Iterator[Object | ManifestObject | str | Path]:
         yield Path(manifest) if manifest and "\n" not in manifest and is_name else manifest
     elif isinstance(manifest, dict | Path | ManifestObject):
         yield manifest
+    elif is_resource(manifest):
+        yield to_object(manifest)
     elif isinstance(manifest, Iterable) and not isinstance(manifest, memoryview | bytes):
         for each in manifest:
             yield from _parts(each)
@@ -82,7 +85,7 @@ def _read(part: Object | ManifestObject | str | Path) -> list[ManifestObject]:
 
 async def apply_all(
     client: Verbs,
-    manifest: Object | Sequence[Object] | str | Path,
+    manifest: Object | Model | Sequence[Object | Model] | str | Path,
     namespace: str | None,
     *,
     force: bool,

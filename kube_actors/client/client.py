@@ -5,10 +5,12 @@ It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``V
 
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any, TypeVar, overload
 
 from kube_actors._compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
+from kube_actors.api.resource_classes import Model, from_object
 from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
 from kube_actors.client.paths import object_path
@@ -18,6 +20,7 @@ from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
 from kube_actors.client.waiting import wait_for
 
+T = TypeVar("T")
 Objects = list[Object]
 
 
@@ -98,6 +101,7 @@ class Client(Verbs, PodStreaming):
         """
         return PodHandle(self, name, namespace or self.namespace)
 
+    @overload
     async def items(
         self,
         kind: Kind | str,
@@ -105,13 +109,29 @@ class Client(Verbs, PodStreaming):
         *,
         label_selector: str = "",
         field_selector: str = "",
-    ) -> Objects:
+    ) -> Objects: ...
+    @overload
+    async def items(
+        self,
+        kind: type[T],
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+    ) -> list[T]: ...
+    async def items(
+        self,
+        kind: Kind | str | type,
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+    ) -> list[Any]:
         """Return the matching objects as a Python list. The arguments are those of ``list``."""
         found = await self.list_all(
             kind, namespace, label_selector=label_selector, field_selector=field_selector
         )
-        objects: Objects = found["items"]
-        return objects
+        return [from_object(kind, obj) for obj in found["items"]]
 
     async def bind(self, namespace: str, pod: str, node: str, *, uid: str = "") -> Object:
         """Bind a pod to a node.
@@ -158,7 +178,7 @@ class Client(Verbs, PodStreaming):
 
     async def apply(
         self,
-        manifest: Object | Sequence[Object] | str | Path,
+        manifest: Object | Model | Sequence[Object | Model] | str | Path,
         *,
         namespace: str | None = None,
         force: bool = True,
@@ -170,7 +190,7 @@ class Client(Verbs, PodStreaming):
 
         Args:
             manifest: An object, a list of objects, a multi-document YAML or JSON string, or the
-                path of a file or directory.
+                path of a file or directory. An object may be a ``custom_resource`` instance.
             namespace: The namespace to apply into.
             force: Take over fields that other managers own. If False, a conflict is a 409.
 

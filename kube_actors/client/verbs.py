@@ -1,11 +1,13 @@
 """The API verbs for objects of any kind: get, list, watch, create, update, patch, delete.
 
-A ``kind`` is a ``Kind`` or any name that kubectl accepts. Server errors raise ``StatusError``.
+A ``kind`` is a ``Kind`` or any name that kubectl accepts, or a ``custom_resource`` class, for which
+``get`` and ``list`` return instances. Server errors raise ``StatusError``.
 ``ActorError`` means that no server responded, or that the outcome of a write is unknown.
 """
 
+import builtins
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar, overload
 
 import orjson
 
@@ -13,6 +15,7 @@ from kube_actors._compat_hooks import WritableOldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, Propagation, UnknownKind
 from kube_actors.api.manifest import dump_json
+from kube_actors.api.resource_classes import from_object, resource_name
 from kube_actors.client.discovery import discover
 from kube_actors.client.messages import ApiRequest, ApiResponse
 from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
@@ -20,6 +23,7 @@ from kube_actors.client.paths import object_path, path_of
 from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.watch import Watch
 
+T = TypeVar("T")
 PatchType = Literal["merge", "json", "strategic", "apply"]
 _PATCH_TYPES = {
     "apply": "application/apply-patch+yaml",
@@ -62,22 +66,24 @@ class Verbs:
         """The actor on whose behalf this client sends requests; it also seeds the retry jitter."""
         return self.transport.actor
 
-    async def kind(self, kind: Kind | str) -> Kind:
+    async def kind(self, kind: Kind | str | type) -> Kind:
         """Resolve a name such as ``deploy`` to its ``Kind``, running API discovery if necessary.
 
         Raises ``UnknownKind``.
         """
+        if isinstance(kind, type):
+            kind = resource_name(kind)
         try:
             return self._known(kind)
         except UnknownKind:
             return (await self.discover()).find(str(kind))
 
-    def _known(self, kind: Kind | str) -> Kind:
+    def _known(self, kind: Kind | str | type) -> Kind:
         if isinstance(kind, Kind):
             return kind
-        if not isinstance(kind, str):
+        if not isinstance(kind, str | type):
             raise TypeError(f"a kind is a string such as 'pods', or a Kind, not {kind!r}")
-        return self.kinds.find(kind)
+        return self.kinds.find(resource_name(kind))
 
     def _place(
         self, kind: Kind, namespace: str | None, obj: Mapping[str, Any] | None = None
@@ -147,6 +153,7 @@ class Verbs:
         answer: Object = await self._call(ApiRequest("GET", path, accept=accept))
         return answer
 
+    @overload
     async def get(
         self,
         kind: Kind | str,
@@ -155,8 +162,21 @@ class Verbs:
         *,
         subresource: str = "",
         resource_version: str = "",
-    ) -> Object:
-        """Return one object.
+    ) -> Object: ...
+    @overload
+    async def get(
+        self, kind: type[T], name: str, namespace: str | None = None, *, resource_version: str = ""
+    ) -> T: ...
+    async def get(
+        self,
+        kind: Kind | str | type,
+        name: str,
+        namespace: str | None = None,
+        *,
+        subresource: str = "",
+        resource_version: str = "",
+    ) -> Any:
+        """Return one object: a dict, or an instance if ``kind`` is a ``custom_resource`` class.
 
         Args:
             kind: A ``Kind``, or a name such as "pods".
@@ -167,13 +187,14 @@ class Verbs:
 
         Raises:
             StatusError: 404 if the object does not exist.
+            ValueError: The class rejects the object.
         """
         found = await self.kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(resourceVersion=resource_version)
-        answer: Object = await self._call(ApiRequest("GET", path, query))
-        return answer
+        return from_object(kind, await self._call(ApiRequest("GET", path, query)))
 
+    @overload
     async def list(
         self,
         kind: Kind | str,
@@ -184,7 +205,28 @@ class Verbs:
         resource_version: str = "",
         limit: int = 0,
         continue_: str = "",
-    ) -> Object:
+    ) -> Object: ...
+    @overload
+    async def list(
+        self,
+        kind: type[T],
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        resource_version: str = "",
+    ) -> builtins.list[T]: ...
+    async def list(
+        self,
+        kind: Kind | str | type,
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        resource_version: str = "",
+        limit: int = 0,
+        continue_: str = "",
+    ) -> Any:
         """List objects.
 
         Args:
@@ -197,8 +239,14 @@ class Verbs:
             continue_: The continue token of the previous page.
 
         Returns:
-            The List object, with the objects in ``items``.
+            The List object, with the objects in ``items``. If ``kind`` is a ``custom_resource``
+            class, a Python list of its instances.
+
+        Raises:
+            ValueError: The class rejects an object, or was given with ``limit`` or ``continue_``.
         """
+        if isinstance(kind, type) and (limit or continue_):
+            raise ValueError("a list of instances has no continue token: use items(), which pages")
         found = await self.kind(kind)
         query = query_of(
             labelSelector=label_selector,
@@ -206,13 +254,14 @@ class Verbs:
             resourceVersion=resource_version,
             limit=limit,
         ) + query_of(**{"continue": continue_})
-        return with_item_types(
+        page = with_item_types(
             await self._call(ApiRequest("GET", path_of(found, namespace), query))
         )
+        return [from_object(kind, obj) for obj in page["items"]] if isinstance(kind, type) else page
 
     async def list_all(
         self,
-        kind: Kind | str,
+        kind: Kind | str | type,
         namespace: str | None = None,
         *,
         label_selector: str = "",
@@ -226,7 +275,7 @@ class Verbs:
 
         async def page(limit: int, token: str) -> Object:
             return await self.list(
-                kind,
+                await self.kind(kind),
                 namespace,
                 label_selector=label_selector,
                 field_selector=field_selector,
@@ -286,7 +335,7 @@ class Verbs:
 
     async def patch(
         self,
-        kind: Kind | str,
+        kind: Kind | str | type,
         name: str,
         patch: Any,
         namespace: str | None = None,
@@ -327,7 +376,7 @@ class Verbs:
 
     async def delete(
         self,
-        kind: Kind | str,
+        kind: Kind | str | type,
         name: str,
         namespace: str | None = None,
         *,
@@ -357,7 +406,7 @@ class Verbs:
 
     async def delete_collection(
         self,
-        kind: Kind | str,
+        kind: Kind | str | type,
         namespace: str | None = None,
         *,
         label_selector: str = "",
@@ -377,7 +426,7 @@ class Verbs:
 
     def watch(
         self,
-        kind: Kind | str,
+        kind: Kind | str | type,
         namespace: str | None = None,
         *,
         resource_version: str = "",

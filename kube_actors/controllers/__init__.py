@@ -21,6 +21,7 @@ from kube_actors.controllers.custom import (
     Result,
     crd_of,
     custom_resource,
+    generation_changed,
 )
 from kube_actors.controllers.loop import Controller, Round, View, Watch
 from kube_actors.controllers.registry import controllers, select_controllers
@@ -32,6 +33,7 @@ __all__ = [
     "Result",
     "crd_of",
     "custom_resource",
+    "generation_changed",
     "select_controllers",
     "ControllersConfig",
     "NODE_MONITOR_GRACE_S",

@@ -190,7 +190,7 @@ class BlockingCluster(BlockingVerbs):
     resolve = awaited(Cluster.resolve)
     rebuild_store = awaited(Cluster.rebuild_store)
     eventually = awaited(Cluster.eventually)
-    list = awaited(Client.items)
+    list = BlockingVerbs.items
 
     @property
     def url(self) -> str:

@@ -1,7 +1,76 @@
 """``BlockingClient``: every method of ``Client``, as a blocking call."""
 
+from typing import Protocol, TypeVar, cast, overload
+
+from kube_actors.api import Kind, Object
 from kube_actors.client import Client, PodHandle
 from kube_actors.testing.proxies import Blocking, awaited, entered
+
+T = TypeVar("T")
+
+
+# ``awaited`` keeps only the first overload of a method, so these protocols repeat them.
+class _Get(Protocol):
+    @overload
+    def __call__(
+        self,
+        kind: Kind | str,
+        name: str,
+        namespace: str | None = None,
+        *,
+        subresource: str = "",
+        resource_version: str = "",
+    ) -> Object: ...
+    @overload
+    def __call__(
+        self, kind: type[T], name: str, namespace: str | None = None, *, resource_version: str = ""
+    ) -> T: ...
+
+
+class _Items(Protocol):
+    @overload
+    def __call__(
+        self,
+        kind: Kind | str,
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+    ) -> list[Object]: ...
+    @overload
+    def __call__(
+        self,
+        kind: type[T],
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+    ) -> list[T]: ...
+
+
+class _List(Protocol):
+    @overload
+    def __call__(
+        self,
+        kind: Kind | str,
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        resource_version: str = "",
+        limit: int = 0,
+        continue_: str = "",
+    ) -> Object: ...
+    @overload
+    def __call__(
+        self,
+        kind: type[T],
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        resource_version: str = "",
+    ) -> list[T]: ...
 
 
 class BlockingPod(Blocking):
@@ -25,8 +94,8 @@ class BlockingVerbs(Blocking):
     still works: it is looked up on the wrapped async object and made blocking at run time.
     """
 
-    get = awaited(Client.get)
-    items = awaited(Client.items)
+    get = cast("_Get", awaited(Client.get))
+    items = cast("_Items", awaited(Client.items))
     list_all = awaited(Client.list_all)
     create = awaited(Client.create)
     update = awaited(Client.update)
@@ -60,4 +129,4 @@ class BlockingVerbs(Blocking):
 class BlockingClient(BlockingVerbs):
     """A ``Client`` for synchronous code: ``await`` is left out, and ``async with`` is ``with``."""
 
-    list = awaited(Client.list)
+    list = cast("_List", awaited(Client.list))

@@ -158,3 +158,20 @@ async def test_no_volume_is_provisioned_before_the_pod_is_permitted():
         await cluster.client.apply([claim("a"), pod("held", volumes=mounting("a"))])
         await anyio.sleep(5)
         assert await cluster.client.items("persistentvolumes") == []
+
+
+async def test_a_pod_is_scheduled_again_when_the_provisioner_rejects_its_node():
+    annotation = "volume.kubernetes.io/selected-node"
+    storage_class = """{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: mine},
+        provisioner: example.com/mine, volumeBindingMode: WaitForFirstConsumer}"""
+    wanted = claim("a")
+    wanted["spec"]["storageClassName"] = "mine"
+    async with cluster_with(nodes=2) as cluster:
+        client, selected = cluster.client, []
+        await client.apply([storage_class, wanted, pod("p", volumes=mounting("a"))])
+        for _ in range(2):
+            assert await bound(client, 4) == {}
+            selected.append((await client.get("pvc", "a"))["metadata"]["annotations"][annotation])
+            await client.patch("nodes", selected[-1], {"spec": {"unschedulable": True}})
+            await client.patch("pvc", "a", {"metadata": {"annotations": {annotation: None}}})
+    assert sorted(selected) == ["node-1", "node-2"]

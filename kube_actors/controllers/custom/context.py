@@ -1,15 +1,27 @@
 """The arguments and the result of a user's reconcile function."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar, overload
+from zlib import crc32
 
 import orjson
 
 from kube_actors._frozen import frozen
 from kube_actors.api import Kind, Object, UnknownKind
+from kube_actors.api.manifest import kept_json
+from kube_actors.api.resource_classes import Model, from_invalid_object, from_object, resource_name
 from kube_actors.client import Client
-from kube_actors.controllers.custom.resources import from_object, resource_name
-from kube_actors.controllers.loop import Emit, Record, Round, View, reference_to
+from kube_actors.controllers.loop import (
+    Emit,
+    Record,
+    Round,
+    View,
+    identity,
+    owners_of,
+    reference_to,
+)
+
+T = TypeVar("T")
 
 OWNER_INDEX = "owner"
 
@@ -21,13 +33,14 @@ class Result:
     Attributes:
         children: The manifests of all objects that it should own. Each gets an owner reference and
             is written with server-side apply. Objects of the ``owns`` kinds that it controls and
-            that are not listed are deleted. None leaves all children as they are.
-        status: Its whole new status, as a dict or an attrs instance. None leaves it as it is.
+            that are not listed are deleted. None leaves all children as they are. An object that
+            another owner controls is left alone, and the reconcile fails.
+        status: Its whole new status, as a dict or an instance. None leaves it as it is.
         requeue_after_s: Reconcile it again after this many seconds, even if nothing changes.
     """
 
-    children: Sequence[Object] | None = None
-    status: Any = None
+    children: Sequence[Object | Model] | None = None
+    status: Mapping[str, Any] | Model | None = None
     requeue_after_s: float | None = None
 
     def __attrs_post_init__(self) -> None:
@@ -45,6 +58,19 @@ class Cached(Record):
     owner_name: str
     deleting: bool
     json: bytes
+    spec_digest: int
+    """Changes with anything but the status, if the kind has a generation; else always."""
+
+
+def cached(obj: Object) -> Cached:
+    """Build the cache record of an API object."""
+    meta = obj["metadata"]
+    owner = next((owner for owner in owners_of(obj) if owner.controller), None)
+    controlled_by = (owner.uid, owner.kind, owner.name) if owner else ("", "", "")
+    version = meta.get("generation") or meta.get("resourceVersion")
+    spec = orjson.dumps([meta.get("uid"), version, meta.get("labels"), meta.get("annotations")])
+    deleting = "deletionTimestamp" in meta
+    return Cached(*identity(obj), *controlled_by, deleting, kept_json(obj), crc32(spec))
 
 
 class Context:
@@ -64,7 +90,14 @@ class Context:
     """
 
     def __init__(
-        self, obj: Object, view: View, watched: Mapping[str, Kind], round_: Round, client: Client
+        self,
+        obj: Object,
+        view: View,
+        watched: Mapping[str, Kind],
+        round_: Round,
+        client: Client,
+        *,
+        in_thread: bool = False,
     ) -> None:
         self.object = obj
         self.name: str = obj["metadata"]["name"]
@@ -76,23 +109,45 @@ class Context:
         self._view = view
         self._watched = watched
         self._events: list[Emit] = []
+        self._convert = (
+            from_invalid_object if "deletionTimestamp" in obj["metadata"] else from_object
+        )
+        # The event loop may change an index while a thread reads it. The other reads are atomic.
+        self._owned = {key: self._children(key) for key in watched} if in_thread else None
 
+    @overload
+    def get(self, kind: str, name: str, namespace: str | None = None) -> Object | None: ...
+    @overload
+    def get(self, kind: type[T], name: str, namespace: str | None = None) -> T | None: ...
     def get(self, kind: str | type, name: str, namespace: str | None = None) -> Any:
         """Return one cached object, or None. ``namespace`` defaults to the reconciled object's."""
         key = self._find(kind)
         namespace = (namespace or self.namespace) if self._watched[key].namespaced else ""
         record = self._view.get(key, namespace, name)
-        return record and _decoded(kind, record)
+        return record and self._decoded(kind, record)
 
+    @overload
+    def list(self, kind: str, namespace: str | None = None) -> Sequence[Object]: ...
+    @overload
+    def list(self, kind: type[T], namespace: str | None = None) -> Sequence[T]: ...
     def list(self, kind: str | type, namespace: str | None = None) -> Sequence[Any]:
         """Return the cached objects of a kind, in all namespaces unless one is given."""
         records = self._view.values(self._find(kind))
-        return [_decoded(kind, each) for each in records if namespace in (None, each.namespace)]
+        return [
+            self._decoded(kind, record)
+            for record in records
+            if namespace in (None, record.namespace)
+        ]
 
+    @overload
+    def owned(self, kind: str) -> Sequence[Object]: ...
+    @overload
+    def owned(self, kind: type[T]) -> Sequence[T]: ...
     def owned(self, kind: str | type) -> Sequence[Any]:
         """Return the cached objects of a kind whose controlling owner is the reconciled object."""
-        records = self._view.indexed(self._find(kind), OWNER_INDEX, self._reference.uid)
-        return [_decoded(kind, each) for each in records]
+        key = self._find(kind)
+        records = self._children(key) if self._owned is None else self._owned[key]
+        return [self._decoded(kind, record) for record in records]
 
     def event(
         self, reason: str, message: str, type: Literal["Normal", "Warning"] = "Normal"
@@ -116,6 +171,8 @@ class Context:
                 return key
         raise LookupError(f"the controller does not watch {name!r}: add it to owns or watches")
 
+    def _children(self, key: str) -> Sequence[Cached]:
+        return self._view.indexed(key, OWNER_INDEX, self._reference.uid)
 
-def _decoded(kind: str | type, record: Cached) -> Any:
-    return from_object(kind, orjson.loads(record.json))
+    def _decoded(self, kind: str | type, record: Cached) -> Any:
+        return self._convert(kind, orjson.loads(record.json))

@@ -4,38 +4,44 @@ import inspect
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar, overload
 
 import anyio
 import attrs
 import orjson
 
 from kube_actors._callbacks import USER_ERRORS, check_function
-from kube_actors._frozen import frozen
 from kube_actors.actor import ActorError, Metrics
 from kube_actors.api import Kind, Object, StatusError, UnknownKind, names
-from kube_actors.api.manifest import kept_json
+from kube_actors.api.resource_classes import from_invalid_object, from_object, resource_name
 from kube_actors.client import QUEUE_MEANINGS, Client, ElectionTimes, LeaderElector
 from kube_actors.controllers import loop
 from kube_actors.controllers.config import EXPECTATIONS_TIMEOUT_S
-from kube_actors.controllers.custom.context import OWNER_INDEX, Cached, Context, Result
-from kube_actors.controllers.custom.resources import from_object, resource_name
+from kube_actors.controllers.custom.children import Children
+from kube_actors.controllers.custom.context import OWNER_INDEX, Cached, Context, Result, cached
+from kube_actors.controllers.custom.hot_loops import HOT_RECONCILES, Reconciled, caused, warning
 from kube_actors.controllers.custom.writes import (
     qualified,
-    set_children,
     set_finalizers,
     set_status,
 )
 
 logger = logging.getLogger(__name__)
 
-Reconcile = Callable[[Any, Context], Result | Awaitable[Result | None] | None]
+T = TypeVar("T")
+Reconcile = Callable[[T, Context], Result | Awaitable[Result | None] | None]
 MapToKeys = Callable[[Any], Iterable[str]]
+UpdatePredicate = Callable[[Object, Object], bool]
 
 _DISCOVERY_DELAYS_S = (0.1, 0.2, 0.4, 0.8, 1.5, 2.0)
+_SLOW_S = 0.25
+"""A plain function that holds the event loop for this long is reported."""
+_HOT_REQUEUE_S = 0.05
+_QUIET_FAILURES = ("Conflict", "ReconcileError")
+"""A conflict only means a stale cache, and an exception is logged where it is caught."""
 
 
-@frozen
+@attrs.frozen(init=False)
 class CustomController:
     """A controller of your own: a reconcile function, and the kinds that it watches and owns.
 
@@ -52,9 +58,14 @@ class CustomController:
         watches: Other kinds to cache. Each maps to None, or to a function that takes a changed
             object and returns the objects to reconcile, as "name" or "namespace/name".
         finalize: Called in place of ``reconcile`` for an object that is being deleted. A finalizer
-            keeps the object until this returns without ``requeue_after_s``.
+            keeps the object until this returns without ``requeue_after_s``. It is called even if
+            the object fails its class's validators.
         namespace: Watch only this namespace.
         workers: How many objects may be reconciled at once.
+        predicate: Takes the old and the new object as dicts, and returns whether that update
+            triggers a reconcile; see ``generation_changed``. It does not filter creations,
+            deletions, or the changes of children and other watched objects.
+        blocking: Run ``reconcile`` and ``finalize`` in worker threads, unless they are async.
 
     Raises:
         ValueError: The name is not a DNS label.
@@ -64,12 +75,48 @@ class CustomController:
 
     name: str
     kind: str | type
-    reconcile: Reconcile
+    reconcile: Reconcile[Any]
     owns: Sequence[str | type] = attrs.field(default=(), kw_only=True)
     watches: Mapping[str | type, MapToKeys | None] = attrs.field(factory=dict, kw_only=True)
-    finalize: Reconcile | None = attrs.field(default=None, kw_only=True)
+    finalize: Reconcile[Any] | None = attrs.field(default=None, kw_only=True)
     namespace: str | None = attrs.field(default=None, kw_only=True)
     workers: int = attrs.field(default=2, kw_only=True, validator=attrs.validators.ge(1))
+    predicate: UpdatePredicate | None = attrs.field(default=None, kw_only=True)
+    blocking: bool = attrs.field(default=False, kw_only=True)
+
+    # The overloads tie the functions' argument to the kind.
+    @overload
+    def __init__(
+        self,
+        name: str,
+        kind: str,
+        reconcile: Reconcile[Object],
+        *,
+        owns: Sequence[str | type] = (),
+        watches: Mapping[Any, MapToKeys | None] = ...,
+        finalize: Reconcile[Object] | None = None,
+        namespace: str | None = None,
+        workers: int = 2,
+        predicate: UpdatePredicate | None = None,
+        blocking: bool = False,
+    ) -> None: ...
+    @overload
+    def __init__(
+        self,
+        name: str,
+        kind: type[T],
+        reconcile: Reconcile[T],
+        *,
+        owns: Sequence[str | type] = (),
+        watches: Mapping[Any, MapToKeys | None] = ...,
+        finalize: Reconcile[T] | None = None,
+        namespace: str | None = None,
+        workers: int = 2,
+        predicate: UpdatePredicate | None = None,
+        blocking: bool = False,
+    ) -> None: ...
+    def __init__(self, name: str, kind: str | type, reconcile: Any, **options: Any) -> None:
+        self.__attrs_init__(name, kind, reconcile, **options)
 
     def __attrs_post_init__(self) -> None:
         if not isinstance(self.name, str) or names.dns1123_label(self.name):
@@ -83,6 +130,8 @@ class CustomController:
         check_function("reconcile", self.reconcile, "obj", "context")
         if self.finalize is not None:
             check_function("finalize", self.finalize, "obj", "context")
+        if self.predicate is not None:
+            check_function("predicate", self.predicate, "old", "new", may_await=False)
         for kind, function in self.watches.items():
             if function is not None:
                 check_function(f"watches[{kind!r}]", function, "obj", may_await=False)
@@ -140,12 +189,15 @@ class _Adapter:
         self._owns = [kinds[each] for each in custom.owns]
         self._mapped = {kinds[each]: (each, to) for each, to in custom.watches.items() if to}
         self._watched = {qualified(kind): kind for kind in kinds.values()}
+        self._children = Children(client, self._owns, custom.name, custom.namespace)
+        self._threads = anyio.CapacityLimiter(custom.workers)
+        self._reported_slow = False
 
     def definition(self) -> loop.Controller[Any]:
         watches = tuple(
             loop.Watch(
                 name,
-                _cached,
+                cached,
                 partial(self._keys, kind),
                 {OWNER_INDEX: loop.attribute_index("owner_uid")},
                 namespace=self._custom.namespace if kind.namespaced else None,
@@ -153,15 +205,18 @@ class _Adapter:
             for name, kind in self._watched.items()
         )
         name, workers = self._custom.name, self._custom.workers
-        return loop.Controller(name, "", watches, self._gather, self._reconcile, workers)
+        return loop.Controller(
+            name, "", watches, self._gather, self._reconcile, workers, on_failure=self._log_failure
+        )
 
     def _keys(
         self, kind: Kind, _view: loop.View, old: Cached | None, new: Cached | None
     ) -> Iterable[str]:
-        keys: list[str] = []
+        keys = list(self._children.changed(old, new))
+        triggers = kind == self._kind and self._triggers(old, new)
         for record in filter(None, (old, new)):
             namespace = record.namespace if self._kind.namespaced else ""
-            if kind == self._kind:
+            if triggers:
                 keys.append(loop.key_of(namespace, record.name))
             if kind in self._owns and record.owner_kind == self._kind.kind:
                 keys.append(loop.key_of(namespace, record.owner_name))
@@ -169,6 +224,27 @@ class _Adapter:
                 found = self._map(kind, record)
                 keys += (key if "/" in key else loop.key_of(namespace, key) for key in found)
         return dict.fromkeys(keys)
+
+    def _triggers(self, old: Cached | None, new: Cached | None) -> bool:
+        custom = self._custom
+        if custom.predicate is None or old is None or new is None:
+            return True
+        objects = orjson.loads(old.json), orjson.loads(new.json)
+        had, has = (custom.finalizer in obj["metadata"].get("finalizers", ()) for obj in objects)
+        # The first reconcile follows the write of the finalizer, so no predicate may hide that.
+        if (old.uid, old.deleting, had) != (new.uid, new.deleting, has):
+            return True
+        try:
+            return bool(custom.predicate(*objects))
+        except USER_ERRORS:
+            logger.exception("controller %s: its predicate raised on %s", custom.name, new.name)
+            return True
+
+    def _log_failure(self, key: str, failure: loop.Failure) -> None:
+        if failure.reason not in _QUIET_FAILURES:
+            write = " ".join(filter(None, (failure.verb, failure.kind, failure.name)))
+            text = "controller %s could not %s for %s, and will retry: %s"
+            logger.warning(text, self._custom.name, write, key, failure.message)
 
     def _map(self, kind: Kind, record: Cached) -> list[str]:
         given, function = self._mapped[kind]
@@ -190,48 +266,101 @@ class _Adapter:
         (view, record), custom = state, self._custom
         obj = orjson.loads(record.json)
         finalizers = obj["metadata"].get("finalizers") or []
-        function: Reconcile | None = custom.reconcile
+        function: Reconcile[Any] | None = custom.reconcile
         if record.deleting:
             function = custom.finalize if custom.finalizer in finalizers else None
         elif custom.finalize and custom.finalizer not in finalizers:
             return (set_finalizers(self._kind, record, [*finalizers, custom.finalizer]),)
-        context = Context(orjson.loads(record.json), view, self._watched, round_, self._client)
+        copy = orjson.loads(record.json)
+        context = Context(
+            copy, view, self._watched, round_, self._client, in_thread=custom.blocking
+        )
+        children = [child for _, child in self._children.of(view, record.uid)]
+        began_s = anyio.current_time()
         try:
-            result = function and function(from_object(custom.kind, context.object), context)
-            result = (await result if inspect.isawaitable(result) else result) or Result()
-            effects = self._effects(view, record, obj, result)
+            result, awaited = await self._call(function, record, context)
+            effects = await self._effects(view, record, obj, result)
         except USER_ERRORS as error:
             message = f"{type(error).__name__}: {error}"
             if round_.failure is None or round_.failure.message != message:
                 key = loop.key_of(record.namespace, record.name)
                 logger.exception("controller %s failed on %s, and will retry", custom.name, key)
             context.event("ReconcileError", message, "Warning")
-            effects = [loop.Fail("ReconcileError", message)]
+            return (*context.events, loop.Fail("ReconcileError", message))
+        this = Reconciled(
+            began_s,
+            anyio.current_time(),
+            record.resource_version,
+            obj["metadata"].get("generation", 0),
+            sum(child.resource_version for child in children),
+            sum(child.spec_digest for child in children),
+            bool(effects),
+            awaited,
+            result.requeue_after_s,
+        )
+        effects += self._follow_up(context, round_, this)
         return (*context.events, *effects)
 
-    def _effects(
-        self, view: loop.View, record: Cached, obj: Object, result: object
-    ) -> list[loop.Effect]:
+    async def _call(
+        self, function: Reconcile[Any] | None, record: Cached, context: Context
+    ) -> tuple[Result, bool]:
+        """Call a user's function; return its result, and whether it ran in a thread or awaited."""
+        if function is None:
+            return Result(), False
+        custom = self._custom
+        convert = from_invalid_object if record.deleting else from_object
+        call: Callable[[], object] = partial(
+            function, convert(custom.kind, context.object), context
+        )
+        awaited = custom.blocking and not inspect.iscoroutinefunction(function)
+        if awaited:
+            # A thread cannot be cancelled, and must not hold up a shutdown or a failover.
+            result = await anyio.to_thread.run_sync(
+                call, abandon_on_cancel=True, limiter=self._threads
+            )
+        else:
+            began_s = anyio.current_time()
+            result = call()
+            if (held_s := anyio.current_time() - began_s) > _SLOW_S and not self._reported_slow:
+                self._reported_slow = True
+                text = "controller %s held the event loop for %.1f s: pass blocking=True"
+                logger.warning(text, custom.name, held_s)
+        if inspect.isawaitable(result):
+            result, awaited = await result, True
+        result = result or Result()
         if not isinstance(result, Result):
             raise TypeError(f"a reconcile function returns a Result or None, not {result!r}")
+        return result, awaited
+
+    def _follow_up(
+        self, context: Context, round_: loop.Round, this: Reconciled
+    ) -> Iterable[loop.Effect]:
+        """Report a hot loop, and yield the effects that prepare the next reconcile."""
+        last, streak = round_.memory or (None, 0)
+        if last and caused(last, this):
+            streak += 1
+            if message := warning(streak, last, this):
+                key = loop.key_of(context.namespace, context.name)
+                logger.warning(
+                    "controller %s is in a hot loop: %s was %s", self._custom.name, key, message
+                )
+                context.event("HotLoop", message, "Warning")
+        elif round_.failure is None:  # Controllers that fight also retry after conflicts.
+            streak = 0
+        yield loop.Remember((this, streak))
+        if this.requeue_after_s is not None:
+            # Timers bypass the rate limit, and a delay of 0 would stop virtual time.
+            least_s = _HOT_REQUEUE_S if streak >= HOT_RECONCILES else 0
+            yield loop.RequeueAfter(this.requeue_after_s or least_s)
+
+    async def _effects(
+        self, view: loop.View, record: Cached, obj: Object, result: Result
+    ) -> list[loop.Effect]:
         writes: list[loop.Effect] = []
         if result.children is not None:
-            owned = {
-                kind: view.indexed(qualified(kind), OWNER_INDEX, record.uid) for kind in self._owns
-            }
-            writes += set_children(obj, result.children, owned, self._custom.name)
+            writes += await self._children.plan(view, obj, result.children)
         ours, finalizers = self._custom.finalizer, obj["metadata"].get("finalizers") or ()
         if record.deleting and ours in finalizers and result.requeue_after_s is None:
             others = [each for each in finalizers if each != ours]
             return [*writes, set_finalizers(self._kind, record, others)]
-        writes += set_status(self._kind, obj, result.status)
-        if result.requeue_after_s is not None:
-            writes.append(loop.RequeueAfter(result.requeue_after_s))
-        return writes
-
-
-def _cached(obj: Object) -> Cached:
-    owner = next((each for each in loop.owners_of(obj) if each.controller), None)
-    controlled_by = (owner.uid, owner.kind, owner.name) if owner else ("", "", "")
-    deleting = "deletionTimestamp" in obj["metadata"]
-    return Cached(*loop.identity(obj), *controlled_by, deleting, kept_json(obj))
+        return [*writes, *set_status(self._kind, obj, result.status)]

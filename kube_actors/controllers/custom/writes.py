@@ -1,13 +1,17 @@
 """Turns the ``Result`` of a user's reconcile function into API writes. All functions are pure."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
+import orjson
 from attrs import evolve
 
 from kube_actors.api import Kind, Object
+from kube_actors.api.resource_classes import to_data, to_object
 from kube_actors.controllers.custom.context import Cached
-from kube_actors.controllers.custom.resources import to_data
 from kube_actors.controllers.loop import Announce, Delete, Patch, reference_to
+
+_NO_OBJECT_VERSION = "1"
+"""As a precondition, lets an apply create an object but not change one that exists."""
 
 
 def qualified(kind: Kind) -> str:
@@ -21,7 +25,11 @@ def qualified(kind: Kind) -> str:
 def set_finalizers(kind: Kind, record: Cached, finalizers: Sequence[str]) -> Patch:
     """Replace an object's finalizers, unless the object has changed since it was cached."""
     body = {"metadata": {**record.guard, "finalizers": list(finalizers)}}
-    return Patch(qualified(kind), record.namespace, record.name, body, gone_ok=True)
+    about = reference_to(orjson.loads(record.json))
+    announce = Announce(about, failed_reason="FailedFinalizer", failed_message="{error}")
+    return Patch(
+        qualified(kind), record.namespace, record.name, body, gone_ok=True, announce=announce
+    )
 
 
 def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
@@ -30,7 +38,10 @@ def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
     if wanted is None or wanted == obj.get("status"):
         return
     if not isinstance(wanted, dict):
-        raise TypeError(f"Result.status must be a dict or an attrs instance, not {status!r}")
+        raise TypeError(
+            "Result.status must be a dict or an attrs instance, dataclass or pydantic model, "
+            f"not {status!r}"
+        )
     body = [
         # With the version that was read, a status computed from a stale object is a conflict.
         {"op": "replace", "path": "/metadata/resourceVersion", "value": meta["resourceVersion"]},
@@ -50,14 +61,13 @@ def set_status(kind: Kind, obj: Object, status: object) -> Iterator[Patch]:
     )
 
 
-def set_children(
-    owner: Object, children: Iterable[Object], owned: Mapping[Kind, Sequence[Cached]], manager: str
-) -> Iterator[Patch | Delete]:
-    """Yield the writes that make ``children`` the only objects that ``owner`` controls.
+def apply_children(
+    owner: Object, children: Iterable[object], owned: Sequence[Kind], manager: str
+) -> Iterator[tuple[Kind, Patch]]:
+    """Yield each child's kind, and the server-side apply that writes it with an owner reference.
 
-    ``owned`` has the cached children of each kind that the controller owns. ``manager`` is the
-    field manager for server-side apply. Raises ValueError for a manifest that cannot be such a
-    child.
+    ``owned`` has the kinds that the controller owns, and ``manager`` is its field manager. Raises
+    ValueError for a manifest that cannot be such a child.
     """
     about = reference_to(owner)
     reference = {
@@ -69,21 +79,65 @@ def set_children(
         "blockOwnerDeletion": True,
     }
     announce = Announce(about, failed_reason="FailedApply", failed_message="{name}: {error}")
-    kept = set()
-    for child in map(to_data, children):
+    for child in map(to_object, children):
         kind = _kind_of(child, owned)
         meta = child["metadata"]
         namespace = _namespace_of(child, kind, about.namespace)
-        meta["ownerReferences"] = [*meta.get("ownerReferences", ()), reference]
-        kept.add((kind, namespace, meta["name"]))
+        others = [other for other in meta.get("ownerReferences", ()) if other["uid"] != about.uid]
+        meta["ownerReferences"] = [*others, reference]
         name = qualified(evolve(kind, version=child["apiVersion"].rpartition("/")[2]))
-        yield Patch(
-            name, namespace, meta["name"], child, "apply", announce=announce, manager=manager
+        yield (
+            kind,
+            Patch(
+                name, namespace, meta["name"], child, "apply", announce=announce, manager=manager
+            ),
         )
-    for kind, records in owned.items():
-        for each in records:
-            if not each.deleting and (kind, each.namespace, each.name) not in kept:
-                yield Delete(qualified(kind), each.namespace, each.name, each.uid, "Background")
+
+
+def has_other_owner(child: Cached, owner: Object) -> bool:
+    """Check whether an object other than ``owner`` controls a child.
+
+    As in controller-runtime, an owner that was recreated under the same name is the same owner.
+    """
+    if child.owner_uid in ("", owner["metadata"]["uid"]):
+        return False
+    references = orjson.loads(child.json)["metadata"]["ownerReferences"]
+    controller = next(reference for reference in references if reference.get("controller"))
+    groups = {found["apiVersion"].rpartition("/")[0] for found in (controller, owner)}
+    same_name = (child.owner_kind, child.owner_name) == (owner["kind"], owner["metadata"]["name"])
+    return not same_name or len(groups) > 1
+
+
+def guarded(apply: Patch, cached: Cached | None, owner_uid: str) -> Patch:
+    """Make an apply fail if another owner has got the child since the cache saw it.
+
+    All owners share the controller's field manager, so the server would swap their references.
+    """
+    if cached is None:
+        guard = {"resourceVersion": _NO_OBJECT_VERSION}
+    else:
+        guard = {"uid": cached.uid} if cached.owner_uid == owner_uid else cached.guard
+    return evolve(apply, body={**apply.body, "metadata": guard | apply.body["metadata"]})
+
+
+def applied_by_another(child: Object, ours: Iterable[str]) -> bool:
+    """Check whether only field managers other than ``ours`` applied a child's owner reference."""
+    managers = {
+        entry["manager"]
+        for entry in child["metadata"].get("managedFields", ())
+        if entry["operation"] == "Apply"
+        and "f:ownerReferences" in entry.get("fieldsV1", {}).get("f:metadata", {})
+    }
+    return bool(managers) and managers.isdisjoint(ours)
+
+
+def delete_child(owner: Object, kind: Kind, child: Cached) -> Delete:
+    """Delete a child that its owner no longer wants."""
+    about = reference_to(owner)
+    announce = Announce(about, failed_reason="FailedDelete", failed_message="{name}: {error}")
+    return Delete(
+        qualified(kind), child.namespace, child.name, child.uid, "Background", announce=announce
+    )
 
 
 def _kind_of(child: object, owned: Iterable[Kind]) -> Kind:

@@ -169,6 +169,9 @@ class Loop:
     def _settle(self, key: Key, outcome: Outcome) -> None:
         before = self._failures.get(key)
         if (failure := outcome.failure) is not None:
+            report = self._controller.on_failure
+            if report and (before is None or before.message != failure.message):
+                report(key, failure)
             attempts = 1 if before is None else before.attempts + 1
             self._failures[key] = evolve(failure, attempts=attempts)
             self._queue.add_rate_limited(key)

@@ -1,0 +1,125 @@
+"""``custom_resource``: declares a class as a kind, and derives its CustomResourceDefinition."""
+
+from collections.abc import Callable, Sequence
+from typing import Any, TypeVar
+
+from kube_actors.api.kinds import Object
+from kube_actors.api.resource_classes.codec import to_data
+from kube_actors.api.resource_classes.fields import is_model
+from kube_actors.api.resource_classes.schema import schema_of
+
+T = TypeVar("T")
+
+_DEFINITION = "__custom_resource_definition__"
+
+
+def custom_resource(
+    api_version: str,
+    *,
+    plural: str = "",
+    short_names: Sequence[str] = (),
+    namespaced: bool = True,
+) -> Callable[[type[T]], type[T]]:
+    """Return a decorator that makes an attrs class, dataclass or pydantic model a custom resource.
+
+    The class's name is the kind, and its fields (usually ``spec`` and ``status``) are the object's
+    top-level fields, spelled in camelCase. Types, defaults and class docstrings become the OpenAPI
+    schema. More schema keywords, such as ``minimum`` or ``x-kubernetes-validations``, go into
+    a field's ``metadata={"schema": {...}}``, or pydantic's ``json_schema_extra``. A field
+    ``metadata: ObjectMeta`` receives the object's metadata.
+
+    Args:
+        api_version: The API group and version, such as "example.com/v1".
+        plural: The resource's name in URLs; by default the English plural of the lower-case kind.
+        short_names: Abbreviations that kubectl accepts.
+        namespaced: False for a cluster-scoped resource.
+
+    Raises:
+        ValueError: ``api_version`` is not GROUP/VERSION with a dot in the group.
+        TypeError: The class is of none of these kinds, or a field's type has no OpenAPI schema.
+    """
+    group, _, version = str(api_version).partition("/")
+    if "." not in group or not version:
+        raise ValueError(f"api_version must look like 'example.com/v1', not {api_version!r}")
+
+    def declare(cls: type[T]) -> type[T]:
+        if not is_model(cls):
+            raise TypeError(
+                f"{cls.__name__} is not an attrs class, a dataclass or a pydantic 2 model: "
+                "put @attrs.frozen or @dataclass below this"
+            )
+        schema = schema_of(cls, cls.__name__)
+        names: Object = {"kind": cls.__name__, "plural": plural or _plural(cls.__name__.lower())}
+        served: Object = {"name": version, "served": True, "storage": True}
+        served["schema"] = {"openAPIV3Schema": schema}
+        if "status" in schema["properties"]:
+            served["subresources"] = {"status": {}}
+        definition = {
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": f"{names['plural']}.{group}"},
+            "spec": {
+                "group": group,
+                "names": {**names, "shortNames": list(short_names)},
+                "scope": "Namespaced" if namespaced else "Cluster",
+                "versions": [served],
+            },
+        }
+        setattr(cls, _DEFINITION, definition)
+        return cls
+
+    return declare
+
+
+def crd_of(cls: type) -> Object:
+    """Return the CustomResourceDefinition of a ``custom_resource`` class, for ``client.apply``.
+
+    Raises:
+        TypeError: The class was not declared with ``custom_resource``.
+    """
+    copy: Object = to_data(_definition(cls))
+    return copy
+
+
+def _definition(cls: type) -> Object:
+    definition: Object | None = getattr(cls, _DEFINITION, None)
+    if definition is None:
+        raise TypeError(
+            f"{cls!r} is not a custom resource: decorate it with @custom_resource('GROUP/VERSION')"
+        )
+    return definition
+
+
+def resource_name(kind: str | type) -> str:
+    """Return ``plural.version.group`` for a ``custom_resource`` class, and a string unchanged."""
+    if isinstance(kind, str):
+        return kind
+    spec = _definition(kind)["spec"]
+    return f"{spec['names']['plural']}.{spec['versions'][0]['name']}.{spec['group']}"
+
+
+def is_resource(value: object) -> bool:
+    """Check whether a value is an instance of a ``custom_resource`` class."""
+    return hasattr(type(value), _DEFINITION)
+
+
+def to_object(value: object) -> Any:
+    """Copy a manifest as JSON data. A custom resource instance gets its apiVersion and kind."""
+    if not is_resource(value):
+        return to_data(value)
+    spec = _definition(type(value))["spec"]
+    api_version = f"{spec['group']}/{spec['versions'][0]['name']}"
+    return {
+        "metadata": {},
+        **to_data(value),
+        "apiVersion": api_version,
+        "kind": spec["names"]["kind"],
+    }
+
+
+def _plural(singular: str) -> str:
+    if singular.endswith(("s", "x", "z", "ch", "sh")):
+        return f"{singular}es"
+    if singular.endswith("y") and singular[-2:-1] not in "aeiou":
+        return f"{singular[:-1]}ies"
+    return f"{singular}s"
