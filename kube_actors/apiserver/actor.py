@@ -69,8 +69,7 @@ async def run_apiserver(
     actor.spawn(server.webhooks.run, name="webhooks")
     if server.audit is not None:
         actor.spawn(server.audit.run, name="audit")
-    if config.compacts:
-        actor.spawn(run_compaction, server, name="compaction")
+    actor.spawn(run_compaction, server, name="compaction")
     await filled.wait()
     if config.event_ttl_s:
         actor.spawn(run_event_expiry, server, name="event-expiry")

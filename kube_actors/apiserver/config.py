@@ -73,7 +73,8 @@ class ApiServerConfig:
     limits see ``http.Limits``.
 
     Each resource keeps its last ``watch_ring_max`` changes for resuming watches, and a watch may
-    lag by ``watch_buffer_max`` changes. Neither holds more than ``watch_bytes_max``.
+    lag by ``watch_buffer_max`` changes. Neither holds more than ``watch_bytes_max``. Changes
+    older than ``compact_interval_s`` are dropped, except for the last hundred.
     """
 
     stores: tuple[Address, ...]

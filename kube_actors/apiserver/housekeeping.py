@@ -1,4 +1,4 @@
-"""The apiserver's periodic tasks: watch bookmarks and store compaction."""
+"""The apiserver's periodic tasks: watch bookmarks and compaction."""
 
 import logging
 
@@ -19,11 +19,13 @@ async def run_bookmarks(server: Server) -> None:
 
 
 async def run_compaction(server: Server) -> None:
-    """Periodically compact the store, dropping revisions older than one interval."""
+    """Periodically drop history older than one interval from the watch cache and the store."""
     before, warned = 0, False
     while True:
         await anyio.sleep(server.config.compact_interval_s)
-        if before:
+        for resource in server.cache.resources():
+            resource.trim(before)
+        if before and server.config.compacts:
             try:
                 await server.store.compact(before)
             except ActorError as error:

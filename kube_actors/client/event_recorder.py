@@ -8,7 +8,7 @@ rules and numbers are those of client-go's ``EventCorrelator``.
 
 from collections import OrderedDict
 from collections.abc import Mapping
-from typing import TypeVar
+from typing import Generic, TypeVar
 
 import anyio
 
@@ -19,6 +19,8 @@ from kube_actors.client.client import Client
 
 QUEUE_MAX = 1000
 REMEMBERED_MAX = 4096
+REMEMBERED_S = 3600.0
+"""How long the state of an event that does not recur is kept: the default TTL of Events."""
 BURST = 25
 REFILL_S = 300.0
 SIMILAR_MAX = 10
@@ -71,12 +73,28 @@ class _Similar:
     last_s: float
 
 
-def _used(recent: OrderedDict[_Key, _Value], key: _Key, new: _Value) -> _Value:
-    found = recent.setdefault(key, new)
-    recent.move_to_end(key)
-    if len(recent) > REMEMBERED_MAX:
-        recent.popitem(last=False)
-    return found
+class _ExpiringCache(Generic[_Value]):
+    """An LRU cache that also drops the entries that were not used for ``ttl_s``."""
+
+    __slots__ = ("_entries", "_ttl_s")
+
+    def __init__(self, ttl_s: float) -> None:
+        self._ttl_s = ttl_s
+        self._entries: OrderedDict[_Key, tuple[_Value, float]] = OrderedDict()
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    def get(self, key: _Key) -> _Value | None:
+        entry = self._entries.get(key)
+        return None if entry is None else entry[0]
+
+    def put(self, key: _Key, value: _Value, now_s: float) -> None:
+        entries = self._entries
+        entries[key] = value, now_s + self._ttl_s
+        entries.move_to_end(key)
+        while len(entries) > REMEMBERED_MAX or next(iter(entries.values()))[1] < now_s:
+            entries.popitem(last=False)
 
 
 class EventRecorder:
@@ -89,9 +107,9 @@ class EventRecorder:
         self._host = host
         self._queue: list[_QueuedEvent] = []
         self._wake: anyio.Event | None = None
-        self._known: OrderedDict[_Key, _WrittenEvent] = OrderedDict()
-        self._buckets: OrderedDict[_Key, _Bucket] = OrderedDict()
-        self._similar: OrderedDict[_Key, _Similar] = OrderedDict()
+        self._known: _ExpiringCache[_WrittenEvent] = _ExpiringCache(REMEMBERED_S)
+        self._buckets: _ExpiringCache[_Bucket] = _ExpiringCache(BURST * REFILL_S)
+        self._similar: _ExpiringCache[_Similar] = _ExpiringCache(SIMILAR_S)
         self.dropped = 0
 
     def record(self, about: Reference, type: str, reason: str, message: str) -> None:
@@ -120,7 +138,8 @@ class EventRecorder:
 
     def _is_one_of_many(self, key: _Key, message: str) -> bool:
         now_s = self._clock.monotonic()
-        similar = _used(self._similar, key, _Similar([], now_s))
+        similar = self._similar.get(key) or _Similar([], now_s)
+        self._similar.put(key, similar, now_s)
         if now_s - similar.last_s > SIMILAR_S:
             similar.messages.clear()
         similar.last_s = now_s
@@ -132,7 +151,8 @@ class EventRecorder:
 
     def _allowed(self, source: _Key) -> bool:
         now_s = self._clock.monotonic()
-        bucket = _used(self._buckets, source, _Bucket(BURST, now_s))
+        bucket = self._buckets.get(source) or _Bucket(BURST, now_s)
+        self._buckets.put(source, bucket, now_s)
         bucket.tokens = min(BURST, bucket.tokens + (now_s - bucket.filled_s) / REFILL_S)
         bucket.filled_s = now_s
         if bucket.tokens < 1:
@@ -166,7 +186,7 @@ class EventRecorder:
     async def _write_once(self, said: _QueuedEvent) -> None:
         known = self._known.get(said.key)
         if known is not None:
-            self._known.move_to_end(said.key)
+            self._known.put(said.key, known, self._clock.monotonic())
             patch = {
                 "count": known.count + 1,
                 "lastTimestamp": said.timestamp,
@@ -180,11 +200,11 @@ class EventRecorder:
                 if error.code != 404:
                     raise
                 # The Event expired: create a new one.
-                del self._known[said.key]
         event = self._event(said)
         await self._client.create(event)
         meta = event["metadata"]
-        _used(self._known, said.key, _WrittenEvent(meta["namespace"], meta["name"]))
+        written = _WrittenEvent(meta["namespace"], meta["name"])
+        self._known.put(said.key, written, self._clock.monotonic())
 
     def _event(self, said: _QueuedEvent) -> Object:
         about = dict(said.about)

@@ -146,6 +146,7 @@ class SchedulingQueue:
         """Remove a pod from whichever sub-queue holds it; do nothing if it is not queued."""
         waiting = self._waiting.pop(uid, None)
         self._trying.pop(uid, None)
+        self._drop_seen_news()
         if waiting is not None:
             self._leave(waiting)
 
@@ -239,10 +240,14 @@ class SchedulingQueue:
         missed = seen < 0 or any(
             hint.helps(refusal) for number, hint in self._news if number > seen
         )
+        self._drop_seen_news()
+        return missed
+
+    def _drop_seen_news(self) -> None:
+        """Drop the hints that arrived before every attempt that is still in progress."""
         oldest = next(iter(self._trying.values()), None)
         while self._news and (oldest is None or self._news[0][0] <= oldest.news_seen):
             self._news.popleft()
-        return missed
 
     def _activate(self, waiting: _Waiting) -> None:
         waiting.ticket = next(self._tickets)

@@ -16,6 +16,8 @@ from kube_actors.apiserver.cache.watcher_group import Listener, News, WatcherGro
 from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_end
 
 _ENCODED_KEPT = 128
+_RING_MIN = 100
+"""This many changes are kept however old they are, as in kube-apiserver's watch cache."""
 _INDEXES_MAX, _INDEXES_ASKED = 8, 3
 _FEW = 32
 """Up to this many objects are scanned instead of indexed."""
@@ -176,9 +178,7 @@ class ResourceCache:
         ring.append(change)
         self._ring_bytes += change.size
         while len(ring) > self._ring_max or (self._ring_bytes > self._bytes_max and len(ring) > 1):
-            oldest = ring.popleft()
-            self._ring_bytes -= oldest.size
-            self.ring_start = oldest.revision
+            self._drop_oldest()
         if len(ring) > _ENCODED_KEPT:
             ring[-_ENCODED_KEPT - 1].forget()
         if self._watcher_count:
@@ -186,6 +186,16 @@ class ResourceCache:
                 if groups := self._groups.get(bucket):
                     for group in list(groups.values()):
                         group.offer(change, woken)
+
+    def trim(self, revision: int) -> None:
+        """Drop the history up to ``revision``, except for the most recent changes."""
+        while len(self._ring) > _RING_MIN and self._ring[0].revision <= revision:
+            self._drop_oldest()
+
+    def _drop_oldest(self) -> None:
+        oldest = self._ring.popleft()
+        self._ring_bytes -= oldest.size
+        self.ring_start = oldest.revision
 
     def _buckets(self, change: Change) -> list[Bucket]:
         subject = change.subject
