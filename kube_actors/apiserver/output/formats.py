@@ -18,7 +18,7 @@ from kube_actors.api.tables import to_table
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.cache import SERVED, STORED, Form
 from kube_actors.apiserver.custom import Conversion
-from kube_actors.apiserver.objects import decode_value, splice, to_served
+from kube_actors.apiserver.objects import decode_value, to_served
 from kube_actors.apiserver.output.negotiation import OFFERED, PROTOBUF, choose
 from kube_actors.apiserver.request import JSON, YAML
 from kube_actors.client import messages
@@ -140,18 +140,24 @@ def binary_form(made: Form) -> Form:
     As with JSON, watchers that use the same format share the encoded bytes.
     """
 
-    def encode(value: bytes, revision: int) -> bytes:
-        return protobuf.encode(orjson.loads(made.encode(value, revision)))
+    def binary(encode: Callable[[bytes, int], bytes]) -> Callable[[bytes, int], bytes]:
+        return lambda value, revision: protobuf.encode(orjson.loads(encode(value, revision)))
 
-    return attrs.evolve(made, name=f"protobuf:{made.name}", encode=encode)
+    bookmark = binary(made.bookmark or made.encode)
+    return Form(f"protobuf:{made.name}", binary(made.encode), bookmark, made.prepare)
 
 
 def _custom_form(
     output: Output, kind: Kind, now: Callable[[], float], conversion: Conversion
 ) -> Form:
+    def bookmark(value: bytes, revision: int) -> bytes:
+        # The watch cache serves all versions, and knows only a custom resource's plural.
+        watched = {"apiVersion": kind.api_version, "kind": kind.kind}
+        return orjson.dumps(decode_value(value, revision) | watched)
+
     name = f"{kind.api_version}:{kind.schema}"
     if output.style in ("object", "stored"):
-        made = Form(name, conversion.encode, splice)
+        made = Form(name, conversion.encode, bookmark)
     else:
         made = _derived_form(output, kind, now, conversion.tree, name)
     return attrs.evolve(made, prepare=conversion.prepare) if conversion.waits else made
@@ -165,8 +171,11 @@ def _derived_form(
     name: str,
 ) -> Form:
     if output.style in ("partial", "partials"):
-        made = f"partial:{output.version}"
-        return Form(made, lambda value, rv: orjson.dumps(partial(output, tree(value, rv))))
+        return Form(
+            f"partial:{output.version}",
+            lambda value, rv: orjson.dumps(partial(output, tree(value, rv))),
+            lambda value, rv: orjson.dumps(partial(output, decode_value(value, rv))),
+        )
 
     def encode(value: bytes, revision: int) -> bytes:
         return orjson.dumps(table_of_one(output, kind, tree(value, revision), now()))
