@@ -30,6 +30,7 @@ from kube_actors.apiserver.bootstrap import (
     run_bootstrap,
     run_bootstrap_after_relists,
     run_flow_control,
+    run_trust,
 )
 from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
 from kube_actors.apiserver.config import ApiServerConfig
@@ -82,6 +83,7 @@ async def run_apiserver(
     if config.bootstrap:
         actor.spawn(run_bootstrap_after_relists, server, name="bootstrap-again")
         actor.spawn(run_flow_control, server, name="flow-control")
+        actor.spawn(run_trust, server, name="trust")
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:
         serving(server)

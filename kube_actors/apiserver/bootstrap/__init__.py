@@ -10,6 +10,7 @@ from kube_actors.apiserver.bootstrap.bootstrap import (
     is_bootstrapped,
     run_bootstrap,
     run_bootstrap_after_relists,
+    run_trust,
 )
 from kube_actors.apiserver.bootstrap.flow_control import run_flow_control
 from kube_actors.apiserver.bootstrap.objects import kubernetes_service
@@ -23,4 +24,5 @@ __all__ = [
     "run_bootstrap",
     "run_bootstrap_after_relists",
     "run_flow_control",
+    "run_trust",
 ]

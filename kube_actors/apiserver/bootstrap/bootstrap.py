@@ -1,7 +1,7 @@
 """Create the cluster's default objects and reconcile the default RBAC policy."""
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 
 import anyio
@@ -10,14 +10,22 @@ from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
 from kube_actors.apiserver.auth import RBAC_GROUP
 from kube_actors.apiserver.bootstrap.api_services import local_services
+from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.bootstrap.flow_control import missing_flow_control
-from kube_actors.apiserver.bootstrap.objects import NAMESPACES, initial_objects, kubernetes_service
+from kube_actors.apiserver.bootstrap.objects import (
+    AUTHENTICATION,
+    NAMESPACES,
+    initial_objects,
+    kubernetes_service,
+    trust_objects,
+)
 from kube_actors.apiserver.bootstrap.policy import (
     binds_another,
     is_protected,
     policy_templates,
     reconciled,
 )
+from kube_actors.apiserver.bootstrap.trust import publish_trust
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.server import Server
@@ -49,6 +57,7 @@ async def run_bootstrap(server: Server) -> None:
         try:
             if await _create_missing(server) or await _complete_policy(server):
                 continue
+            await publish_trust(server, replace=True)
             await _point_to_here(server)
             return
         except ActorError as error:
@@ -61,6 +70,22 @@ async def run_bootstrap_after_relists(server: Server) -> None:
     while True:
         await server.cache.wait_refilled()
         await run_bootstrap(server)
+
+
+async def run_trust(server: Server) -> None:
+    """Publish the cluster's CAs again whenever their ConfigMap is changed or deleted."""
+    changes = ChangeNotifier(server.cache.resource("", "configmaps"), name=AUTHENTICATION)
+    while True:
+        await changes.event.wait()
+        await anyio.sleep(_RETRY_S)
+        changes.event = anyio.Event()
+        try:
+            objects = trust_objects(server.config)
+            await _write(server, list(_absent(server, objects, server.clock.timestamp())))
+            await publish_trust(server, replace=False)
+        except ActorError as error:
+            _log.debug("publishing the CAs will be retried: %r", error)
+            changes.event.set()
 
 
 def is_bootstrapped(server: Server) -> bool:
@@ -115,7 +140,13 @@ def _missing(server: Server) -> Iterator[tuple[bytes, bytes]]:
             yield template.key, template.value(server.uid(), timestamp)
     yield from missing_flow_control(server)
     services = local_services(server.config.kinds, timestamp)
-    for obj in (*initial_objects(server.config), *services):
+    yield from _absent(server, (*initial_objects(server.config), *services), timestamp)
+
+
+def _absent(
+    server: Server, objects: Iterable[Object], timestamp: str
+) -> Iterator[tuple[bytes, bytes]]:
+    for obj in objects:
         kind = server.kinds.by_kind(obj["apiVersion"], obj["kind"])
         assert kind is not None, obj["kind"]
         namespace, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]

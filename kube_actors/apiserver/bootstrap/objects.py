@@ -9,6 +9,7 @@ from kube_actors.apiserver.auth import FRONT_PROXY, front_proxy_authority
 from kube_actors.apiserver.config import ApiServerConfig
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
+AUTHENTICATION = "extension-apiserver-authentication"
 _SERVING = "kubernetes.io/kube-apiserver-serving"
 
 
@@ -19,7 +20,7 @@ def initial_objects(config: ApiServerConfig) -> list[Object]:
     the objects that publish the cluster's CAs and the ``kubernetes`` Service are included.
     """
     found = [*_namespaces(), *_priority_classes(), _storage_class(), _service_cidr(config)]
-    found += _trust(config)
+    found += trust_objects(config)
     if config.advertise_address:
         found.extend(kubernetes_service(config))
     return found
@@ -78,7 +79,7 @@ def _service_cidr(config: ApiServerConfig) -> Object:
     }
 
 
-def _trust(config: ApiServerConfig) -> list[Object]:
+def trust_objects(config: ApiServerConfig) -> list[Object]:
     """Return the objects that publish this server's CA and its front-proxy configuration."""
     authority = front_proxy_authority(config)
     if authority is None:
@@ -92,13 +93,12 @@ def _trust(config: ApiServerConfig) -> list[Object]:
         "requestheader-uid-headers": '["X-Remote-Uid"]',
         "requestheader-username-headers": '["X-Remote-User"]',
     }
-    name = "extension-apiserver-authentication"
     digest = hashlib.sha256(config.authority_pem).hexdigest()[:24]
     return [
         {
             "apiVersion": "v1",
             "kind": "ConfigMap",
-            "metadata": {"name": name, "namespace": "kube-system"},
+            "metadata": {"name": AUTHENTICATION, "namespace": "kube-system"},
             "data": data,
         },
         {
