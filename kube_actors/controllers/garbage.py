@@ -5,7 +5,8 @@ deleted in the *foreground* waits for its blocking dependents; one deleted with 
 removes their references to it. An owner missing from the cache is looked up live before its
 dependents are deleted, and every delete has UID and resource version preconditions
 (pkg/controller/garbagecollector). ConfigMaps and Secrets are large and seldom own anything, so the
-cache follows only those that have owners or are terminating.
+cache follows only those that have owners or are terminating. It follows all of them, or all Events,
+once some object names one as its owner.
 """
 
 import sys
@@ -42,6 +43,8 @@ ORPHAN = "orphan"
 UNSEEN_RECHECK_S = 30.0
 _NEEDED_VERBS = ("list", "watch", "delete", "patch")
 _PARTLY_CACHED = ("configmaps", "secrets")
+_OWNER_CACHES = {"configmaps": "ConfigMap", "secrets": "Secret", "events.events.k8s.io": "Event"}
+"""For the resources that are not fully cached, the names of the watches that start on demand."""
 
 
 @readonly
@@ -75,8 +78,7 @@ class Owner:
 
     ``node`` is the cached owner, if any. ``question`` is the request that reads the owner from the
     API server, or None if its kind is unknown. ``elsewhere`` is true if the owner is in a different
-    namespace from its dependent, which is invalid. Where the cache cannot tell, ``search`` is the
-    request that finds the owner in any namespace.
+    namespace from its dependent, which is invalid.
     """
 
     reference: OwnerReference
@@ -84,7 +86,6 @@ class Owner:
     deleted: bool
     question: Look | None
     elsewhere: bool = False
-    search: Look | None = None
 
 
 @frozen
@@ -122,24 +123,20 @@ def reconcile(state: GraphState, round_: Round) -> tuple[Effect, ...]:
     if node.deleting or not node.owners:
         return ()
     questions = tuple(filter(None, (_next_question(owner, round_) for owner in state.owners)))
-    return questions or (*_complaints(state, round_), *_fate(state, round_))
+    return questions or (*_complaints(state), *_fate(state, round_))
 
 
 def _next_question(owner: Owner, round_: Round) -> Look | None:
-    """Return the live read that is still needed to know where an owner is, if any."""
+    """Return the live read that is still needed to know whether an owner exists, if any."""
     if owner.node is not None or owner.deleted or owner.question is None:
         return None
-    if not round_.asked(owner.question):
-        return owner.question
-    found = round_.answers[owner.question]
-    missing = found is None or found["metadata"].get("uid") != owner.reference.uid
-    return owner.search if missing and owner.search and not round_.asked(owner.search) else None
+    return None if round_.asked(owner.question) else owner.question
 
 
-def _complaints(state: GraphState, round_: Round) -> Iterator[Emit]:
+def _complaints(state: GraphState) -> Iterator[Emit]:
     here = state.node.namespace
     for owner in state.owners:
-        if not (owner.elsewhere or (owner.search and round_.answers.get(owner.search))):
+        if not owner.elsewhere:
             continue
         one = owner.reference
         assert state.about is not None
@@ -286,14 +283,17 @@ def _dependents(view: View, uid: str) -> tuple[GraphNode, ...]:
     )
 
 
+def _owner_cache(kind: Kind) -> str:
+    return _OWNER_CACHES.get(kind.group_resource, kind.group_resource)
+
+
 def _owner_of(view: View, node: GraphNode, reference: OwnerReference) -> Owner:
     kind = view.kinds.by_kind(reference.api_version, reference.kind)
     if kind is None or (kind.namespaced and not node.namespace):
         return Owner(reference, None, False, None)
     namespace = node.namespace if kind.namespaced else ""
-    resource = kind.group_resource
-    question = Look(resource, namespace, reference.name)
-    found = view.get(resource, namespace, reference.name) if view.shows(resource) else None
+    question, cache = Look(kind.group_resource, namespace, reference.name), _owner_cache(kind)
+    found = view.get(cache, namespace, reference.name) if view.shows(cache) else None
     if found is not None and found.uid == reference.uid:
         return Owner(reference, found, False, question)
     return Owner(reference, None, view.was_deleted(reference.uid), question)
@@ -308,7 +308,7 @@ def gather(view: View, key: Key) -> GraphState | None:
         return None
     owners = tuple(_placed(view, _owner_of(view, node, each)) for each in node.owners)
     needed, about = node.deleting or bool(node.owners), None
-    if any(owner.elsewhere or owner.search for owner in owners):
+    if any(owner.elsewhere for owner in owners):
         own = view.kinds.find(kind)
         about = Reference(own.api_version, own.kind, namespace, name, node.uid)
     return GraphState(node, owners, _dependents(view, node.uid) if needed else (), about)
@@ -320,13 +320,9 @@ def _placed(view: View, owner: Owner) -> Owner:
     if owner.node is not None or owner.deleted:
         return owner
     kind = view.kinds.by_kind(wanted.api_version, wanted.kind)
-    if kind is None or not kind.namespaced or not view.shows(kind.group_resource):
+    if kind is None or not kind.namespaced or not view.shows(cache := _owner_cache(kind)):
         return owner
-    if kind.group_resource in _PARTLY_CACHED:
-        return evolve(owner, search=Look(kind.group_resource, "", wanted.name, wanted.uid))
-    namesakes = (
-        view.get(kind.group_resource, each.name, wanted.name) for each in view.values("namespaces")
-    )
+    namesakes = (view.get(cache, space.name, wanted.name) for space in view.values("namespaces"))
     return evolve(owner, elsewhere=any(each and each.uid == wanted.uid for each in namesakes))
 
 
@@ -367,10 +363,19 @@ def _watch(kind: Kind) -> Watch:
     return Watch(resource, _projection(resource), keys, {"owner": _owner_uids}, with_fields=fields)
 
 
+def _owner_watch(kind: str) -> Watch:
+    project = _projection(BUILTIN.find(kind).group_resource)
+    return Watch(kind, project, keys, lazy=True)
+
+
 GARBAGE_COLLECTOR: Controller[GraphState] = Controller(
     name="garbage-collector",
     account="generic-garbage-collector",
-    watches=tuple(_watch(kind) for kind in graph_kinds(BUILTIN)),
+    # Of two watches on a resource, the last is the one in which the loop expects its own writes.
+    watches=(
+        *map(_owner_watch, _OWNER_CACHES.values()),
+        *map(_watch, graph_kinds(BUILTIN)),
+    ),
     gather=gather,
     reconcile=reconcile,
     workers=16,

@@ -85,11 +85,7 @@ def test_an_owner_the_view_does_not_show_is_looked_for_before_anything_is_delete
     there = Round(START_S, timestamp(START_S), None, {question: parent})
     # The view may never hear of it, nor of its end.
     assert COLLECTOR.reconcile(state, there) == (RequeueAfter(30),)
-    (search,) = COLLECTOR.reconcile(
-        state, Round(START_S, timestamp(START_S), None, {question: None})
-    )
-    assert search == Look("configmaps", "", "parent", parent["metadata"]["uid"])
-    gone = Round(START_S, timestamp(START_S), None, {question: None, search: None})
+    gone = Round(START_S, timestamp(START_S), None, {question: None})
     (delete,) = COLLECTOR.reconcile(state, gone)
     assert isinstance(delete, Delete)
     assert (delete.name, delete.propagation) == ("second", "Background")
