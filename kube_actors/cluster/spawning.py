@@ -25,7 +25,7 @@ class SpawnedActor:
 
     def __init__(self, address: str, supervisor: Supervisor, sender: Actor) -> None:
         self.address = address
-        self._supervisor = supervisor
+        self._stop = supervisor.stopper(address)
         self._sender = sender
 
     def tell(self, message: Any) -> None:
@@ -42,8 +42,11 @@ class SpawnedActor:
         return await self._sender.call(self.address, message, timeout_s=timeout_s)
 
     async def stop(self) -> None:
-        """Cancel the actor, wait until it has ended, and free its address."""
-        await self._supervisor.stop(self.address)
+        """Cancel the actor, wait until it has ended, and free its address.
+
+        This does nothing if it has already ended, even if another actor has its name by now.
+        """
+        await self._stop()
 
 
 def user_actor(

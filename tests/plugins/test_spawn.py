@@ -54,3 +54,17 @@ async def test_wrong_arguments_are_rejected_before_anything_starts():
                 cluster.spawn(name, divider)
         with pytest.raises(TypeError, match=r"function\(actor, client\)"):
             cluster.spawn("mine", lambda actor: None)
+
+
+async def test_stop_is_harmless_after_the_actor_has_ended() -> None:
+    async with Cluster(1, 0, listen=None) as cluster:
+        returned = cluster.spawn("brief", lambda actor, client: anyio.sleep(1))
+        stopped = cluster.spawn("worker", lambda actor, client: anyio.sleep_forever())
+        await anyio.sleep(2)
+        await returned.stop()
+        await stopped.stop()
+        await stopped.stop()
+        successor = cluster.spawn("worker", lambda actor, client: anyio.sleep_forever())
+        await stopped.stop()
+        assert "worker" in cluster.faults.targets()
+    await successor.stop()

@@ -9,6 +9,8 @@ task behind. The fault injection methods act on one child, by address.
 """
 
 import logging
+from collections.abc import Awaitable, Callable
+from functools import partial
 from types import TracebackType
 
 import anyio
@@ -24,6 +26,7 @@ from kube_actors.actor.supervision.record import ChildRecord
 from kube_actors.actor.supervision.restarts import Backoff, Intensity, Strategy
 
 _log = logging.getLogger(__name__)
+_REMOVED_MAX = 1000
 OUT_OF_MEMORY_MAX = 6
 """Consecutive crashes after which an out-of-memory crash escalates."""
 
@@ -90,6 +93,7 @@ class Supervisor:
         self._backoff = Backoff(*backoff_s)
         self._records: dict[str, ChildRecord] = {}
         """By address, in the order of their starts."""
+        self._removed: list[str] = []
         self._exits: list[ChildRecord] = []
         self._governing = False
         self._closing = False
@@ -162,13 +166,19 @@ class Supervisor:
         self._announce(record)
 
     async def stop(self, address: str) -> None:
-        """Stop and remove a child, and wait until all its tasks have finished."""
-        record = self._find(address)
-        record.stopping = True
-        record.end(State.ENDED)
-        await record.wait_gone()
-        if self._has(record):
-            del self._records[address]
+        """Stop and remove a child, and wait until all its tasks have finished.
+
+        Stopping a child that was stopped already, or has ended by itself, does nothing.
+
+        Raises:
+            KeyError: Neither a child nor one of the last 1,000 that ended has this address.
+        """
+        if address in self._records or address not in self._removed:
+            await self._stop(self._find(address))
+
+    def stopper(self, address: str) -> Callable[[], Awaitable[None]]:
+        """Return an idempotent ``stop`` for this child, which spares later ones at its address."""
+        return partial(self._stop, self._find(address))
 
     def crash(self, address: str) -> None:
         """Make a child end as if it had raised; it restarts by its policy."""
@@ -249,6 +259,19 @@ class Supervisor:
         """Check whether ``record`` is still a child; its address may have been reused."""
         return self._records.get(record.child.address) is record
 
+    async def _stop(self, record: ChildRecord) -> None:
+        if self._has(record):
+            record.stopping = True
+            record.end(State.ENDED)
+            await record.wait_gone()
+        if self._has(record):
+            self._remove(record)
+
+    def _remove(self, record: ChildRecord) -> None:
+        del self._records[record.child.address]
+        self._removed.append(record.child.address)
+        del self._removed[:-_REMOVED_MAX]
+
     def _launch(self, record: ChildRecord) -> None:
         assert self._tasks is not None
         record.begin()
@@ -328,7 +351,7 @@ class Supervisor:
         )
         if not again:
             record.state = State.ENDED
-            del self._records[record.child.address]
+            self._remove(record)
             return
         now_s = self._runtime.timers.now()
         if now_s - record.started_s >= self._window_s:
@@ -363,7 +386,7 @@ class Supervisor:
         record.forget_restart()
         if record is not crashed and record.child.restart is Restart.TEMPORARY:
             record.state = State.ENDED
-            del self._records[record.child.address]
+            self._remove(record)
             return
 
         def restart() -> None:

@@ -172,3 +172,13 @@ async def test_a_child_that_waits_for_its_restart_can_be_stopped_or_killed() -> 
         supervisor.revive("b")
         await anyio.wait_all_tasks_blocked()
         assert lives.take() == "+b"
+
+
+async def test_stopping_a_child_again_does_nothing() -> None:
+    lives = Lives()
+    async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
+        supervisor.start(Child("a", lives.run))
+        await anyio.wait_all_tasks_blocked()
+        await supervisor.stop("a")
+        await supervisor.stop("a")
+        assert lives.take() == "+a -a"
