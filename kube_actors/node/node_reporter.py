@@ -17,6 +17,7 @@ from kube_actors.node.config import KubeletConfig
 from kube_actors.node.registration import (
     LEASE_NAMESPACE,
     adopted_node,
+    is_outdated,
     listed_images,
     new_node,
     node_lease,
@@ -49,12 +50,12 @@ class NodeReporter:
         troubles: set[str],
         seen: Callable[[Object], None],
     ) -> None:
-        self._troubles, self._told = troubles, frozenset[str]()
+        self._troubles = troubles
         self._seen, self._version = seen, ""
         self._is_distant, self._is_down = isinstance(config.runtime, ExternalRuntime), False
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
-        attempt_s = min(10.0, config.lease_renew_s / 2)
+        attempt_s = min(10.0, max(config.lease_renew_s / 2, config.lease_duration_s / 8))
         self._client = client.with_timeouts(attempt_s=attempt_s)
         self._clock = clock
         self._uid = ""
@@ -80,8 +81,8 @@ class NodeReporter:
             self._note_outage(outage_of(config))
         try:
             now = self._clock.now()
-            is_due = not self._uid or now >= self._status_at or self._told != self._troubles
-            if is_due or self._told_images != self._images or await self._is_doubted():
+            is_due = not self._uid or now >= self._status_at
+            if is_due or self._told_images != self._images or await self._is_outdated():
                 await self._report_node(now)
                 self._status_at = now + config.status_report_s
             await self._renew()
@@ -119,21 +120,23 @@ class NodeReporter:
 
     def _note_outage(self, outage: str) -> None:
         if bool(outage) != self._is_down:
-            self._is_down, self._status_at = bool(outage), 0.0
+            self._is_down = bool(outage)
             who = f"kubelet/{self._config.node_name}"
             if outage:
                 log_event(logger, logging.WARNING, who, "runtime-down", why=outage)
             else:
                 log_event(logger, logging.INFO, who, "runtime-up")
 
-    async def _is_doubted(self) -> bool:
-        """Check whether another client set a Node condition to Unknown or added a resource."""
+    async def _is_outdated(self) -> bool:
+        """Compare the stored Node with this node's state.
+
+        Remembering what was reported is not enough: the state may change while a report is being
+        made, a write that timed out may have been applied, and other clients write the status too.
+        """
         # A cached read is enough, as in Kubernetes: this runs on every heartbeat.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
         self._show(node)
-        status = node.get("status") or {}
-        unknown = any(each.get("status") == "Unknown" for each in status.get("conditions") or ())
-        return unknown or status.get("capacity") != status.get("allocatable")
+        return is_outdated(self._config, node.get("status") or {}, self._troubles)
 
     def _show(self, node: Object) -> None:
         if node["metadata"]["resourceVersion"] != self._version:
@@ -157,14 +160,14 @@ class NodeReporter:
             self._show(node)
             return
         self._uid, self._registered = node["metadata"]["uid"], True
-        troubles, images = frozenset(self._troubles), self._images
-        status = node_status(self._config, node.get("status") or {}, now, troubles)
+        images = self._images
+        status = node_status(self._config, node.get("status") or {}, now, self._troubles)
         if images:
             status["images"] = [*images]
         elif self._config.runtime.uses_files:
             status.pop("images", None)
         self._show(await self._client.update_status({**node, "status": status}))
-        self._told, self._told_images = troubles, images
+        self._told_images = images
 
     async def _renew(self) -> None:
         now = self._clock.now()

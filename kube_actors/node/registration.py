@@ -5,14 +5,13 @@ put on the node are left alone.
 """
 
 import platform
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
 
 from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE
-from kube_actors.node.runtimes import ExternalRuntime
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 if TYPE_CHECKING:
@@ -40,9 +39,12 @@ def _architecture(config: KubeletConfig) -> str:
 
 
 def outage_of(config: KubeletConfig) -> str:
-    """Return the "container runtime is down" message, or "" if the runtime is available."""
-    why = config.runtime.outage if isinstance(config.runtime, ExternalRuntime) else ""
-    return why and f"container runtime is down: {why}"
+    """Return why the container runtime or its network is not ready, or "" if both are."""
+    # This runs at every heartbeat, and an isinstance check against ``ExternalRuntime`` is slow.
+    if why := getattr(config.runtime, "outage", ""):
+        return f"container runtime is down: {why}"
+    why = getattr(config.runtime, "network_outage", "")
+    return f"container runtime network not ready: {why}" if why else ""
 
 
 def node_labels(config: KubeletConfig) -> dict[str, str]:
@@ -88,6 +90,25 @@ def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
     return {**node, "metadata": {**meta, "labels": labels}, "spec": {**cidr, **spec}}
 
 
+def _conditions(config: KubeletConfig, troubles: Container[str]) -> Iterator[tuple[str, ...]]:
+    """Yield the type, status, reason and message of each condition that the kubelet owns."""
+    for kind, *healthy in HEALTHY_CONDITIONS:
+        if kind == "Ready" and (outage := outage_of(config)):
+            yield kind, "False", "KubeletNotReady", outage
+        else:
+            yield kind, *(_TROUBLES[kind] if kind in troubles else healthy)
+
+
+def is_outdated(config: KubeletConfig, status: Object, troubles: Container[str]) -> bool:
+    """Check whether a Node's stored status has wrong conditions, or a resource that was added."""
+    stored = {
+        (entry.get("type"), entry.get("status"), entry.get("reason"), entry.get("message"))
+        for entry in status.get("conditions") or ()
+    }
+    is_current = stored.issuperset(_conditions(config, troubles))
+    return not is_current or status.get("capacity") != status.get("allocatable")
+
+
 def node_status(
     config: KubeletConfig, old: Mapping[str, Any], now: float, troubles: Container[str] = ()
 ) -> dict[str, Any]:
@@ -97,11 +118,8 @@ def node_status(
     """
     before = {entry["type"]: entry for entry in old.get("conditions") or ()}
     stamp = format_timestamp(now)
-    conditions, outage = [], outage_of(config)
-    for kind, *well in HEALTHY_CONDITIONS:
-        status, reason, message = _TROUBLES[kind] if kind in troubles else well
-        if kind == "Ready" and outage:
-            status, reason, message = "False", "KubeletNotReady", outage
+    conditions = []
+    for kind, status, reason, message in _conditions(config, troubles):
         known = before.get(kind) or {}
         since = known.get("lastTransitionTime") if known.get("status") == status else None
         conditions.append(
