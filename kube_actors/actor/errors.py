@@ -14,6 +14,10 @@ from kube_actors.actor.message import message
 class ActorError(Exception):
     """Base of everything that can be raised through a call or a stream."""
 
+    def as_message(self) -> "ActorError":
+        """Return the error that another actor receives when a request is failed with this one."""
+        return self
+
     def __str__(self) -> str:
         cls: type = type(self)
         if not attrs.has(cls):

@@ -14,6 +14,7 @@ from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
 from kube_actors.client.conditions import Predicate, parse_condition, pod_unready_reason
 from kube_actors.client.election import ElectionTimes, LeaderElector
+from kube_actors.client.errors import NoResponse
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
 from kube_actors.client.messages import (
@@ -39,6 +40,7 @@ from kube_actors.client.messages import (
     WatchEvent,
 )
 from kube_actors.client.pod_handle import PodHandle
+from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import (
     OpenSession,
     PodStream,
@@ -60,6 +62,8 @@ from kube_actors.client.work_queue import WorkQueue
 
 __all__ = [
     "APPLY_MANAGER",
+    "NoResponse",
+    "ServerList",
     "STORED",
     "AddressAssigned",
     "ApiRefused",

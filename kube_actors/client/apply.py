@@ -23,6 +23,7 @@ from kube_actors.api.manifest import (
     parse_manifest,
 )
 from kube_actors.api.resource_classes import Model, is_resource, to_object
+from kube_actors.client.errors import NoResponse
 from kube_actors.client.verbs import Verbs
 from kube_actors.serialization import has_suffix
 
@@ -98,6 +99,8 @@ async def apply_all(
     for each in read_manifest(manifest):
         try:
             applied.append(await _apply(client, each.value, namespace, force))
+        except NoResponse:
+            raise
         except StatusError as error:
             if location := each.location():
                 raise attrs.evolve(error, message=f"{location}: {error.message}") from None
@@ -138,6 +141,8 @@ async def _is_defined(client: Verbs, obj: Object) -> bool:
     group, _, version = str(obj.get("apiVersion")).partition("/")
     try:
         definitions = (await client.list("customresourcedefinitions"))["items"]
+    except NoResponse:
+        raise
     except StatusError:
         return False
     return any(

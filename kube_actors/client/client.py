@@ -15,6 +15,7 @@ from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
 from kube_actors.client.paths import object_path
 from kube_actors.client.pod_handle import PodHandle
+from kube_actors.client.servers import ServerList
 from kube_actors.client.streaming import PodStreaming
 from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
@@ -27,8 +28,8 @@ Objects = list[Object]
 class Client(Verbs, PodStreaming):
     """A Kubernetes API client for one user, with failover between API servers.
 
-    Requests raise ``StatusError`` when the server returns an error, and ``ActorError`` when no
-    server responds or the outcome of a write is unknown.
+    A failed request raises ``StatusError``. If no server responded, it is a ``NoResponse``, which
+    is also an ``ActorError``: 503 if the request was not processed, 504 if its outcome is unknown.
 
     Args:
         actor: The actor that sends the requests.
@@ -56,7 +57,9 @@ class Client(Verbs, PodStreaming):
         metrics: Metrics | None = None,
         namespace: str = "default",
     ) -> None:
-        addresses = tuple(Address(each) for each in apiservers)
+        addresses = (
+            apiservers if isinstance(apiservers, ServerList) else tuple(map(Address, apiservers))
+        )
         transport = transport or FailoverTransport(
             actor, addresses, user, tuple(groups), metrics=metrics
         )

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from kube_actors.api import Kind, Kinds, StatusError, discovery
+from kube_actors.client.errors import NoResponse
 
 Get = Callable[..., Awaitable[dict[str, Any]]]
 
@@ -49,6 +50,8 @@ async def _aggregate(get: Get, groups: list[dict[str, Any]]) -> dict[str, Any]:
             version = {"version": each["version"]}
             try:
                 listed = (await get(f"/apis/{each['groupVersion']}")).get("resources") or []
+            except NoResponse:
+                raise
             except StatusError:
                 # As in client-go, an aggregated server that is down hides only its own kinds.
                 listed, version["freshness"] = [], "Stale"

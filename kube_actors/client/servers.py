@@ -15,13 +15,17 @@ SILENT_S = 30.0
 """How long to skip a server that timed out; it is probably partitioned."""
 
 
+class ServerList(list[Address]):
+    """API server addresses that clients share instead of copying: all use one that is appended."""
+
+
 class ServerSelector:
     """A client's order of preference among API servers. Times are local clock seconds."""
 
     def __init__(self, addresses: Sequence[Address], name: str) -> None:
         if not addresses:
             raise ValueError("a client needs at least one API server")
-        self.addresses = tuple(addresses)
+        self.addresses = addresses if isinstance(addresses, ServerList) else tuple(addresses)
         self._first = crc32(name.encode()) % len(self.addresses)
         self._doubt_until_s: dict[Address, float] = {}
 

@@ -26,6 +26,7 @@ from kube_actors.actor import (
 )
 from kube_actors.api import StatusError, from_status
 from kube_actors.client.backoff import Backoff
+from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRequest, ApiResponse
 from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
 
@@ -83,7 +84,7 @@ class FailoverTransport:
         """All API servers in the order given; ``ServerSelector`` decides the order of
         preference.
         """
-        return self._servers.addresses
+        return tuple(self._servers.addresses)
 
     @property
     def apiserver(self) -> Address:
@@ -108,7 +109,7 @@ class FailoverTransport:
         """Return a transport to the same servers with other timeouts, to fail fast."""
         return FailoverTransport(
             self.actor,
-            self.apiservers,
+            self._servers.addresses,
             self.user,
             self.groups,
             attempt_s=attempt_s,
@@ -143,7 +144,7 @@ class FailoverTransport:
         """Send an API request and return the response, trying other servers if necessary.
 
         A 503, or a 429 caused by overload, is retried and returned only as a last resort. Raises
-        ``ActorError`` if no server is reachable within ``retry_s``, or if a write's outcome is
+        ``NoResponse`` if no server is reachable within ``retry_s``, or if a write's outcome is
         unknown.
         """
         request = self.signed(request)
@@ -172,7 +173,7 @@ class FailoverTransport:
         if refusal is not None:
             return refusal
         assert failure is not None
-        raise failure
+        raise api_error(failure) from None
 
     async def _attempt(self, apiserver: Address, request: ApiRequest) -> ActorError | ApiResponse:
         reads = request.method == "GET"
@@ -187,7 +188,7 @@ class FailoverTransport:
             self._count(apiserver, request, "<error>")
             self.avoid(apiserver, error)
             if isinstance(error, _UNKNOWN) and not reads:
-                raise
+                raise api_error(error) from None
             return error
         self._count(apiserver, request, str(response.status))
         if _asks_elsewhere(response):

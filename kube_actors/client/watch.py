@@ -12,6 +12,7 @@ import orjson
 from kube_actors._compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError
 from kube_actors.api import from_status
+from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRefused, ApiRequest, WatchBatch, WatchEvent
 from kube_actors.client.transport import FailoverTransport
 
@@ -23,7 +24,7 @@ class Watch:
 
     Use it as ``async with Watch(…) as events: async for event in events: …``. Entry and iteration
     raise ``StatusError`` when the server refuses the watch or sends an ERROR event, and
-    ``ActorError`` when the server is gone.
+    ``NoResponse`` when the server is gone.
     """
 
     @accepts_old_keywords
@@ -75,7 +76,7 @@ class Watch:
     def _translated(self, error: ActorError) -> Exception:
         if not isinstance(error, ApiRefused):
             self._transport.avoid(self.apiserver, error)
-            return error
+            return api_error(error)
         if error.status in {500, 503, 504}:
             self._transport.avoid(self.apiserver)
         try:

@@ -136,3 +136,14 @@ async def test_what_may_not_be_said_is_dropped() -> None:
         await anyio.sleep(60)
         assert events(world) == []
         assert recorder.dropped == 1
+
+
+@pytest.mark.anyio
+async def test_correlation_state_of_old_events_is_dropped() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        recorder = EventRecorder(Client(actor, world.apiservers), "kubelet", actor.clock)
+        actor.spawn(recorder.run)
+        for name, wait_s in (("old", 7600), ("new", 1)):
+            recorder.record(ABOUT | {"name": name}, "Normal", "Started", "Started container")
+            await anyio.sleep(wait_s)
+        assert len(recorder._known) == len(recorder._buckets) == len(recorder._similar) == 1

@@ -118,7 +118,7 @@ class Delivery:
         if self._envelope.kind == STREAM:
             self.open().close(error)
             return
-        frame = encode(error)
+        frame = encode(error.as_message())
         self._close()
         self.answer(FAIL, frame)
 
@@ -261,7 +261,7 @@ class StreamWriter:
         """
         if self._open:
             self._open = False
-            self._end = EMPTY if error is None else encode(error)
+            self._end = EMPTY if error is None else encode(error.as_message())
             self._delivery.closed = True
             self._port.forget(self._delivery)
             # It stays for as long as its reader likes, and a request may be megabytes.
@@ -303,6 +303,8 @@ class StreamWriter:
         self._open = self._unsure = False
         self._end = None
         self._flow.kept.clear()
+        # Break the reference cycle: a stream is old when it ends, and full collections are rare.
+        self._delivery = self._delivery.bare()
         self._wake()
 
     def _insist(self) -> None:

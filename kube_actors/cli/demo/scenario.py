@@ -255,10 +255,10 @@ class _Scenario:
         async def refused() -> str | None:
             try:
                 await self.client.patch("configmaps", "web-page", {"data": {"x": "y"}}, "default")
-            except StatusError as error:
-                return f"{error.code}: {error.message}" if error.code == 503 else None
             except ActorError:
                 return None
+            except StatusError as error:
+                return f"{error.code}: {error.message}" if error.code == 503 else None
             return None
 
         reason = await self.steps.until(refused)

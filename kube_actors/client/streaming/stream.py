@@ -10,8 +10,9 @@ import orjson
 from anyio.abc import ByteStream
 
 from kube_actors._compat_hooks import accepts_old_keywords
-from kube_actors.actor import Blob, StreamReader
+from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import errors, from_status
+from kube_actors.client.errors import api_error
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.streaming.sessions import (
     SessionInput,
@@ -48,7 +49,10 @@ class PodStream(ByteStream):
         not start or the pod's node is lost.
         """
         while not self._rest:
-            item = await anext(self._items, None)
+            try:
+                item = await anext(self._items, None)
+            except ActorError as error:
+                raise api_error(error) from None
             if isinstance(item, SessionOutput):
                 self.source, self._rest = item.stream, bytes(item.data)
             elif item is None:
@@ -114,6 +118,8 @@ async def open_api_stream(
             yield items
     except ApiRefused as refusal:
         raise status_of(ApiResponse(refusal.status, refusal.body)) from None
+    except ActorError as error:
+        raise api_error(error) from None
 
 
 @asynccontextmanager

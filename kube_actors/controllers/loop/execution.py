@@ -7,7 +7,7 @@ event and retried with backoff. Writes are returned so that the loop can wait fo
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any, Literal, Protocol
+from typing import Any, Literal, Protocol, TypeGuard
 
 import anyio
 import orjson
@@ -225,7 +225,7 @@ class Executor:
         try:
             outcome.answers[question] = await self._answer(question)
         except _FAILURES as error:
-            if isinstance(error, StatusError) and getattr(question, "errors_ok", False):
+            if _is_response(error) and getattr(question, "errors_ok", False):
                 outcome.answers[question] = error
                 return
             name = question.name if isinstance(question, Look) else ""
@@ -362,7 +362,7 @@ class Executor:
 
     def _failed(self, outcome: Outcome, verb: str, kind: str, name: str, error: Exception) -> None:
         outcome.failures.append(Failure(verb, kind, name, _reason(error), _text(error)))
-        outcome.stale |= not isinstance(error, StatusError) or error.reason == "Conflict"
+        outcome.stale |= not _is_response(error) or error.reason == "Conflict"
 
 
 def _written(kind: str, obj: Object, created: bool = False) -> Written:
@@ -402,6 +402,10 @@ def _is_settled(effect: Write, error: Exception) -> bool:
     if isinstance(effect, Patch):
         return error.code == 404 and effect.gone_ok
     return False
+
+
+def _is_response(error: Exception) -> TypeGuard[StatusError]:
+    return isinstance(error, StatusError) and not isinstance(error, ActorError)
 
 
 def _reason(error: Exception) -> str:
