@@ -43,7 +43,7 @@ class NodePlan:
     spec: NodeSpec
     address: str
     pod_cidr: str
-    apiservers: tuple[Address, ...]
+    apiservers: Sequence[Address]
     timings: Timings
     real: bool
     dns: tuple[str, ...] = ()

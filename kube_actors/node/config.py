@@ -4,7 +4,7 @@ Default times are Kubernetes'; tests and demos shorten them only here. The runti
 creator and outlives the kubelet.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from ipaddress import ip_network
 from typing import Any
 
@@ -44,7 +44,7 @@ class KubeletConfig:
 
     node_name: str
     runtime: ContainerRuntime
-    apiservers: tuple[Address, ...]
+    apiservers: Sequence[Address]
     proxy: Address | None = field(
         default=Factory(lambda self: Address(f"proxy/{self.node_name}"), takes_self=True)
     )

@@ -8,6 +8,7 @@ assignments, so that no address is assigned twice.
 """
 
 import socket
+from collections.abc import Sequence
 from functools import partial
 
 import anyio
@@ -56,7 +57,7 @@ class ProxyConfig:
 
     node: str
     pod_cidr: str
-    apiservers: tuple[Address, ...]
+    apiservers: Sequence[Address]
     node_address: str = ""
     bind: bool = True
     rebind_s: float = 5.0

@@ -42,11 +42,26 @@ class Dialer:
         self._random = rng
         self._ends: dict[Connection, anyio.Event] = {}
         self._losses: dict[str, anyio.Event] = {}
+        self._discovered: dict[tuple[str, Endpoint], anyio.CancelScope] = {}
 
     def start(self, tasks: TaskGroup) -> None:
         """Start one dial loop per peer in the task group ``tasks``; they run until cancelled."""
         for name, endpoint in self._peers.items():
             tasks.start_soon(self._keep, name, endpoint, name=f"tcp dial {name}")
+
+    def discover(self, peers: Mapping[str, Endpoint], tasks: TaskGroup) -> None:
+        """Dial ``peers`` besides the configured ones, in place of those from the previous call."""
+        wanted = [peer for peer in peers.items() if peer[0] not in self._peers]
+        for peer in [peer for peer in self._discovered if peer not in wanted]:
+            self._discovered.pop(peer).cancel()
+        for peer in wanted:
+            if peer not in self._discovered:
+                scope = self._discovered[peer] = anyio.CancelScope()
+                tasks.start_soon(self._keep_within, scope, *peer, name=f"tcp dial {peer[0]}")
+
+    async def _keep_within(self, scope: anyio.CancelScope, name: str, endpoint: Endpoint) -> None:
+        with scope:
+            await self._keep(name, endpoint)
 
     def ended(self, connection: Connection) -> None:
         """Wake the dial loop that opened ``connection``, which has now closed."""

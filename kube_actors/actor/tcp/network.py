@@ -187,6 +187,13 @@ class TcpNetwork:
         while not any(self.knows(address) for address in addresses):
             await self._news.wait()
 
+    def discover(self, peers: Mapping[str, Endpoint]) -> None:
+        """Set the processes to dial in addition to those that the constructor was given.
+
+        A process that a later call omits is not dialled again; an open connection to it stays.
+        """
+        self._dialling.discover(peers, self._tasks)
+
     def cut(self, name: str) -> None:
         """Drop the connection to a process, if there is one; it is dialled again."""
         peer = self._open.get(name)

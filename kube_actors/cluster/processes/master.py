@@ -64,6 +64,7 @@ from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, clust
 from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, connect_host
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.chaos import Coordinator, run_agent
+from kube_actors.cluster.processes.discovery import run_announcer
 from kube_actors.cluster.processes.join import FAULT_REPLIES, Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
@@ -259,6 +260,9 @@ class MasterProcess:
                 self._wiring.start_services(tasks, root, self.client)
                 endpoint = options.join.masters[name]
                 tasks.start_soon(self.master_list.follow, self.actor, endpoint, options.client_urls)
+                tasks.start_soon(
+                    run_announcer, self.actor, self.network, lambda: self.master_list.addresses
+                )
                 tasks.start_soon(
                     run_api_endpoint, self.client, self._api_config(), self.health, self.number
                 )

@@ -12,7 +12,9 @@ import anyio
 import attrs
 
 from kube_actors.actor import Actor, ActorError
-from kube_actors.cluster.processes.join import Endpoint, Join
+from kube_actors.cluster.config import InvalidConfig
+from kube_actors.cluster.processes.discovery import MasterAddress
+from kube_actors.cluster.processes.join import Endpoint, Join, parse_endpoint
 from kube_actors.store import GetStatus, ListMembers, MemberInfo, Members, MemberStatus
 from kube_actors.store.messages import UpdateMember
 
@@ -24,6 +26,7 @@ class MasterList:
     """Tracks which processes are masters, as members join and leave the Raft group.
 
     ``changed`` is a callback that receives the masters' numbers whenever the list changes.
+    ``addresses`` has the members that have published where they listen.
     """
 
     def __init__(self, join: Join, name: str) -> None:
@@ -31,6 +34,7 @@ class MasterList:
         self.name = name
         self.number = join.number(name)
         self.places = join.places
+        self.addresses: tuple[MasterAddress, ...] = ()
         self.changed: Callable[[tuple[int, ...]], None] = lambda places: None
 
     def may_hold(self, name: str, address: str) -> bool:
@@ -55,6 +59,7 @@ class MasterList:
         """Update the list from the Raft membership; an empty membership is ignored."""
         if not members:
             return
+        self.addresses = tuple(filter(None, map(_address_of, members)))
         admitted = dict.fromkeys(self.join.admitted)
         admitted.update((one.name, None) for one in members if one.name)
         named = tuple(one for one in admitted if one not in self.join.masters)
@@ -89,6 +94,17 @@ class MasterList:
                 # The member is restarting or has no quorum: keep the current list.
                 pass
             await anyio.sleep(FOLLOW_S)
+
+
+def _address_of(member: MemberInfo) -> MasterAddress | None:
+    if not member.name or not member.peer_urls:
+        return None
+    try:
+        host, port = parse_endpoint(member.peer_urls[0].rpartition("//")[2], "peer URL")
+    except InvalidConfig:
+        # etcdctl can set any URL; the member replaces it with its own.
+        return None
+    return MasterAddress(member.name, place_of(member), host, port)
 
 
 def place_of(member: MemberInfo) -> int:

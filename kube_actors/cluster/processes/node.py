@@ -6,7 +6,7 @@ each other only if their nodes run on the same host.
 """
 
 import os
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -43,6 +43,7 @@ from kube_actors.cluster.directory import cluster_directory, sweep_scratch
 from kube_actors.cluster.faults import Machine, SharedFaults
 from kube_actors.cluster.node import NodePlan, run_node
 from kube_actors.cluster.processes.chaos import run_agent
+from kube_actors.cluster.processes.discovery import KnownMasters, discovery_address
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
@@ -99,7 +100,7 @@ class NodeProcess:
 
     def missing(self) -> str:
         """Return why the node is not ready."""
-        masters = len(self.options.join.names)
+        masters = len({*self.options.join.names, *self.network.connected})
         connected = len(self.network.connected)
         said = f"the node is not Ready: connected to {connected} of {masters} masters"
         return "; ".join((said, *refusals(self.network)))
@@ -119,7 +120,8 @@ class NodeProcess:
         seed = int.from_bytes(os.urandom(8))
         name = options.name
         tls = options.pki.tls(name)
-        plan = self._plan()
+        masters = KnownMasters(options.join, options.pki.number(name))
+        plan = self._plan(masters.apiservers)
         sweep_scratch()
         with cluster_directory(options.data_dir) as directory:
             async with (
@@ -129,8 +131,8 @@ class NodeProcess:
                     tls=tls,
                     incarnation=incarnation,
                     seed=seed,
-                    may_hold=options.join.may_hold,
-                    may_send=options.join.may_send,
+                    may_hold=masters.may_hold,
+                    may_send=masters.may_send,
                 ) as self.network,
                 ActorSystem(
                     links := FaultyNetwork(self.network, seed),
@@ -140,6 +142,7 @@ class NodeProcess:
                 ) as system,
                 Supervisor(system, name=name, intensity=RESTARTS_MAX) as root,
                 system.client(f"client/{name}") as actor,
+                system.client(discovery_address(name)) as discovery,
             ):
                 self.client = Client(
                     actor, plan.apiservers, user=f"system:node:{name}", groups=("system:nodes",)
@@ -147,6 +150,7 @@ class NodeProcess:
                 machine = Machine(plan.name, uses_cri=options.runtime == "cri")
                 faults = SharedFaults(root, links, FaultRuleSet(anyio.current_time), machine)
                 actor.spawn(run_agent, system, name, faults)
+                discovery.spawn(masters.follow, discovery, self.network)
 
                 async def run(actor: Actor) -> None:
                     await self.network.wait_for(*plan.apiservers)
@@ -160,7 +164,7 @@ class NodeProcess:
                 root.start(Child(plan.name, run, passivates=True))
                 yield self
 
-    def _plan(self) -> NodePlan:
+    def _plan(self, apiservers: Sequence[Address]) -> NodePlan:
         options = self.options
         number = options.pki.number(options.name)
         spec = NodeSpec(
@@ -176,13 +180,11 @@ class NodeProcess:
         spec.check_machine()
         real = options.runtime != "simulated"
         addresses = real_plan(options.pki.block()) if real else SIMULATED_PLAN
-        masters = len(options.join.names)
-        order = [(number + offset) % masters + 1 for offset in range(masters)]
         return NodePlan(
             spec=spec,
             address=addresses.node_address(number),
             pod_cidr=addresses.pod_cidr(number),
-            apiservers=tuple(Address(f"apiserver/{each}") for each in order),
+            apiservers=apiservers,
             timings=options.timings,
             real=real,
         )

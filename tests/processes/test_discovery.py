@@ -1,0 +1,59 @@
+"""A running node follows the masters that join its cluster."""
+
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from kube_actors.api import StatusError
+from kube_actors.cluster.addresses import claim_block
+from kube_actors.cluster.processes import (
+    MasterOptions,
+    MasterProcess,
+    NodeOptions,
+    NodeProcess,
+    PkiDirectory,
+    parse_join,
+)
+from tests.node.whole import pod
+from tests.polling import eventually, until
+from tests.processes.masters import free_ports
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+
+
+async def test_a_node_serves_and_fails_over_to_a_master_that_is_added(tmp_path: Path) -> None:
+    ports = free_ports(2)
+    claim = claim_block(ports[0])
+    claim.close()
+    pki = PkiDirectory.create(
+        tmp_path / "pki", block=claim.block, now_s=time.time(), entropy=os.urandom
+    )
+    for name in ("m1", "m2", "n1", "n2"):
+        pki.issue(name, now_s=time.time(), entropy=os.urandom)
+    founder, added = f"m1=127.0.0.1:{ports[0]}", f"m2@2=127.0.0.1:{ports[1]}"
+
+    def master(name: str, *join: str) -> MasterProcess:
+        places = {"data_dir": tmp_path / name, "listen": ("127.0.0.1", 0)}
+        return MasterProcess(MasterOptions(name=name, join=parse_join(join), pki=pki, **places))
+
+    def node(name: str, join: str) -> NodeProcess:
+        return NodeProcess(
+            NodeOptions(name=name, join=parse_join([join]), pki=pki, runtime="simulated")
+        )
+
+    async with master("m1", founder) as first, node("n1", founder) as early:
+        await early.ready()
+        await first._debug("store/add", {"name": "m2"})
+        await until(lambda: first.master_list.join.is_master("m2"))
+        async with master("m2", founder, added) as second:
+            await second.ready()
+            await until(lambda: second.network.knows("kubelet/n1"))
+            first._faults.kill("apiserver/1")
+            client = second.client
+            await eventually(lambda: client.apply(pod("web", nodeName="n1")), StatusError)
+            await client.wait_for("pod/web", "Ready", timeout_s=60)
+            assert await client.logs("default", "web")
+            async with node("n2", added):
+                await client.wait_for("node/n2", "Ready", timeout_s=60)
