@@ -40,6 +40,7 @@ from kube_actors.node.lifecycle.observation import (
     Resize,
     recover_runs,
 )
+from kube_actors.node.lifecycle.oom_score import oom_score_adj
 from kube_actors.node.lifecycle.preemption import CRITICAL, PreemptionCandidate, preempted
 from kube_actors.node.lifecycle.restarts import Role, definition_of, is_outdated, roles
 from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
@@ -78,6 +79,7 @@ __all__ = [
     "compute_status",
     "decide",
     "hides_exit",
+    "oom_score_adj",
     "definition_of",
     "eviction_rank",
     "exceeded_limit",

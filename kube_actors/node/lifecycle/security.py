@@ -36,6 +36,7 @@ def security_of(pod: Object, container: Object) -> Security:
         for which in ("add", "drop")
     )
     groups = (asked.get("fsGroup"), *(asked.get("supplementalGroups") or ()))
+    profile = asked.get("seccompProfile") or {}
     return Security(
         user=asked.get("runAsUser"),
         group=asked.get("runAsGroup"),
@@ -46,7 +47,8 @@ def security_of(pod: Object, container: Object) -> Security:
         privileged=bool(asked.get("privileged")),
         no_new_privileges=asked.get("allowPrivilegeEscalation") is False,
         read_only_root=bool(asked.get("readOnlyRootFilesystem")),
-        seccomp=(asked.get("seccompProfile") or {}).get("type") == "RuntimeDefault",
+        seccomp=profile.get("type") == "RuntimeDefault",
+        seccomp_file=profile.get("localhostProfile"),
     )
 
 

@@ -25,6 +25,7 @@ from kube_actors.node.lifecycle import (
     Start,
     definition_of,
     limits_of,
+    oom_score_adj,
     roles,
     security_of,
     unenforced,
@@ -183,6 +184,7 @@ class ContainerStarter:
             )
             env = environment(pod, container, sources)
             real = {"security": security_of(pod, container), "limits": limits_of(pod, container)}
+            real["oom_score_adj"] = oom_score_adj(pod, container, self._config.capacity)
             # Resolve the claims again: the kubelet may have restarted since mounting them.
             await self._volumes.find_claimed(entry, pod)
         role = next(role for each, role in roles(pod["spec"]) if each is container)

@@ -9,6 +9,7 @@ from math import inf
 from typing import Any
 
 import anyio
+from attrs import evolve
 
 from kube_actors.actor import ActorError
 from kube_actors.api import Object, StatusError, container_statuses, containers_of
@@ -322,6 +323,7 @@ class PodWorker:
             handler,
         )
         if self._runtime.uses_files:
+            config = evolve(config, labels=tuple(entry.record.labels.items()))
             await self._run_real_sandbox(entry, pod, with_namespaces(config, pod["spec"]))
         else:
             await self._runtime.run_sandbox(config, self._clock.now())

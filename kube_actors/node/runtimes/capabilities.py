@@ -22,7 +22,8 @@ class Limiting(Protocol):
 class ExternalRuntime(Protocol):
     """A container runtime that depends on a separate daemon, such as containerd, which may be down.
 
-    ``outage`` says why it is unavailable, and is "" while it works.
+    ``outage`` says why it is unavailable, and is "" while it works. An optional
+    ``network_outage`` says the same of its pod network.
     """
 
     outage: str

@@ -103,6 +103,7 @@ class SandboxConfig:
     fs_group: int | None = None
     sysctls: tuple[tuple[str, str], ...] = ()
     ports: tuple[HostPort, ...] = ()
+    labels: tuple[tuple[str, str], ...] = ()
 
 
 @frozen
@@ -214,6 +215,7 @@ class ContainerConfig:
     security: Security = field(default=Security())
     limits: Limits = field(default=Limits())
     target: str = ""
+    oom_score_adj: int = 0
 
 
 @frozen

@@ -46,7 +46,8 @@ CPU_PERIOD_US = 100_000
 class Security:
     """A container's effective ``securityContext``; a None user or group means the image's.
 
-    ``seccomp`` selects the runtime's default profile.
+    ``seccomp`` selects the runtime's default profile, and ``seccomp_file`` a Localhost profile
+    by its path below the node's profile directory.
     """
 
     user: int | None = None
@@ -59,6 +60,7 @@ class Security:
     no_new_privileges: bool = False
     read_only_root: bool = False
     seccomp: bool = False
+    seccomp_file: str | None = None
 
     @property
     def capabilities(self) -> tuple[str, ...]:

@@ -21,7 +21,19 @@ from tests.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 PATIENCE_S, LONG = 60, "x" * (4 << 20)
+
+
+def status(**ready: bool) -> Any:
+    conditions = [
+        {"type": name, "status": ready.get(name, True), "reason": "Why", "text": "details"}
+        for name in ("RuntimeReady", "NetworkReady")
+    ]
+    return pb.StatusResponse(status={"conditions": conditions})
+
+
 HONEST = {
+    "Status": status(),
+    "RuntimeConfig": pb.RuntimeConfig(),
     "Version": pb.Version(runtime_name="fake", runtime_version="1"),
     "ListPodSandbox": pb.Listed(items=[{"text": "s"}]),
     "RunPodSandbox": pb.Word(text="s"),
@@ -47,8 +59,10 @@ class FakeEngine:
 
     def __init__(self, path: str) -> None:
         self.path, self.answers, self.asked = path, dict(HONEST), list[str]()
+        self.requests: dict[str, bytes] = {}
 
-    async def answer(self, method: str, *_: object) -> Any:
+    async def answer(self, method: str, *arguments: object) -> Any:
+        [self.requests[method]] = (value for value in arguments if isinstance(value, bytes))
         self.asked.append(method)
         return self.answers[method] or await anyio.sleep_forever()
 

@@ -1,6 +1,7 @@
 """Converts sandbox and container configurations to CRI messages. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 from kube_actors.node.env import expand_all, to_bytes
@@ -21,10 +22,11 @@ ENFORCED = frozenset(
         *("seccompProfile", "supplementalGroups", "Bidirectional mountPropagation"),
         *("dnsConfig", "hostAliases", "mountPropagation out of the pod"),
         *("SYS_PTRACE among other containers", "the machine's devices"),
-        *("added capabilities", "requests.cpu"),
+        *("added capabilities", "requests.cpu", "localhostProfile"),
     )
 )
 _POD, _CONTAINER, _NODE, _TARGET = range(4)
+_RUNTIME_DEFAULT, _UNCONFINED, _LOCALHOST = range(3)
 _PROPAGATIONS = ("None", "HostToContainer", "Bidirectional")
 _PROTOCOLS = ("TCP", "UDP", "SCTP")
 
@@ -34,8 +36,17 @@ def pairs(given: Iterable[tuple[str, str]]) -> list[Any]:
     return [pb.Pair(key=key, value=value) for key, value in given]
 
 
-def sandbox_config(pod: SandboxConfig, labels: Mapping[str, str]) -> Any:
-    """Build a CRI PodSandboxConfig message."""
+def _pod_labels(pod: SandboxConfig) -> dict[str, str]:
+    """Return the labels by which crictl, cAdvisor and log collectors identify a pod."""
+    return {
+        "io.kubernetes.pod.name": pod.name,
+        "io.kubernetes.pod.namespace": pod.namespace,
+        "io.kubernetes.pod.uid": pod.pod_uid,
+    }
+
+
+def sandbox_config(pod: SandboxConfig, labels: Mapping[str, str], cgroup_parent: str) -> Any:
+    """Build a CRI PodSandboxConfig message; ``labels`` override the pod's own."""
     return pb.SandboxConfig(
         metadata={"name": pod.name, "uid": pod.pod_uid, "namespace": pod.namespace},
         hostname="" if "net" in pod.of_node else pod.hostname or pod.name,
@@ -49,9 +60,10 @@ def sandbox_config(pod: SandboxConfig, labels: Mapping[str, str]) -> Any:
             )
             for each in pod.ports
         ],
-        labels=pairs(labels.items()),
+        labels=pairs({**dict(pod.labels), **_pod_labels(pod), **labels}.items()),
         annotations=pairs(pod.annotations),
         linux={
+            "cgroup_parent": cgroup_parent,
             "security_context": {
                 "namespace_options": _namespaces(pod),
                 "privileged": pod.privileged,
@@ -67,11 +79,17 @@ def container_config(
     image: Any,
     mounts: Mapping[str, Mount],
     target: str,
+    seccomp_root: Path,
 ) -> Any:
     """Build a CRI ContainerConfig; ``target`` is the container whose PID namespace it joins."""
     ours = {"POD_IP": pod.ip, "POD_NAME": pod.name, "POD_NAMESPACE": pod.namespace}
     env = ours | {"NODE_NAME": pod.node_name} | dict(config.env)
     namespaces = _namespaces(pod) | ({"pid": _TARGET, "target_id": target} if target else {})
+    labels = _pod_labels(pod) | {"io.kubernetes.container.name": config.name}
+    annotations = {
+        "io.kubernetes.container.restartCount": str(config.attempt),
+        "io.kubernetes.container.terminationMessagePath": config.termination_message_path,
+    }
     return pb.ContainerConfig(
         metadata={"name": config.name, "attempt": config.attempt},
         image={"text": image.id},
@@ -88,14 +106,16 @@ def container_config(
             )
             for path, each in mounts.items()
         ],
+        labels=pairs(labels.items()),
+        annotations=pairs(annotations.items()),
         log_path=f"{config.name}/{config.attempt}.log",
         stdin=config.stdin,
         stdin_once=config.stdin_once,
         tty=config.tty,
         linux={
-            "resources": resources(config.limits),
+            "resources": resources(config.limits, config.oom_score_adj),
             "security_context": _security(config.security, image)
-            | {"namespace_options": namespaces},
+            | {"namespace_options": namespaces, "seccomp": _seccomp(config.security, seccomp_root)},
         },
     )
 
@@ -120,19 +140,26 @@ def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
                 )
 
 
-def resources(limits: Limits) -> Any:
+def resources(limits: Limits, oom_score_adj: int) -> Any:
     """Build a CRI LinuxContainerResources message."""
     return pb.Resources(
         cpu_period=CPU_PERIOD_US,
         cpu_quota=limits.quota_us,
         cpu_shares=limits.shares,
         memory_limit_in_bytes=limits.memory_bytes,
+        oom_score_adj=oom_score_adj,
     )
 
 
 def _namespaces(pod: SandboxConfig) -> dict[str, Any]:
     own = {"network": _POD, "ipc": _POD, "pid": _POD if pod.shares_processes else _CONTAINER}
     return {name: _NODE if name[:3] in pod.of_node else mode for name, mode in own.items()}
+
+
+def _seccomp(security: Security, root: Path) -> dict[str, Any]:
+    if security.seccomp_file is not None:
+        return {"profile_type": _LOCALHOST, "localhost_ref": f"{root}/{security.seccomp_file}"}
+    return {"profile_type": _RUNTIME_DEFAULT if security.seccomp else _UNCONFINED}
 
 
 def _security(asked: Security, image: Any) -> dict[str, Any]:
@@ -144,7 +171,6 @@ def _security(asked: Security, image: Any) -> dict[str, Any]:
         "no_new_privs": asked.no_new_privileges,
         "masked_paths": MASKED_PATHS,
         "readonly_paths": READ_ONLY_PATHS,
-        "seccomp": {"value": 0 if asked.seccomp else 1},
     }
     if asked.group is not None:
         # The engine rejects a group without a user.

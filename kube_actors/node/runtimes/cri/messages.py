@@ -22,6 +22,20 @@ message Variable
 message Version
   runtime_name 2 string
   runtime_version 3 string
+message StatusRequest
+  verbose 1 bool
+message RuntimeCondition
+  type 1 string
+  status 2 bool
+  reason 3 string
+  text 4 string
+message RuntimeStatus
+  conditions 1 RuntimeCondition repeated
+message StatusResponse
+  status 1 RuntimeStatus
+  info 2 Pair repeated
+message RuntimeConfig
+  linux 1 Number
 message PortMapping
   protocol 1 int32
   container_port 2 int32
@@ -41,6 +55,7 @@ message SandboxSecurity
   namespace_options 1 Namespaces
   privileged 6 bool
 message LinuxSandbox
+  cgroup_parent 1 string
   security_context 2 SandboxSecurity
   sysctls 3 Pair repeated
 message SandboxMetadata
@@ -72,6 +87,11 @@ message ByLabels
   label_selector 3 Pair repeated
 message Filtered
   filter 1 ByLabels
+message Sandbox
+  id 1 string
+  metadata 2 SandboxMetadata
+message Sandboxes
+  items 1 Sandbox repeated
 message Listed
   items 1 Word repeated
 message Resources
@@ -79,6 +99,10 @@ message Resources
   cpu_quota 2 int64
   cpu_shares 3 int64
   memory_limit_in_bytes 4 int64
+  oom_score_adj 5 int64
+message SecurityProfile
+  profile_type 1 int32
+  localhost_ref 2 string
 message Capability
   add_capabilities 1 string repeated
   drop_capabilities 2 string repeated
@@ -94,7 +118,7 @@ message ContainerSecurity
   run_as_group 12 Number
   masked_paths 13 string repeated
   readonly_paths 14 string repeated
-  seccomp 15 Number
+  seccomp 15 SecurityProfile
 message LinuxContainer
   resources 1 Resources
   security_context 2 ContainerSecurity
@@ -110,6 +134,7 @@ message ContainerConfig
   envs 6 Variable repeated
   mounts 7 Mount repeated
   labels 9 Pair repeated
+  annotations 10 Pair repeated
   log_path 11 string
   stdin 12 bool
   stdin_once 13 bool

@@ -22,7 +22,7 @@ from attrs import evolve
 
 from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
-from kube_actors.node.runtimes.cri import configs
+from kube_actors.node.runtimes.cri import cgroups, configs
 from kube_actors.node.runtimes.cri.container import CriContainer
 from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
@@ -30,6 +30,7 @@ from kube_actors.node.runtimes.cri.network import route_to_services
 from kube_actors.node.runtimes.cri.pod import CriPod
 from kube_actors.node.runtimes.cri.relister import RELIST_S, Relister
 from kube_actors.node.runtimes.cri.session import CommandSession, PortSession, streamed
+from kube_actors.node.runtimes.cri.status import read_problems, uses_systemd
 from kube_actors.node.runtimes.process import Volumes, read_log
 from kube_actors.node.runtimes.protocol import (
     ContainerState,
@@ -43,7 +44,8 @@ from kube_actors.serialization import make_private_directory, remove_tree
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
 CHECK_S = 10.0
-"""The timeout of the ``Version`` health check; a slower engine counts as down."""
+"""The timeout of each call of the health check; a slower engine counts as down."""
+_KUBELET_SECCOMP_ROOT = Path("/var/lib/kubelet/seccomp")
 _Errand = Callable[[], Awaitable[None]]
 
 
@@ -66,7 +68,8 @@ class CriRuntime:
     def __init__(self, root_dir: Path, engine: Engine) -> None:
         self.root_dir = root_dir = root_dir.absolute()
         self._engine, self.name, self.version = engine, "cri", "unknown"
-        self.outage, self._cleared = "", False
+        self.outage = self.network_outage = ""
+        self._cleared = self._systemd = False
         self._labels = {"kube-actors.dev/node-directory": str(root_dir)}
         self._ours = {"label_selector": configs.pairs(self._labels.items())}
         self._pods: dict[str, CriPod] = {}
@@ -87,29 +90,36 @@ class CriRuntime:
         make_private_directory(root_dir / "pods")
         return runtime
 
-    async def _check(self) -> None:
-        """Query the engine's version; on first success, remove this node's leftover sandboxes."""
+    async def _check(self) -> bool:
+        """Query the engine's version and readiness, and return whether it answered.
+
+        The first time that it is ready, this removes the node's leftover sandboxes.
+        """
         try:
             said = await self._engine.call("Version", "v1", pb.Version, CHECK_S)
-            if not self._cleared:
+            outage, self.network_outage = await read_problems(self._engine, CHECK_S)
+            if not self._cleared and not outage:
+                self._systemd = await uses_systemd(self._engine, CHECK_S)
                 await self._clear(CHECK_S)
                 self.name, self._cleared = said.runtime_name, True
-            self.version, self.outage = said.runtime_version, ""
+            self.version, self.outage = said.runtime_version, outage
         except EngineError as error:
             self.outage = str(error)
+            return False
+        return True
 
     async def _check_on(self, give_up: Callable[[], None]) -> None:
         while True:
             await anyio.sleep(_AGAIN_S)
-            await self._check()
-            if self.outage:
+            if not await self._check():
                 give_up()
 
     async def _clear(self, timeout_s: float) -> None:
         ours = pb.Filtered(filter=self._ours)
-        for each in (await self._engine.call("ListPodSandbox", ours, pb.Listed, timeout_s)).items:
-            await self._end("Stop", each.text)
-            await self._end("Remove", each.text)
+        listed = await self._engine.call("ListPodSandbox", ours, pb.Sandboxes, timeout_s)
+        for sandbox in listed.items:
+            await self._end("Stop", sandbox.id)
+            await self._end("Remove", sandbox.id, pod_uid=sandbox.metadata.uid)
 
     async def aclose(self) -> None:
         """Remove all sandboxes of this node, if the engine answers."""
@@ -219,20 +229,24 @@ class CriRuntime:
         assert config.directory is not None
         if self.outage:
             raise OSError(f"container runtime is down: {self.outage}")
+        if self.network_outage and "net" not in config.of_node:
+            raise OSError(f"network is not ready: {self.network_outage}")
         make_private_directory(config.directory)
-        asked = pb.RunSandbox(
-            config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
-        )
+        asked = pb.RunSandbox(config=self._sandbox_config(config), runtime_handler=config.handler)
         # Use a new attempt number: the engine reserves the name even if its response was lost.
         asked.config.metadata.attempt = next(self._tries)
         # Shielded: a created sandbox must be recorded even if the kubelet is cancelled.
         with anyio.CancelScope(shield=True):
-            made = (await self._engine.call("RunPodSandbox", asked)).text
+            try:
+                made = (await self._engine.call("RunPodSandbox", asked)).text
+            except EngineError:
+                cgroups.remove(config.pod_uid)
+                raise
             verbose = pb.AskSandbox(id=made, verbose=True)
             try:
                 about = await self._engine.call("PodSandboxStatus", verbose, pb.AboutSandbox)
             except EngineError:
-                self._begin(partial(self._end, "Remove", made))
+                self._begin(partial(self._end, "Remove", made, pod_uid=config.pod_uid))
                 raise
             await route_to_services(config, about)
         config = evolve(config, ip=about.status.network.text or config.ip)
@@ -242,6 +256,14 @@ class CriRuntime:
             self._begin(partial(self._end, "Remove", dead.id))
             status = evolve(status, former=tuple(run.id for run in self.containers(config.pod_uid)))
         self._pods[config.pod_uid] = CriPod(made, config, status)
+
+    def _sandbox_config(self, config: protocol.SandboxConfig) -> Any:
+        parent = cgroups.parent_of(config.pod_uid, systemd=self._systemd)
+        return configs.sandbox_config(config, self._labels, parent)
+
+    def _seccomp_root(self) -> Path:
+        own = self.root_dir / "seccomp"
+        return own if own.is_dir() else _KUBELET_SECCOMP_ROOT
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
         """Stop the sandbox and kill its containers."""
@@ -257,16 +279,21 @@ class CriRuntime:
         if pod := self._pods.pop(pod_uid, None):
             for each in self.containers(pod_uid):
                 self._containers.pop(each.id).end(137, "Error", "", self._now())
-            await self._end("Remove", pod.id)
+            await self._end("Remove", pod.id, pod_uid=pod_uid)
 
-    async def _end(self, verb: str, sandbox: str, after_s: float = 0.0) -> None:
-        """Stop or remove a sandbox, retrying in the background until the engine succeeds."""
+    async def _end(self, verb: str, sandbox: str, after_s: float = 0.0, pod_uid: str = "") -> None:
+        """Stop or remove a sandbox, retrying in the background until the engine succeeds.
+
+        With ``pod_uid``, that pod's cgroup is removed too.
+        """
         await anyio.sleep(after_s)
         try:
             await self._engine.call(f"{verb}PodSandbox", sandbox)
         except EngineError as error:
             if error.code != "NOT_FOUND":
-                self._begin(partial(self._end, verb, sandbox, _AGAIN_S))
+                self._begin(partial(self._end, verb, sandbox, _AGAIN_S, pod_uid))
+        if pod_uid:
+            cgroups.remove(pod_uid)
 
     async def create_container(self, config: protocol.ContainerConfig, now: float) -> str:
         """Create a container from the image that its name now resolves to."""
@@ -280,11 +307,13 @@ class CriRuntime:
             living = (c.config.mounts for c in self._containers.values() if not c.ended)
             configs.check_parts(config.mounts, [each for mounts in living for each in mounts])
             volumes = Volumes(config, log.with_suffix(".message"))
+            cgroups.set_weight(config.pod_uid, config.limits)
+            target = runs.get(config.target, "")
             made = configs.container_config(
-                config, pod.config, image, volumes.mounts, runs.get(config.target, "")
+                config, pod.config, image, volumes.mounts, target, self._seccomp_root()
             )
             made.labels.extend(self._ours["label_selector"])
-            around = configs.sandbox_config(pod.config, self._labels)
+            around = self._sandbox_config(pod.config)
             asked = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
             its = (await self._engine.call("CreateContainer", asked)).text
             await anyio.Path(log).touch()
@@ -310,9 +339,11 @@ class CriRuntime:
     async def limit(self, container_id: str, limits: Limits) -> None:
         """Update the container's resource limits."""
         if (run := self._containers[container_id]).config.limits != limits:
-            asked = pb.UpdateResources(container_id=run.id, linux=configs.resources(limits))
+            resources = configs.resources(limits, run.config.oom_score_adj)
+            asked = pb.UpdateResources(container_id=run.id, linux=resources)
             with _refused_as("ResizeError"):
                 await self._engine.call("UpdateContainerResources", asked)
+                cgroups.set_weight(run.config.pod_uid, limits)
             run.config = evolve(run.config, limits=limits)
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
