@@ -179,3 +179,12 @@ def test_a_pod_that_goes_while_it_is_tried_for_others_leaves_them_their_turn() -
     tried = queue.pop(10.0)
     assert tried
     assert tried.name == "1"
+
+
+def test_hints_are_dropped_after_a_successful_attempt() -> None:
+    queue = SchedulingQueue()
+    queue.add(pod("a"), 0.0)
+    assert queue.pop(0.0)
+    queue.wake(Helps())
+    queue.remove("a")
+    assert not queue._news

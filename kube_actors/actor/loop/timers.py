@@ -14,6 +14,10 @@ import anyio
 from kube_actors.actor.loop.wait_queue import Library
 
 
+def _spent() -> None:
+    """Stand in for a used callback, which often forms a reference cycle with its timer."""
+
+
 class Timer:
     """A cancellable callback scheduled for a later time."""
 
@@ -27,12 +31,13 @@ class Timer:
     def cancel(self) -> None:
         """Cancel the timer; no-op if it has already fired."""
         if self.live:
-            self.live = False
+            self.live, self._action = False, _spent
             self.timers.died()
 
     def fire(self) -> None:
         """Run the timer's callback. If it raises, the task that runs all timers fails."""
-        self._action()
+        action, self._action = self._action, _spent
+        action()
 
 
 class Timers:

@@ -26,6 +26,11 @@ from kube_actors.store.member.raft_wire import SnapshotData
 
 IN_VAIN_BYTES = 8 << 20
 """How far the snapshot or log may exceed twice the state's size before a new snapshot is taken."""
+SNAPSHOT_INTERVAL_S = 600.0
+"""After this long, a snapshot is due as soon as the log is larger than the state.
+
+A quiet store would otherwise take hours to reach the other limits, and grow all that time.
+"""
 CROWD, GATHERING_TURNS = 4, 12
 """After an entry of at least ``CROWD`` requests, delay the next by this many loop iterations.
 
@@ -84,6 +89,8 @@ class Writer:
         snapshot = recovered.snapshot
         self._snapshot_index = snapshot.metadata.index if snapshot else 0
         self._snapshot_bytes = replica.applied.state.keyspace.size_bytes
+        self._now = replica.actor.clock.monotonic
+        self._snapshot_due_s = self._now() + SNAPSHOT_INTERVAL_S
 
     @property
     def busy(self) -> bool:
@@ -214,13 +221,13 @@ class Writer:
         applied = replica.applied.index
         if self._saving_snapshot or self._installing or applied <= self._snapshot_index:
             return
-        log_bytes = self._disk.size_bytes
+        log_bytes, state_bytes = self._disk.size_bytes, replica.applied.state.keyspace.size_bytes
         if (
             applied - self._snapshot_index >= config.snapshot_entries
             or log_bytes >= config.snapshot_log_bytes
             # Both still hold what was compacted since.
-            or max(log_bytes, self._snapshot_bytes)
-            > 2 * replica.applied.state.keyspace.size_bytes + IN_VAIN_BYTES
+            or max(log_bytes, self._snapshot_bytes) > 2 * state_bytes + IN_VAIN_BYTES
+            or (log_bytes > state_bytes and self._now() >= self._snapshot_due_s)
         ):
             if not replica.knows_group:
                 return
@@ -257,6 +264,7 @@ class Writer:
                 await self._disk.save_snapshot(snapshot)
                 self._snapshot_index = snapshot.metadata.index
                 self._snapshot_bytes = size
+                self._snapshot_due_s = self._now() + SNAPSHOT_INTERVAL_S
 
     def _kept(self, index: int) -> int:
         """Count the entries up to ``index`` to keep for lagging followers, within the limits."""
