@@ -62,8 +62,6 @@ from kube_actors.client.work_queue import WorkQueue
 
 __all__ = [
     "APPLY_MANAGER",
-    "NoResponse",
-    "ServerList",
     "STORED",
     "AddressAssigned",
     "ApiRefused",
@@ -82,6 +80,7 @@ __all__ = [
     "LeaderElector",
     "LogChunk",
     "NoAddress",
+    "NoResponse",
     "NodeUsage",
     "OpenSession",
     "PodHandle",
@@ -98,6 +97,7 @@ __all__ = [
     "Record",
     "ReleaseAddress",
     "ResponseHead",
+    "ServerList",
     "SessionEnded",
     "SessionInput",
     "SessionOpened",

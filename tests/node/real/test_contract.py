@@ -71,6 +71,27 @@ def test_it_gives_up_what_it_says_and_so_does_a_command_in_it(site: Site) -> Non
     assert site.says(STATUS.format("NoNewPrivs") + "; touch /x && echo rw") == "0 rw"
 
 
+def test_an_engine_applies_the_seccomp_profile_cgroup_parent_and_oom_score(site: Site) -> None:
+    if not site.mode.startswith("cri"):
+        pytest.skip("only a CRI engine is given these")
+    (profiles := site.cluster.cluster._files / "nodes/node-1/seccomp").mkdir()
+    (profiles / "no-mkdir").write_text(
+        '{"defaultAction": "SCMP_ACT_ALLOW",'
+        ' "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}'
+    )
+    context = "securityContext: {seccompProfile: {type: Localhost, localhostProfile: %s}}"
+    pod = site.running("a", "exec sleep 999", context % "no-mkdir", "nodeName: node-1")
+    assert site.exec("a", "mkdir /x 2>&- || cat /proc/1/oom_score_adj") == "1000"
+    top, parent = Path("/sys/fs/cgroup"), f"kubepods/pod{pod['metadata']['uid']}"
+    cgroups = [*top.glob(parent), *top.glob(f"*/{parent}")]
+    assert cgroups
+    site.cluster.run(site.client.delete, "pods", "a", site.namespace)
+    site.comes(lambda: list(filter(Path.exists, cgroups)), [])
+    site.pod("b", "true", context % "missing", "nodeName: node-1")
+    refused = site.wait("pod/b", lambda pod: "CreateContainerError" in str(pod["status"]))
+    assert "seccomp/missing" in str(refused["status"])
+
+
 def test_it_is_whom_it_says(site: Site) -> None:
     if not site.mode.startswith("process"):
         site.needs_root()
