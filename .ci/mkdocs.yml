@@ -9,6 +9,7 @@ validation: {omitted_files: warn, unrecognized_links: warn, anchors: warn}
 nav:
   - Start: [Overview: index.md, install.md, quickstart.md, concepts.md, platforms.md]
   - Guides:
+      - replace-kind.md
       - embedding.md
       - pytest.md
       - recipes.md

@@ -79,11 +79,13 @@ async def running(directory: Path, *commands: tuple[Path, str]) -> AsyncIterator
         yield
 
 
-async def until_ready(context: Callable[[], ssl.SSLContext], ports: Sequence[int]) -> None:
+async def until_ready(
+    context: Callable[[], ssl.SSLContext], ports: Sequence[int], poll_s: float = 0.5
+) -> None:
     with anyio.fail_after(120):
         for port in ports:
             while True:
-                await anyio.sleep(0.5)
+                await anyio.sleep(poll_s)
                 with suppress(httpx.TransportError, FileNotFoundError):
                     async with httpx.AsyncClient(verify=context()) as client:
                         path = "api/v1/namespaces/default"
@@ -124,7 +126,7 @@ def write_keys(directory: Path) -> None:
 
 
 @asynccontextmanager
-async def theirs(program: Path, directory: Path) -> AsyncIterator[list[int]]:
+async def theirs(program: Path, directory: Path, poll_s: float = 0.5) -> AsyncIterator[list[int]]:
     port, store, peer = free_ports(3)
     write_keys(directory)
     at = "http://127.0.0.1"
@@ -138,7 +140,7 @@ async def theirs(program: Path, directory: Path) -> AsyncIterator[list[int]]:
             --service-account-issuer=bench --service-cluster-ip-range=10.0.0.0/24""",
     }
     async with running(directory, *commands.items()):
-        await until_ready(partial(client_context, directory), [port])
+        await until_ready(partial(client_context, directory), [port], poll_s)
         yield [port]
 
 

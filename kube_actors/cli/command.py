@@ -16,7 +16,7 @@ from kube_actors.cli.images import images
 from kube_actors.cli.lab import lab
 from kube_actors.cli.operators import test, trace
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.servers import master, node, serve, up
+from kube_actors.cli.servers import master, node, run, serve, up
 from kube_actors.cli.setup import completion, schema
 from kube_actors.cli.sim import sim
 from kube_actors.cli.store import store
@@ -87,7 +87,7 @@ def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
 
 store.add_command(serve)
 chaos.add_command(chaos_run)
-_RUNNING = (up, master, node, pki, images, store, top, trace)
+_RUNNING = (up, run, master, node, pki, images, store, top, trace)
 _TESTING = (chaos, lab, sim, test)
 for _command in (*_RUNNING, *_TESTING, completion, schema):
     main.add_command(_command)

@@ -1,5 +1,6 @@
-"""Declares the commands that run until Ctrl-C: ``up``, ``master``, ``node`` and ``store serve``."""
+"""Declares the commands that serve: ``up``, ``run``, ``master``, ``node`` and ``store serve``."""
 
+import copy
 from pathlib import Path
 from typing import Any
 
@@ -27,10 +28,11 @@ from kube_actors.cli.parameters import InputPath
 )
 @click.option(
     "--pod-network",
-    type=click.Choice(["loopback", "namespaces"]),
+    type=click.Choice(["loopback", "namespaces", "auto"]),
     default="loopback",
     show_default=True,
-    help="Give pods loopback addresses, or their own network namespaces with nftables.",
+    help="Give pods loopback addresses, or their own network namespaces with nftables; "
+    "auto: namespaces where this machine can.",
 )
 @click.option(
     "--data-dir",
@@ -102,6 +104,49 @@ def up(**options: Any) -> None:
     from kube_actors.cli.up import run_up
 
     run_up(**options)
+
+
+def _options_of_up(**changes: dict[str, object]) -> list[click.Parameter]:
+    """Copy the options of ``up``, with other attributes for those that are named."""
+    options = [copy.copy(option) for option in up.params]
+    for option in options:
+        vars(option).update(changes.get(option.name or "", {}))
+    return options
+
+
+@click.command(
+    context_settings={"allow_interspersed_args": False},
+    options_metavar="[OPTIONS] --",
+    params=_options_of_up(
+        masters={"default": 1},
+        nodes={"default": 1},
+        pod_network={"default": "auto"},
+        listen={"default": "127.0.0.1:0"},
+        log_level={"default": "error"},
+        kubeconfig={"help": "Where to write the kubeconfig [default: a temporary file]."},
+        isolation={
+            "help": "Let pods run without namespaces: always (none), or where the machine has "
+            "none (auto) [default: refuse to].",
+            "show_default": False,
+        },
+    ),
+)
+@click.option(
+    "--pod-access/--no-pod-access",
+    default=True,
+    help="Let COMMAND connect to pod and Service addresses of the namespace network. Without "
+    "root, this disables sudo and other set-user-ID programs in it [default: on].",
+)
+@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
+def run(**options: Any) -> None:
+    """Run COMMAND against a new cluster, and exit with its exit code.
+
+    COMMAND finds the cluster through $KUBECONFIG. When it exits, the cluster and every process
+    that it left running are ended. Example: kube-actors run -- pytest
+    """
+    from kube_actors.cli.run import run_command
+
+    run_command(**options)
 
 
 @click.command()

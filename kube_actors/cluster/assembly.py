@@ -51,6 +51,7 @@ from kube_actors.cluster.readiness import (
     start_in_batches,
     wait_ready,
 )
+from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.store import Store, StoreClient
 
@@ -92,6 +93,7 @@ class Assembly(Lifecycle):
     wiring: PodNetwork
     _files: Path
     _root: Supervisor
+    _spawned: SpawnedActors
     _http: "HttpClient | None"
     _programs: "ProgramWiring | None"
 
@@ -133,7 +135,7 @@ class Assembly(Lifecycle):
                 system.client("client/embedder") as embedder,
                 anyio.create_task_group() as tasks,
             ):
-                self.system, self._root = system, root
+                self.system, self._root, self._spawned = system, root, SpawnedActors(root)
                 self.actor = embedder
                 system.ports[embedder.address].library = CheckedLibrary(system.library, self._loop)
                 self.faults = Faults(root, network, self.app.faults)

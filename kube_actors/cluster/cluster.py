@@ -101,7 +101,8 @@ class Cluster(Assembly, PodStreaming, Checks):
         admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
         scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``.
         dns: Whether to serve cluster DNS.
-        pod_network: "loopback", or "namespaces" for separate network namespaces.
+        pod_network: "loopback", "namespaces" for separate network namespaces, or "auto" for
+            namespaces where the machine and the nodes allow them.
         ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
             simulated nodes.
         stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
@@ -257,7 +258,7 @@ class Cluster(Assembly, PodStreaming, Checks):
             ValueError: The name is invalid, reserved or in use.
         """
         actor = self.actor
-        self._root.start(user_actor(name, function, self._every("apiserver"), restart))
+        self._spawned.start(user_actor(name, function, self._every("apiserver"), restart))
         return SpawnedActor(name, self._root, actor)
 
     def messages(

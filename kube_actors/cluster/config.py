@@ -9,7 +9,7 @@ from typing import Any, Literal, get_args
 import attrs
 
 from kube_actors._frozen import frozen
-from kube_actors.api import is_quantity, names, restricted_labels
+from kube_actors.api import is_quantity, names, parse_quantity, restricted_labels
 from kube_actors.apiserver import EVENT_TTL_S, AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
@@ -31,7 +31,7 @@ from kube_actors.scheduler import SchedulerConfiguration
 MASTER_COUNTS = (1, 3, 5)
 RuntimeName = Literal["process", "simulated", "oci", "runc", "crun", "cri"]
 Isolation = Literal["auto", "none"]
-PodNetworkName = Literal["loopback", "namespaces"]
+PodNetworkName = Literal["loopback", "namespaces", "auto"]
 IpFamily = Literal["ipv4", "ipv6", "dual"]
 RUNTIMES: tuple[str, ...] = get_args(RuntimeName)
 ISOLATIONS: tuple[str, ...] = get_args(Isolation)
@@ -65,6 +65,8 @@ def _is(words: str, *kinds: type) -> Any:
 def _node_name(_: object, attribute: "attrs.Attribute[Any]", name: str) -> None:
     is_valid = not name or not names.dns1123_subdomain(name)
     check_argument(is_valid, attribute.name, "a lower-case DNS name such as 'big-1'", name)
+    # It is also the value of the label kubernetes.io/hostname.
+    check_argument(not names.label_value(name), attribute.name, "at most 63 characters", name)
 
 
 def _each(words: str, right: Callable[[Any], bool]) -> Any:
@@ -81,6 +83,11 @@ def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     check_argument(
         is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value
     )
+    check_argument(parse_quantity(value).value() >= 0, attribute.name, "0 or more", value)
+
+
+def _not_negative(_: object, attribute: "attrs.Attribute[Any]", value: int) -> None:
+    check_argument(value >= 0, attribute.name, "0 or more", value)
 
 
 def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
@@ -116,6 +123,9 @@ def scheduler_with(scheduler: Any, plugins: Any) -> Any:
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     check_argument(_maps_texts(value, str), attribute.name, "a dict of strings", value)
+    for key, text in value.items():
+        if problems := [*names.qualified_name(key), *names.label_value(text)]:
+            raise InvalidConfig(f"labels: {key}={text!r} is not a valid label: {problems[0]}")
 
 
 def _maps_texts(value: Any, *to: type) -> bool:
@@ -295,7 +305,7 @@ class NodeSpec:
     labels: Mapping[str, str] = attrs.field(factory=dict, validator=_labels)
     cpu: str = attrs.field(default=attrs.Factory(_cpu, takes_self=True), validator=_quantity)
     memory: str = attrs.field(default=attrs.Factory(_memory, takes_self=True), validator=_quantity)
-    pods: int = attrs.field(default=110, validator=_is("a number of pods", int))
+    pods: int = attrs.field(default=110, validator=[_is("a number of pods", int), _not_negative])
     script: Script | None = None
     isolation: Isolation = "auto"
     image_scripts: Mapping[str, Script] = attrs.field(
@@ -409,16 +419,18 @@ class ClusterConfig:
         """True if nodes and pods have both an IPv4 and an IPv6 address."""
         return self.ip_family == "dual"
 
-    def __attrs_post_init__(self) -> None:
-        apart = self.pod_network == "namespaces"
-        check_argument(
-            apart or self.pod_network == "loopback",
-            "pod_network",
-            "loopback or namespaces",
-            self.pod_network,
-        )
+    @property
+    def fits_namespaces(self) -> bool:
+        """True if the nodes are of kinds that can use the pod network "namespaces"."""
         real = [node for node in self.nodes if node.runtime != "simulated"]
-        if apart and (not real or any(n.runtime == "cri" or n.isolation == "none" for n in real)):
+        return bool(real) and all(n.runtime != "cri" and n.isolation != "none" for n in real)
+
+    def __attrs_post_init__(self) -> None:
+        known = self.pod_network in get_args(PodNetworkName)
+        check_argument(known, "pod_network", "auto, loopback or namespaces", self.pod_network)
+        real = any(node.runtime != "simulated" for node in self.nodes)
+        apart = self.pod_network != "loopback" and self.fits_namespaces
+        if self.pod_network == "namespaces" and not apart:
             raise InvalidConfig("the pod network namespaces is for isolated process and oci nodes")
         known = self.ip_family in ("ipv4", "ipv6", "dual")
         check_argument(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)

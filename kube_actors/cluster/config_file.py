@@ -20,6 +20,7 @@ from kube_actors.cluster.config import (
     master_count_error,
 )
 from kube_actors.cluster.simulated import default_runtime
+from kube_actors.node.images import parse_images
 from kube_actors.serialization import Malformed, StrictConverter, camel_case, read_document
 
 _FILE: Final = StrictConverter(camel=True)
@@ -58,7 +59,9 @@ class NodeGroup:
     memory: str | None = field(
         default=None, metadata=_about("Memory capacity, as a Kubernetes quantity.")
     )
-    pods: int | None = field(default=None, metadata=_about("The maximum number of pods."))
+    pods: int | None = field(
+        default=None, metadata=_about("The maximum number of pods.", minimum=0)
+    )
 
 
 @frozen
@@ -101,6 +104,9 @@ class ClusterFile:
     admission_plugins: tuple[str, ...] | None = field(
         default=None, metadata=_about("Plugins that are off by default.")
     )
+    images: Mapping[str, Any] | None = field(
+        default=None, metadata=_about("An image catalogue: the programs that stand in for images.")
+    )
 
 
 def _given(value: Any) -> dict[str, Any]:
@@ -136,6 +142,11 @@ def read_cluster_file(path: Path) -> dict[str, Any]:
                 expand_groups([group])
             except ValueError as error:
                 raise Malformed(where, str(error)) from None
+        if "images" in options:
+            try:
+                options["images"] = parse_images(data["images"], path.parent)
+            except Malformed as error:
+                raise Malformed(f"images.{error.path}".rstrip("."), error.text) from None
         if "data_dir" in options:
             options["data_dir"] = path.parent / os.path.expanduser(options["data_dir"])
         return options
@@ -183,6 +194,8 @@ def _schema(hint: Any) -> dict[str, Any]:
             for each in attrs.fields(hint)
         }
         return {"type": "object", "properties": properties, "additionalProperties": False}
+    if hint is Any:
+        return {"type": ["array", "object"]}
     if origin is Literal:
         return {"enum": list(arguments)}
     if origin is tuple:

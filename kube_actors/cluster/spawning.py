@@ -2,8 +2,9 @@
 
 import inspect
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Literal
+from weakref import WeakValueDictionary
 
 from kube_actors._callbacks import check_function
 from kube_actors.actor import Actor, Address, Child, Restart, Supervisor
@@ -47,6 +48,28 @@ class SpawnedActor:
         This does nothing if it has already ended, even if another actor has its name by now.
         """
         await self._stop()
+
+
+class SpawnedActors:
+    """The user's actors among the children of a cluster's root supervisor."""
+
+    def __init__(self, supervisor: Supervisor) -> None:
+        self._supervisor = supervisor
+        self._children: WeakValueDictionary[str, Child] = WeakValueDictionary()
+
+    def start(self, child: Child) -> None:
+        """Start an actor. Raises ValueError if its address is in use."""
+        self._supervisor.start(child)
+        self._children[child.address] = child
+
+    def running(self) -> dict[str, Child]:
+        """Return the actors that are still supervised, by address."""
+        return {name: child for name, child in self._children.items() if name in self._supervisor}
+
+    async def stop_all_but(self, kept: Mapping[str, Child]) -> None:
+        """Stop the actors that are not among ``kept``, also those that they spawn meanwhile."""
+        while others := [name for name, c in self.running().items() if kept.get(name) is not c]:
+            await self._supervisor.stop(others[-1])
 
 
 def user_actor(

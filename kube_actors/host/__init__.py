@@ -1,9 +1,12 @@
 """Portable access to the operating system and to the Python process in which a cluster runs.
 
 Calls that differ between Linux, macOS and Windows have one portable form here, and descriptors that
-are registered here are closed in a forked child. This package imports nothing else of the project.
+are registered here are closed in a forked child. This package imports no other of the project.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._lazy import lazy_exports
 from kube_actors.host.clocks import real_monotonic, real_time
 from kube_actors.host.files import (
     allocate,
@@ -31,14 +34,23 @@ from kube_actors.host.resources import (
     runs_processes,
 )
 
+if TYPE_CHECKING:
+    from kube_actors.host.command_init import FORWARDED, exit_code, init_command
+    from kube_actors.host.redirect import redirect_this_thread
+else:
+    __getattr__ = lazy_exports(__name__)
+
 __all__ = [
+    "FORWARDED",
     "Listener",
     "allocate",
     "close_descriptor",
     "close_on_fork",
     "descriptors_max",
     "exit_child",
+    "exit_code",
     "find_listeners",
+    "init_command",
     "is_readable",
     "keep_on_fork",
     "lock_file",
@@ -48,6 +60,7 @@ __all__ = [
     "read_at",
     "real_monotonic",
     "real_time",
+    "redirect_this_thread",
     "rename_open",
     "runs_processes",
     "sync_data",

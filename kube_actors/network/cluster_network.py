@@ -9,7 +9,7 @@ import sys
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
-from ipaddress import IPv4Network, IPv6Network, ip_network
+from ipaddress import ip_network
 from pathlib import Path
 from socket import AF_INET, AF_INET6
 
@@ -41,7 +41,8 @@ class ClusterNetwork:
         self.address, self.dual_stack = address, dual_stack
         self.has_ipv6 = dual_stack or ":" in address
         self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
-        self._routed: list[IPv4Network | IPv6Network] = []
+        self.routes: dict[str, int] = {}
+        """The namespace in which connections to each CIDR start."""
         self._homes: dict[int, str] = {}
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         close_on_fork(self._orders)
@@ -65,8 +66,8 @@ class ClusterNetwork:
 
     def close(self) -> None:
         """Release all network namespaces by ending the helper process that holds them."""
-        while self._routed:
-            ROUTES.pop(self._routed.pop(), None)
+        while self.routes:
+            ROUTES.pop(ip_network(self.routes.popitem()[0]), None)
         while self._homes:
             HOMES.pop(self._homes.popitem()[1], None)
         self._holder.kill()
@@ -101,6 +102,13 @@ class ClusterNetwork:
         """Return the file through which other processes can enter a namespace."""
         return f"/proc/{self._holder.pid}/fd/{number}"
 
+    def open_channel(self) -> socket.socket:
+        """Return a connection through which another process can request sockets. Raises OSError."""
+        channel = socket.socket(fileno=self._ask("channel"))
+        channel.set_inheritable(False)
+        channel.setblocking(True)
+        return channel
+
     def socket(self, number: int, kind: int, family: int = 0, protocol: int = 0) -> socket.socket:
         """Create a non-blocking socket inside the network namespace with the given number.
 
@@ -115,8 +123,8 @@ class ClusterNetwork:
     def route(self, cidr: str, number: int) -> None:
         """Make this process's connections to ``cidr`` start inside the given network namespace."""
         for each in stacked(cidr, self.dual_stack):
-            self._routed.append(ip_network(each))
-            ROUTES[self._routed[-1]] = partial(self.socket, number, family=socket_family(each))
+            self.routes[each] = number
+            ROUTES[ip_network(each)] = partial(self.socket, number, family=socket_family(each))
 
     def house(self, address: str, number: int) -> None:
         """Record that the pod or node with this IP lives in the network namespace ``number``.

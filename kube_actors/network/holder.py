@@ -7,7 +7,9 @@ only inside one. A socket stays in the namespace where it was created, whichever
 
 import ctypes
 import os
+import selectors
 import socket
+from contextlib import suppress
 
 _NEWUSER, _NEWNET = 1 << 28, 1 << 30
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -18,22 +20,41 @@ def main() -> None:
 
     Each reply is a number or an error message. The loop ends when the cluster's process exits.
     """
-    orders = socket.socket(fileno=0)
-    while data := orders.recv(256):
-        verb, *words = data.split()
-        numbers = [int(each) for each in words]
-        try:
-            if verb == b"socket":
-                _check(_libc.setns(numbers[0], _NEWNET))
-                with socket.socket(*numbers[1:]) as made:
-                    socket.send_fds(orders, [b"0"], [made.fileno()])
-            elif verb == b"drop":
-                os.close(numbers[0])
-                orders.send(b"0")
-            else:
-                orders.send(b"%d" % (_begin() if verb == b"begin" else _new(*numbers)))
-        except OSError as error:
-            orders.send(str(error).encode())
+    cluster = socket.socket(fileno=0)
+    channels = selectors.DefaultSelector()
+    channels.register(cluster, selectors.EVENT_READ, cluster)
+    while True:
+        for key, _ in channels.select():
+            with suppress(ConnectionError):
+                if request := key.data.recv(256):
+                    _answer(request, key.data, channels)
+                    continue
+            if key.data is cluster:
+                return
+            channels.unregister(key.data)
+            key.data.close()
+
+
+def _answer(request: bytes, client: socket.socket, channels: selectors.BaseSelector) -> None:
+    verb, *words = request.split()
+    numbers = [int(word) for word in words]
+    try:
+        if verb == b"socket":
+            _check(_libc.setns(numbers[0], _NEWNET))
+            with socket.socket(*numbers[1:]) as made:
+                socket.send_fds(client, [b"0"], [made.fileno()])
+        elif verb == b"channel":
+            ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+            channels.register(ours, selectors.EVENT_READ, ours)
+            with theirs:
+                socket.send_fds(client, [b"0"], [theirs.fileno()])
+        elif verb == b"drop":
+            os.close(numbers[0])
+            client.send(b"0")
+        else:
+            client.send(b"%d" % (_begin() if verb == b"begin" else _new(*numbers)))
+    except OSError as error:
+        client.send(str(error).encode())
 
 
 def _begin() -> bool:

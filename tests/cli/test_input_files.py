@@ -102,7 +102,7 @@ def test_up_and_node_hand_the_catalogue_on(monkeypatch: pytest.MonkeyPatch) -> N
         given.append(arguments[0].images if arguments else options["images"])
         raise InvalidConfig("far enough")
 
-    monkeypatch.setattr("kube_actors.cli.up.Cluster", stop)
+    monkeypatch.setattr("kube_actors.cli.cluster_options.Cluster", stop)
     monkeypatch.setattr("kube_actors.cli.node.NodeProcess", stop)
     for command in (UP, ("node", "--name", "n", "--join", "m=127.0.0.1:1", "--pki", ".")):
         CliRunner().invoke(main, [*command, "--images", "-"], "shop: [serve]")

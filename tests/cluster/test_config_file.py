@@ -56,7 +56,7 @@ def test_up_builds_the_same_cluster_unless_flags_override_it(
 
     built: list[Any] = []
     (path := tmp_path / "cluster.yaml").write_text(FILE)
-    up = import_module("kube_actors.cli.up")
+    up = import_module("kube_actors.cli.cluster_options")
     monkeypatch.setattr(up, "Cluster", build)
     monkeypatch.setattr(up, "begin_log", lambda options: None)
     assert "built" in CliRunner().invoke(main, ["up", "--config", str(path), *flags.split()]).output
@@ -76,6 +76,13 @@ def test_up_builds_the_same_cluster_unless_flags_override_it(
         ("nodeGroups: [{labels: {a: 1}}]", "labels", True),
         ("nodeGroups: [{memory: much}]", "memory", False),
         ("nodeGroups: [{count: -1}]", "count", True),
+        ("nodeGroups: [{labels: {zone: us east}}]", "not a valid label", False),
+        ("nodeGroups: [{labels: {a/b/c: d}}]", "not a valid label", False),
+        ("nodeGroups: [{cpu: -1}]", "cpu takes 0 or more", False),
+        ("nodeGroups: [{memory: -1Gi}]", "memory takes 0 or more", False),
+        ("nodeGroups: [{pods: -1}]", "pods takes 0 or more", True),
+        (f"nodeGroups: [{{name: {'a' * 64}}}]", "63 characters", False),
+        ("images: {shop: python}", "images.shop: expected a command", True),
         ("nodes: -1", "0 or more", True),
         ("nodeGroups: [{name: Big}]", "lower-case", False),
         ("nodeGroups: [{count: 2, name: a}]", "single node", False),

@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from random import Random
 
 from kube_actors.cluster.addresses.plan import (
@@ -24,7 +25,7 @@ _FIRST = {"loopback": 127, "namespaces": 240}
 
 
 @contextmanager
-def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
+def claimed_plan(config: ClusterConfig, seed: int, network: str) -> Iterator[AddressPlan]:
     """Reserve a /16 of addresses on this host, and yield the cluster's CIDRs within it.
 
     The range recorded in the data directory is reused if it is free. Nothing is reserved if all
@@ -40,21 +41,33 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
         return
     # Stored Services keep their addresses, so reuse the previous block.
     kept = read_stored_number(config.data_dir, "block")
-    first = _FIRST[config.pod_network]
-    if (
-        kept is not None
-        and (read_stored_number(config.data_dir, "network") or _FIRST["loopback"]) != first
-    ):
+    first = _FIRST[network]
+    if stored_network(config.data_dir) not in ("", network):
         raise InvalidConfig(f"{config.data_dir} was made with the other pod network: use that one")
     claim = _claim(kept, seed)
     try:
         if claim.block != kept:
-            if config.pod_network != "loopback":
+            if network != "loopback":
                 store_number(config.data_dir, "network", first)
             store_number(config.data_dir, "block", claim.block)
         yield real_plan(claim.block, first).in_family(ipv6=ipv6)
     finally:
         claim.close()
+
+
+def stored_network(data_dir: Path | None) -> str:
+    """Return the pod network of a data directory's addresses, or "" if it has none yet."""
+    if read_stored_number(data_dir, "block") is None:
+        return ""
+    is_apart = read_stored_number(data_dir, "network") == _FIRST["namespaces"]
+    return "namespaces" if is_apart else "loopback"
+
+
+def forget_network(data_dir: Path | None) -> None:
+    """Undo the first reservation of a data directory, for a network that could not be built."""
+    if data_dir is not None:
+        for name in ("network", "block"):
+            (data_dir / name).unlink(missing_ok=True)
 
 
 def _claim(kept: int | None, seed: int) -> BlockClaim:

@@ -15,7 +15,7 @@ from kube_actors._frozen import define
 from kube_actors.actor import Actor, Child, Supervisor
 from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
-from kube_actors.cluster.addresses.claiming import claimed_plan
+from kube_actors.cluster.addresses.claiming import claimed_plan, forget_network, stored_network
 from kube_actors.cluster.addresses.dns import apply_with_retry, dns_sockets, run_cluster_dns
 from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
@@ -56,7 +56,7 @@ class PodNetwork:
     ``api`` is the address at which pods reach the API. ``fabric`` is set if pods have their own
     network namespaces; ``listener`` is then the API's socket inside that network. ``suffix`` is
     appended to the names of the DNS and load balancer actors, to keep them unique when each master
-    process runs its own.
+    process runs its own. ``fallback_reason`` says why the network "auto" is on loopback.
     """
 
     plan: AddressPlan
@@ -67,6 +67,8 @@ class PodNetwork:
     listener: SocketListener | None = None
     nodes: dict[str, NodeNetwork] = Factory(dict)
     suffix: str = ""
+    fallback_reason: str = ""
+    _enforcing: anyio.Event = Factory(anyio.Event)
     _asked: anyio.Event = Factory(anyio.Event)
     _answering: anyio.Event = Factory(anyio.Event)
 
@@ -110,6 +112,13 @@ class PodNetwork:
             tasks.start_soon(self._start_policies, root, client)
             root.start(Child("links", partial(self._follow, self.fabric, faults)))
 
+    async def started(self) -> None:
+        """Wait until ``start`` has created the API objects of DNS and of NetworkPolicies."""
+        if self.dns is not None or self._asked.is_set():
+            await self._answering.wait()
+        if self.fabric is not None:
+            await self._enforcing.wait()
+
     async def resolve(self, actor: Actor, question: Resolve) -> tuple[str, ...]:
         """Send a query to the cluster DNS actor and return the records. Raises ActorError."""
         self._asked.set()
@@ -133,6 +142,7 @@ class PodNetwork:
         root.start(
             Child("network-policies", partial(known, apiservers=client.transport.apiservers))
         )
+        self._enforcing.set()
 
     async def _follow(self, fabric: ClusterNetwork, faults: Faults, actor: Actor) -> None:
         def delay_s(source: str, target: str) -> float:
@@ -167,15 +177,39 @@ async def open_pod_network(
 ) -> AsyncIterator[PodNetwork]:
     """Set up the pod network for the cluster's lifetime. Raises InvalidConfig, NoFreeBlock."""
     async with AsyncExitStack() as stack:
-        wiring = PodNetwork(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
-        try:
-            if config.pod_network == "namespaces":
-                await _build(wiring, config, stack)
-        except OSError as error:
-            raise InvalidConfig(f'{error}; the pod network "loopback" needs nothing') from None
+        wiring = await _choose_network(config, seed, api, stack)
         make = partial(wiring.fabric.socket, wiring.fabric.number) if wiring.fabric else None
         wiring.dns = stack.enter_context(dns_sockets(wiring.plan, make, wanted=config.dns))
         yield wiring
+
+
+async def _choose_network(
+    config: ClusterConfig, seed: int, api: tuple[str, int], stack: AsyncExitStack
+) -> PodNetwork:
+    """Build the configured network. "auto" tries namespaces, since only that shows they work."""
+    wanted, reason = config.pod_network, ""
+    if wanted == "auto" and not config.fits_namespaces:
+        wanted, reason = "loopback", "namespaces are for isolated process and oci nodes"
+    elif wanted == "auto" and config.ip_family != "ipv4":
+        wanted = "namespaces"
+    elif wanted == "auto" and (stored := stored_network(config.data_dir)):
+        wanted, reason = stored, "the data directory was made with it"
+    if wanted != "loopback":
+        async with AsyncExitStack() as attempt:
+            plan = attempt.enter_context(claimed_plan(config, seed, "namespaces"))
+            wiring = PodNetwork(plan, api, config.dual_stack)
+            try:
+                await _build(wiring, config, attempt)
+            except OSError as error:
+                reason = str(error)
+            else:
+                stack.push_async_exit(attempt.pop_all())
+                return wiring
+        if wanted != "auto":
+            raise InvalidConfig(f'{reason}; the pod network "loopback" needs nothing')
+        forget_network(config.data_dir)
+    plan = stack.enter_context(claimed_plan(config, seed, "loopback"))
+    return PodNetwork(plan, api, config.dual_stack, fallback_reason=reason)
 
 
 async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStack) -> None:

@@ -1,0 +1,167 @@
+"""Builds a cluster from the options that ``up`` and ``run`` share, and from ``--config``."""
+
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack
+from pathlib import Path
+from typing import Any
+
+import anyio
+import click
+from click.core import ParameterSource
+
+from kube_actors.actor import Escalated
+from kube_actors.actor.loop import short_collections
+from kube_actors.api import StatusError, UnknownKind
+from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
+from kube_actors.cli.image_catalogue import read_images
+from kube_actors.cli.log_lines import begin_log
+from kube_actors.cli.options import audit_of, event_ttl_of, issuers_of, quota_of, scheduler_of
+from kube_actors.cli.output import first_error
+from kube_actors.cli.parameters import parse_assignments
+from kube_actors.client import read_manifest
+from kube_actors.cluster import (
+    Cluster,
+    InvalidConfig,
+    NodeSpec,
+    NotReady,
+    Timings,
+    expand_groups,
+    read_cluster_file,
+    sweep_scratch,
+)
+from kube_actors.cluster.drop_in import machine_runtime
+from kube_actors.serialization import InputError
+
+_NODE_OPTIONS = (
+    *("runtime", "isolation", "cri_socket", "eviction_hard", "eviction_soft"),
+    *("eviction_soft_grace_period", "eviction_max_pod_grace_period"),
+)
+
+
+class ClusterOptions:
+    """A command's options by name. A flag overrides the cluster file, and that a default.
+
+    The constructor and the methods raise ClickException or InvalidConfig for bad input.
+    """
+
+    def __init__(self, flags: dict[str, Any]) -> None:
+        begin_log(flags)
+        source = click.get_current_context().get_parameter_source
+        typed = {name: flags[name] for name in flags if source(name) is ParameterSource.COMMANDLINE}
+        in_file = _read_file(flags["config"]) if flags["config"] else {}
+        if "nodes" in typed:
+            in_file.pop("node_groups", None)
+        self._images = in_file.pop("images", {})
+        self._given = in_file | typed
+        self._values = flags | {"runtime": machine_runtime()} | self._given
+        self._manifests: list[list[Any]] = []
+
+    def __getitem__(self, name: str) -> Any:
+        return self._values[name]
+
+    def is_given(self, name: str) -> bool:
+        """Check whether a flag or the cluster file sets this option."""
+        return name in self._given
+
+    def cluster(self) -> Cluster:
+        """Read every file that the options name, and return the cluster, not yet started."""
+        options = self._values
+        listen, engine = listen_of(options), options["store"] and store_engine(options)
+        if listen and engine:
+            raise click.UsageError(
+                "--etcd-listen serves the embedded store: it cannot be combined with --store"
+            )
+        self._manifests = [_read_manifest(path) for path in options["manifests"]]
+        sweep_scratch()
+        return Cluster(
+            masters=options["masters"],
+            nodes=self._nodes(),
+            seed=options.get("seed"),
+            pod_network=options["pod_network"],
+            data_dir=options["data_dir"],
+            listen=options["listen"],
+            engine=engine or None,
+            quota_bytes=quota_of(options["store_quota"]),
+            event_ttl_s=event_ttl_of(options["event_ttl"]),
+            audit=audit_of(options),
+            token_issuers=issuers_of(options),
+            images={**self._images, **(read_images(options["images"]) or {})},
+            ip_family=options["ip_family"],
+            stages=list(options["stages"]),
+            admission_plugins=options["enable_admission_plugins"],
+            scheduler=scheduler_of(options),
+            dns=options["dns"],
+            timings=Timings.quick() if options["quick"] else Timings(),
+            raft=parse_assignments("--raft", options["raft"]) or None,
+        )
+
+    def _nodes(self) -> int | list[NodeSpec]:
+        shared = {name: self[name] for name in _NODE_OPTIONS}
+        if self.is_given("node_groups"):
+            return expand_groups(self["node_groups"], **shared)
+        count: int = self["nodes"]
+        node = NodeSpec(**shared)
+        return [node] * count if count > 0 else count
+
+    async def serve_extras(
+        self, cluster: Cluster, directory: Path, stack: AsyncExitStack
+    ) -> list[str]:
+        """Serve the etcd API and the dashboard if they were asked for; return their addresses."""
+        lines: list[str] = []
+        if listen := listen_of(self._values):
+            serving = serve_cluster(cluster, listen, directory / "etcd")
+            lines += await stack.enter_async_context(serving)
+        if self["dashboard"]:
+            from kube_actors.cli.foreground import serve_dashboard
+
+            lines.append(await stack.enter_async_context(serve_dashboard(cluster.dashboard)))
+        return lines
+
+    async def apply_manifests(self, cluster: Cluster, report: Callable[[str], None]) -> None:
+        """Apply the files of ``-f``, and report each object."""
+        for manifest in self._manifests:
+            try:
+                applied = await cluster.client.apply(manifest)
+            except (StatusError, UnknownKind) as error:
+                raise click.ClickException(str(error)) from None
+            for obj in applied:
+                report(f"applied {obj['kind'].lower()}/{obj['metadata']['name']}")
+
+
+def run_reporting_errors(main: Callable[[], Awaitable[None]], backend: str) -> None:
+    """Run ``main`` in a new event loop. A cluster's failure becomes a one-line command error."""
+    try:
+        with short_collections():
+            anyio.run(main, backend=backend)
+    except* InvalidConfig as refused:
+        raise click.UsageError(first_error(refused)) from None
+    except* click.ClickException as failed:
+        raise click.ClickException(first_error(failed)) from None
+    except* (NotReady, StatusError, Escalated) as failed:
+        raise click.ClickException(first_error(failed)) from None
+    except* MemoryError:
+        raise click.ClickException("there is no more memory") from None
+    except* OSError as failed:
+        raise click.ClickException(
+            f"{first_error(failed)} (choose another --listen or --data-dir)"
+        ) from None
+
+
+def _read_file(path: Path) -> dict[str, Any]:
+    try:
+        options = read_cluster_file(path)
+    except InputError as error:
+        raise click.UsageError(str(error)) from None
+    if "admission_plugins" in options:
+        options["enable_admission_plugins"] = options.pop("admission_plugins")
+    return options
+
+
+def _read_manifest(manifest: Path) -> list[Any]:
+    """Read a file or directory before the cluster starts; raises ClickException."""
+    try:
+        return read_manifest(manifest)
+    except StatusError as error:
+        raise click.ClickException(str(error)) from None
+    except OSError as error:
+        raise click.ClickException(f"{error.filename or manifest}: {error.strerror}") from None

@@ -1,0 +1,138 @@
+"""``kube-actors run``: run a command against a cluster that lasts as long as the command."""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import AsyncExitStack, ExitStack, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, NoReturn
+
+import anyio
+import click
+
+from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
+from kube_actors.cli.output import echo
+from kube_actors.cli.signals import receive_signals
+from kube_actors.cluster.drop_in import (
+    client_environment,
+    describe_cluster,
+    require_isolation,
+    temporary_kubeconfig,
+    wait_for_defaults,
+)
+from kube_actors.host import FORWARDED, exit_code, init_command
+from kube_actors.network import ClusterNetwork
+
+
+def run_command(*, command: Sequence[str], backend: str, **options: Any) -> NoReturn:
+    """Run the command in a new cluster, and exit with its exit code."""
+    if shutil.which(command[0]) is None:
+        exists = bool(os.path.dirname(command[0])) and os.path.exists(command[0])
+        problem = "is not executable" if exists else "was not found: check its name and $PATH"
+        echo(f"error: the command {command[0]!r} {problem}", err=True)
+        sys.exit(126 if exists else 127)
+    run = _Run(command, ClusterOptions(options))
+    run_reporting_errors(run.main, backend)
+    sys.exit(run.exit_code)
+
+
+class _Run:
+    """One command and its cluster. Signals cancel the start, and afterwards go to the command."""
+
+    def __init__(self, command: Sequence[str], options: ClusterOptions) -> None:
+        self._command, self._options = command, options
+        self._forward: Callable[[int], object] | None = None
+        self.exit_code = 1
+
+    async def main(self) -> None:
+        # Under nohup the command must inherit that a signal is ignored.
+        numbers = [number for number in FORWARDED if signal.getsignal(number) != signal.SIG_IGN]
+        with receive_signals(numbers) as signals, temporary_kubeconfig() as kubeconfig:
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(self._handle_signals, signals, tasks.cancel_scope)
+                await self._run_in_cluster(self._options["kubeconfig"] or kubeconfig)
+                tasks.cancel_scope.cancel()
+
+    async def _handle_signals(self, signals: AsyncIterator[int], start: anyio.CancelScope) -> None:
+        async for number in signals:
+            if self._forward is None:
+                self.exit_code = exit_code(-number)
+                start.cancel()
+            else:
+                with suppress(OSError):  # The command has just exited.
+                    self._forward(number)
+
+    async def _run_in_cluster(self, kubeconfig: Path) -> None:
+        options, cluster = self._options, self._options.cluster()
+        if not options.is_given("isolation"):
+            remedy = "pass --isolation none to accept that, or --runtime simulated"
+            require_isolation(cluster.config, remedy)
+        async with cluster, AsyncExitStack() as stack:
+            cluster.write_kubeconfig(kubeconfig)
+            lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
+            for line in (describe_cluster(cluster), *cluster.disk_errors, *lines):
+                echo(f"kube-actors: {line}", err=True)
+            await wait_for_defaults(cluster)
+            await options.apply_manifests(cluster, partial(echo, err=True))
+            merged = {**os.environ, **client_environment(kubeconfig)}
+            environment = {name: value for name, value in merged.items() if value is not None}
+            await self._execute(
+                environment, cluster.wiring.fabric if options["pod_access"] else None
+            )
+
+    async def _execute(self, environment: dict[str, str], network: ClusterNetwork | None) -> None:
+        await anyio.lowlevel.checkpoint()
+        with ExitStack() as stack:
+            try:
+                if sys.platform == "linux":
+                    process = self._start_below_init(environment, network, stack)
+                else:
+                    process = self._start_directly(environment, stack)
+            except OSError as error:
+                raise click.ClickException(f"cannot run {self._command[0]!r}: {error}") from None
+            returncode = await anyio.to_thread.run_sync(process.wait, abandon_on_cancel=True)
+            self.exit_code, self._forward = exit_code(returncode), lambda number: None
+
+    def _start_below_init(
+        self, environment: dict[str, str], network: ClusterNetwork | None, stack: ExitStack
+    ) -> "subprocess.Popen[bytes]":
+        signals, writer = os.pipe()
+        holder = network.open_channel().detach() if network else None
+        own = [signals] if holder is None else [signals, holder]
+        argv = init_command(self._command, signals, holder, network.routes if network else {})
+        inherited = [*own, *_inheritable_descriptors()]
+        process = stack.enter_context(subprocess.Popen(argv, env=environment, pass_fds=inherited))
+        stack.callback(os.close, writer)  # Kills a command that still runs.
+        for descriptor in own:
+            os.close(descriptor)
+        self._forward = lambda number: os.write(writer, bytes([number]))
+        return process
+
+    def _start_directly(
+        self, environment: dict[str, str], stack: ExitStack
+    ) -> "subprocess.Popen[bytes]":
+        argv = [shutil.which(self._command[0]) or self._command[0], *self._command[1:]]
+        process = stack.enter_context(subprocess.Popen(argv, env=environment))
+        stack.callback(process.kill)
+        gets_ctrl_c = os.name == "nt" or os.isatty(0)
+
+        def forward(number: int) -> None:
+            if number != signal.SIGINT or not gets_ctrl_c:
+                process.send_signal(number)
+
+        self._forward = forward
+        return process
+
+
+def _inheritable_descriptors() -> list[int]:
+    """Return the descriptors that the shell gave this process, such as that of ``<(…)``."""
+    found = []
+    for descriptor in map(int, os.listdir("/proc/self/fd")):
+        with suppress(OSError):
+            if descriptor > 2 and os.get_inheritable(descriptor):
+                found.append(descriptor)
+    return found

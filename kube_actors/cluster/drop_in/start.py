@@ -1,0 +1,53 @@
+"""Checks before a test cluster starts, the wait after it, and its description."""
+
+from kube_actors.cluster.cluster import Cluster
+from kube_actors.cluster.config import ClusterConfig, InvalidConfig, RuntimeName
+from kube_actors.host import runs_processes
+
+
+def machine_runtime() -> RuntimeName:
+    """Return the default runtime of commands: real pods where they can run, else simulated ones."""
+    return "process" if runs_processes() else "simulated"
+
+
+def require_isolation(config: ClusterConfig, remedy: str) -> None:
+    """Raise InvalidConfig if process pods would fall back to running without namespaces."""
+    if any(node.runtime == "process" and node.isolation == "auto" for node in config.nodes):
+        from kube_actors.node.runtimes.process import namespaces_unavailable
+
+        if reason := namespaces_unavailable():
+            raise InvalidConfig(
+                f"pods cannot have their own namespaces here ({reason}), so they could signal "
+                f"your processes and change your files: allow user namespaces, or {remedy}"
+            )
+
+
+async def wait_for_defaults(cluster: Cluster) -> None:
+    """Wait for the objects that controllers add to a new cluster, which a first pod needs."""
+    await cluster.wiring.started()
+    accounts, certificates = "serviceaccount/default", "configmap/kube-root-ca.crt"
+    for namespace in await cluster.client.items("namespaces"):
+        if "deletionTimestamp" not in namespace["metadata"]:
+            for target in (accounts, certificates):
+                await cluster.wait_for(target, "create", namespace=namespace["metadata"]["name"])
+
+
+def describe_size(config: ClusterConfig) -> str:
+    """Return a phrase such as "1 master and 3 nodes"."""
+    counts = (("master", config.masters), ("node", len(config.nodes)))
+    return " and ".join(f"{count} {noun}{'' if count == 1 else 's'}" for noun, count in counts)
+
+
+def describe_cluster(cluster: Cluster) -> str:
+    """Return one line with a running cluster's size, address and pod network."""
+    return f"{describe_size(cluster.config)} at {cluster.url}; {describe_pods(cluster)}"
+
+
+def describe_pods(cluster: Cluster) -> str:
+    """Say which pod network a running cluster has, or that its pods are simulated, and why."""
+    if not cluster.wiring.plan.real:
+        return "pods are simulated" + ("" if runs_processes() else ", because real ones need Linux")
+    if cluster.wiring.fabric is not None:
+        return "pod network: namespaces (each pod has its own ports)"
+    loopback = "pod network: loopback (pods share this machine's ports)"
+    return ": ".join(filter(None, (loopback, cluster.wiring.fallback_reason)))
