@@ -7,7 +7,7 @@ connection or needs an event loop, and no error message quotes a credential.
 
 from kube_actors.kubeconfig.client_config import ClientConfig
 from kube_actors.kubeconfig.credentials import Credentials
-from kube_actors.kubeconfig.files import BadKubeconfig, MissingKubeconfig
+from kube_actors.kubeconfig.files import BadKubeconfig, MissingKubeconfig, merge_files
 from kube_actors.kubeconfig.loading import load_config
 from kube_actors.kubeconfig.proxies import proxy_from_environment, without_password
 
@@ -17,6 +17,7 @@ __all__ = [
     "Credentials",
     "MissingKubeconfig",
     "load_config",
+    "merge_files",
     "proxy_from_environment",
     "without_password",
 ]

@@ -5,26 +5,30 @@ components see ordinary deletions. Owners are deleted before their dependents, i
 transactions, so that no controller recreates an object.
 """
 
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
 
 import anyio
 import orjson
 from attrs import define
 
+from kube_actors.actor import Child
+from kube_actors.api import BUILTIN
 from kube_actors.cluster import Cluster
+from kube_actors.cluster.drop_in import wait_for_defaults
 from kube_actors.store import Store
 from kube_actors.store.messages import DeleteRange, KeyValue, Put, Range, Txn
 
 EVERYTHING = (b"/r", b"/s")
 """Objects and what is reserved for them; the store's own keys are elsewhere."""
 
-ALIVE = (
-    b"/registry/coordination.k8s.io/leases/kube-node-lease/",
-    b"/registry/coordination.k8s.io/leases/kube-system/",
-)
-"""Heartbeat Leases of nodes and components, which must not be rolled back."""
+_LEASES = b"/registry/coordination.k8s.io/leases/"
+_PODS = b"/registry/core/pods/"
 
+REVERTS_MAX = 2
+"""How often one key is reverted. If it changes again, the controllers of kept objects insist."""
+TIMEOUT_S = 60.0
 PASSES_MAX = 50
 OPERATIONS_MAX = 100
 SETTLE_TURNS = 200
@@ -40,43 +44,79 @@ class Baseline:
     """A saved copy of a cluster's objects, to which the cluster can be reset between tests.
 
     ``revisions`` has the revision at which each key was last saved or restored, to detect changes.
+    ``snapshot`` has the same objects for a new cluster; it is None with an external store.
     """
 
     values: Mapping[bytes, KeyValue]
     revisions: dict[bytes, int]
+    actors: Mapping[str, Child]
+    namespace: str
+    snapshot: bytes | None
 
     @classmethod
     async def take(cls, cluster: Cluster) -> "Baseline":
-        """Save the current objects, once every namespace has its default objects."""
-        namespaces = await cluster.client.list("namespaces")
-        for each in namespaces["items"]:
-            name = each["metadata"]["name"]
-            for target in ("serviceaccount/default", "configmap/kube-root-ca.crt"):
-                await cluster.wait_for(target, "create", namespace=name)
-        found = await cluster.store.range(Range(*EVERYTHING))
-        values = {kv.key: kv for kv in found.kvs if not kv.key.startswith(ALIVE)}
-        return cls(values, {key: kv.mod_revision for key, kv in values.items()})
+        """Save the current objects, once the controllers have reacted to them."""
+        await wait_for_defaults(cluster)
+        values = await _read(cluster)
+        for _ in range(PASSES_MAX):
+            await _settle()
+            before, values = values, await _read(cluster)
+            if before == values:
+                break
+        revisions = {key: kv.mod_revision for key, kv in values.items()}
+        snapshot = await cluster.snapshot() if cluster._engine is None else None
+        actors = cluster._spawned.running()
+        return cls(values, revisions, actors, cluster.client.namespace, snapshot)
+
+    async def respawn(self, cluster: Cluster) -> None:
+        """Start the kept actors that are not running."""
+        running = cluster._spawned.running()
+        for address, child in self.actors.items():
+            if address not in running:
+                cluster._spawned.start(child)
 
     async def restore(self, cluster: Cluster) -> None:
         """Revert all changes; raises NotRestored, and any error of a store transaction."""
-        store = cluster.store
-        for _ in range(PASSES_MAX):
-            found = await store.range(Range(*EVERYTHING))
-            there = {kv.key: kv for kv in found.kvs if not kv.key.startswith(ALIVE)}
-            new = [kv for key, kv in there.items() if key not in self.values]
-            lost = [
+        with anyio.move_on_after(TIMEOUT_S) as deadline:
+            await cluster._spawned.stop_all_but(self.actors)
+            await self._restore_objects(cluster)
+        if deadline.cancelled_caught:
+            raise NotRestored(f"the cluster was not reset within {TIMEOUT_S:g} s")
+        cluster.client.namespace = self.namespace
+        if cluster.client.kinds is not BUILTIN:
+            await cluster.client.discover()
+        await self.respawn(cluster)
+
+    async def _restore_objects(self, cluster: Cluster) -> None:
+        reverts: Counter[bytes] = Counter()
+        for number in range(PASSES_MAX):
+            there = await _read(cluster)
+            new = [kv for key, kv in there.items() if not _is_same(kv, self.values.get(key))]
+            if number >= REVERTS_MAX:
+                kept = {_metadata(kv).get("uid") for kv in there.values() if kv.key in self.values}
+                new = [kv for kv in _without_dependents(new, kept) if reverts[kv.key] < REVERTS_MAX]
+            changed = [
                 key
                 for key, revision in self.revisions.items()
-                if key not in there or there[key].mod_revision != revision
+                if (key not in there or there[key].mod_revision != revision)
+                and reverts[key] < REVERTS_MAX
             ]
-            if not new and not lost:
+            reverts.update({*changed, *(kv.key for kv in new)})
+            # A kubelet would give up a pod that returns while it still ends the pod's containers.
+            pods = [key for key in changed if key.startswith(_PODS)]
+            await self._put(cluster.store, [key for key in changed if key not in pods])
+            doomed = [kv for kv in new if kv.key not in self.values or kv.key in pods]
+            for generation in generations(doomed):
+                await self._write(cluster.store, [DeleteRange(kv.key) for kv in generation])
+            await _end_orphans(cluster)
+            await self._put(cluster.store, pods)
+            if not new and not changed:
                 return
-            for generation in generations(new):
-                await self._write(store, [DeleteRange(kv.key) for kv in generation])
-            await self._write(store, [Put(key, self.values[key].value) for key in lost])
-            for _ in range(SETTLE_TURNS):
-                await anyio.lowlevel.checkpoint()
-        raise NotRestored(f"{len(new) + len(lost)} objects change again and again")
+            await _settle()
+        raise NotRestored(f"{len(new) + len(changed)} objects change again and again")
+
+    async def _put(self, store: Store, keys: Iterable[bytes]) -> None:
+        await self._write(store, [Put(key, self.values[key].value) for key in keys])
 
     async def _write(self, store: Store, operations: "list[Put | DeleteRange]") -> None:
         for first in range(0, len(operations), OPERATIONS_MAX):
@@ -87,13 +127,73 @@ class Baseline:
                     self.revisions[each.key] = done.revision
 
 
+async def _settle() -> None:
+    for _ in range(SETTLE_TURNS):
+        await anyio.lowlevel.checkpoint()
+
+
+async def _read(cluster: Cluster) -> dict[bytes, KeyValue]:
+    """Read all objects except the Leases that the cluster's own nodes and masters renew."""
+    config = cluster.config
+    holders = {f"master-{number}" for number in range(1, config.masters + 1)}
+    nodes = {_LEASES + f"kube-node-lease/{node.name}".encode() for node in config.nodes}
+
+    def is_heartbeat(kv: KeyValue) -> bool:
+        if kv.key.startswith(_LEASES + b"kube-system/"):
+            return (orjson.loads(kv.value).get("spec") or {}).get("holderIdentity") in holders
+        return kv.key in nodes
+
+    found = await cluster.store.range(Range(*EVERYTHING))
+    return {kv.key: kv for kv in found.kvs if not is_heartbeat(kv)}
+
+
+async def _end_orphans(cluster: Cluster) -> None:
+    """Kill the containers of deleted pods, and wait until their kubelets have removed them."""
+    while True:
+        machines = cluster.faults.machines.values()
+        runtimes = [machine.runtime for machine in machines if machine.runtime is not None]
+        sandboxes = [(runtime, box.pod_uid) for runtime in runtimes for box in runtime.sandboxes()]
+        if not sandboxes:
+            return
+        pods = await cluster.store.range(Range(_PODS, _PODS[:-1] + b"0"))
+        uids = {_metadata(kv)["uid"] for kv in pods.kvs}
+        orphans = [(runtime, uid) for runtime, uid in sandboxes if uid not in uids]
+        if not orphans:
+            return
+        for runtime, uid in orphans:
+            await runtime.stop_sandbox(uid, cluster.system.clock.now())
+        await anyio.sleep(0.002)
+
+
+def _metadata(kv: KeyValue) -> dict[str, Any]:
+    return orjson.loads(kv.value)["metadata"] if kv.key.startswith(b"/registry/") else {}
+
+
+def _is_same(current: KeyValue, kept: KeyValue | None) -> bool:
+    """Check that an object is the kept one, and that nobody has begun to delete it since."""
+    if kept is None or current.value == kept.value:
+        return kept is not None
+    now, then = _metadata(current), _metadata(kept)
+    return all(now.get(field) == then.get(field) for field in ("uid", "deletionTimestamp"))
+
+
+def _without_dependents(kvs: list[KeyValue], owners: set[str | None]) -> Iterator[KeyValue]:
+    """Leave out the objects that descend from those with the UIDs ``owners``."""
+    for generation in generations(kvs):
+        for kv in generation:
+            metadata = _metadata(kv)
+            if any(owner["uid"] in owners for owner in metadata.get("ownerReferences") or ()):
+                owners.add(metadata["uid"])
+            else:
+                yield kv
+
+
 def generations(kvs: Iterable[KeyValue]) -> list[list[KeyValue]]:
     """Group stored objects by their depth in the ownerReferences tree, owners first."""
     owners: dict[str, list[str]] = {}
     uids: dict[bytes, str] = {}
     for kv in kvs:
-        known = kv.key.startswith(b"/registry/")
-        metadata = orjson.loads(kv.value)["metadata"] if known else {}
+        metadata = _metadata(kv)
         uid = uids[kv.key] = metadata.get("uid", "")
         owners[uid] = [owner["uid"] for owner in metadata.get("ownerReferences") or ()]
 

@@ -252,11 +252,11 @@ class BlockingCluster(BlockingVerbs):
         self.broken = True
 
     def keep(self) -> None:
-        """Save the current objects, such as shared CRDs, as the baseline for ``reset``."""
+        """Save the current objects and spawned actors as the baseline for ``reset``."""
         self._baseline = self.run(Baseline.take, self.cluster)
 
     def reset(self) -> None:
-        """Undo all object changes since ``keep``. This takes milliseconds.
+        """Undo all changes since ``keep``: objects, pods' processes and spawned actors.
 
         Errors from the restoring writes propagate.
 

@@ -4,12 +4,18 @@ pytest loads this module in every run wherever kube-actors is installed. To keep
 rest of kube_actors is imported only when a test needs it.
 """
 
-import sys
+import inspect
 from collections.abc import AsyncIterator, Generator, Iterator
+from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 import pytest
+
+from kube_actors.testing import asyncio_fixtures
+from kube_actors.testing.markers import marker_arguments, reject
+from kube_actors.testing.state import PluginState
 
 if TYPE_CHECKING:
     from kube_actors.cluster import Cluster
@@ -18,15 +24,32 @@ if TYPE_CHECKING:
     from kube_actors.testing.operator_search import OperatorSearch
     from kube_actors.testing.world import World
 
+_COMMON_NAMES = {"async_cluster", "cluster", "kubeconfig", "session_cluster", "world"}
+"""Names of our fixtures that other plugins may use too."""
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options ``--world-…``, and the setting ``cluster_scope``."""
+    """Add the options ``--kube-actors`` and ``--world-…``, and the settings."""
     parser.addini(
         "cluster_scope",
         "how long the cluster of the fixture lives: session, package, module, class or function",
         default="session",
     )
+    parser.addini("kube_actors_config", "the cluster file of --kube-actors and session_cluster")
+    for name, meaning in (
+        ("kube_actors_guard", "refuse connections to your own clusters in tests that have ours"),
+        ("kube_actors_pod_access", "let tests connect to the session's pod and Service addresses"),
+    ):
+        parser.addini(name, meaning, type="bool", default=True)
     group = parser.getgroup("kube-actors")
+    group.addoption(
+        "--kube-actors",
+        action="store_true",
+        help="start a cluster and set $KUBECONFIG before any conftest.py or test is imported",
+    )
+    group.addoption(
+        "--kube-actors-config", type=Path, metavar="FILE", help="the same, from this cluster file"
+    )
     group.addoption("--world-seed", type=int, metavar="N", help="run only this simulation seed")
     group.addoption("--world-seeds", type=int, metavar="N", help="run the seeds 0 to N-1")
     group.addoption(
@@ -43,6 +66,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--world-report", type=Path, metavar="DIR", help="write an HTML report per test here"
     )
+
+
+def _start_if_asked(config: pytest.Config, options: Any) -> None:
+    state, file = PluginState.of(config), getattr(options, "kube_actors_config", None)
+    if (file or getattr(options, "kube_actors", False)) and not (options.help or options.version):
+        state.start_session(file)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Start the cluster of ``--kube-actors``, before a conftest.py can load a kubeconfig."""
+    # pytest would compile all of a plugin's package anew to rewrite its asserts, which takes
+    # several times as long as a cluster's start. No public interface opts a package out.
+    rewriter = getattr(early_config.pluginmanager, "rewrite_hook", None)
+    marked = getattr(rewriter, "_must_rewrite", None)
+    if isinstance(marked, set):
+        marked -= {name for name in marked if name.partition(".")[0] == "kube_actors"}
+    _start_if_asked(early_config, early_config.known_args_namespace)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -62,8 +103,36 @@ def pytest_configure(config: pytest.Config) -> None:
         "virtual_time(seed, seeds, backend): run an async test on virtual time, once for each "
         "seed and backend; see kube_actors.run",
     )
-    if config.pluginmanager.has_plugin("asyncio") and "pytest_asyncio" in sys.modules:
-        config.pluginmanager.register(_pytest_asyncio_fixtures())
+    asyncio_fixtures.register(config, _new_cluster)
+    _start_if_asked(config, config.option)  # For a plugin that a conftest.py has loaded.
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionstart(session: pytest.Session) -> None:
+    """Open the way to the session's pods, and let other plugins' fixtures override ours."""
+    PluginState.of(session.config).open_pod_access()
+    # Among plugins the last one wins, so theirs are registered once more.
+    plugins, theirs = session.config.pluginmanager, ModuleType("kube_actors_overridden")
+    for name, plugin in plugins.list_name_plugin():
+        if isinstance(plugin, ModuleType) and not name.endswith("conftest.py"):
+            for fixture in _COMMON_NAMES & vars(plugin).keys():
+                if vars(plugin)[fixture] is not globals()[fixture]:
+                    setattr(theirs, fixture, vars(plugin)[fixture])
+    plugins.register(theirs)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Generator[None, Any, None]:
+    """Show the Warning events and the logs of failing pods in a failed test's report."""
+    outcome = yield
+    if outcome.excinfo is None:
+        PluginState.of(item.config).add_section(outcome.get_result(), call.start)
+
+
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    """Say which cluster and pod network the session had."""
+    if session := PluginState.of(config).session:
+        terminalreporter.write_line(f"kube-actors: {session.description}")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -109,10 +178,12 @@ def world(request: pytest.FixtureRequest, kube_actors_test: "OperatorSearch") ->
 
     See ``kube_actors.testing.World``.
     """
+    import attrs
+
     from kube_actors.testing.world import World, WorldSettings
 
-    marker = request.node.get_closest_marker("world")
-    options = dict(marker.kwargs) if marker is not None else {}
+    parameters = [field.name for field in attrs.fields(WorldSettings)]
+    options = marker_arguments(request.node, "world", parameters)
     seeds = options.get("seeds")
     if isinstance(seeds, int):
         options["seeds"] = range(seeds)
@@ -136,28 +207,93 @@ def _clusters() -> "Iterator[Clusters]":
         yield clusters
 
 
+def _cluster_options(request: pytest.FixtureRequest, *more: str) -> dict[str, Any]:
+    from kube_actors.cluster import Cluster
+
+    parameters = [*inspect.signature(Cluster).parameters, *more]
+    return marker_arguments(request.node, "cluster", parameters)
+
+
+@pytest.fixture(scope="session")
+def _session_cluster(pytestconfig: pytest.Config) -> "BlockingCluster":
+    state = PluginState.of(pytestconfig)
+    is_new = state.session is None
+    session = state.start_session(None)
+    if is_new:
+        state.open_pod_access()
+    return session.cluster
+
+
+@pytest.fixture(scope="session")
+def session_cluster(_session_cluster: "BlockingCluster") -> "BlockingCluster":
+    """One cluster with real pods for the whole session, in $KUBECONFIG. It is never reset."""
+    return _session_cluster
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Reject a marker whose arguments the test's fixtures would ignore."""
+    fixtures = set(getattr(item, "fixturenames", ()))
+    marker = item.get_closest_marker("cluster")
+    if marker is None or not (marker.args or marker.kwargs):
+        return
+    if "_session_cluster" in fixtures and not fixtures & {"cluster", "async_cluster"}:
+        reject("cluster", "it cannot change session_cluster: set kube_actors_config to a file")
+
+
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[BlockingCluster]":
     """A running cluster, reset between tests; see ``testing.BlockingCluster``."""
-    marker = request.node.get_closest_marker("cluster")
-    with _clusters.lent(dict(marker.kwargs) if marker is not None else {}) as found:
-        yield found
+    from kube_actors.cluster import InvalidConfig
+    from kube_actors.testing.clusters import undoing_changes
+    from kube_actors.testing.default_cluster import as_default
+
+    state, options = PluginState.of(request.config), _cluster_options(request, "backend")
+    by_flag = request.config.option.kube_actors or request.config.option.kube_actors_config
+    shares = not options and (by_flag or "_session_cluster" in request.fixturenames)
+    with ExitStack() as stack:
+        try:
+            if state.session and shares:
+                lent = stack.enter_context(undoing_changes(state.session.cluster))
+            else:
+                lent = stack.enter_context(_clusters.lent(options))
+        except InvalidConfig as error:
+            reject("cluster", error)
+        stack.enter_context(as_default(lent.cluster, state.guard))
+        state.lent = lent
+        yield lent
+        state.lent = None
 
 
 @pytest.fixture
-def kubeconfig(cluster: "BlockingCluster", tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def kubeconfig(
+    cluster: "BlockingCluster", tmp_path: Path, pytestconfig: pytest.Config
+) -> Iterator[Path]:
     """The path of a kubeconfig for the ``cluster`` fixture; also exported as $KUBECONFIG."""
-    path = cluster.write_kubeconfig(tmp_path / "kubeconfig")
-    monkeypatch.setenv("KUBECONFIG", str(path))
-    return path
+    from kube_actors.testing.default_cluster import as_default
+
+    guard = PluginState.of(pytestconfig).guard
+    with as_default(cluster.cluster, guard, tmp_path / "kubeconfig") as path:
+        yield path
 
 
-def _new_cluster(request: pytest.FixtureRequest) -> "Cluster":
-    from kube_actors.cluster import Cluster
+@asynccontextmanager
+async def _new_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Cluster]":
+    from kube_actors.cluster import Cluster, InvalidConfig
     from kube_actors.testing.clusters import DEFAULTS
+    from kube_actors.testing.default_cluster import as_default
+    from kube_actors.testing.failure_report import describe_failures
 
-    marker = request.node.get_closest_marker("cluster")
-    return Cluster(**{**DEFAULTS, **(marker.kwargs if marker is not None else {})})
+    state = PluginState.of(request.config)
+    try:
+        new = Cluster(**{**DEFAULTS, **_cluster_options(request)})
+    except InvalidConfig as error:
+        reject("cluster", error)
+    async with new:
+        with as_default(new, state.guard):
+            yield new
+        # With pytest-trio the outcome is not known yet.
+        if not state.has_passed:
+            state.async_report = await describe_failures(new.client)
 
 
 @pytest.fixture
@@ -165,20 +301,6 @@ async def _async_cluster(request: pytest.FixtureRequest) -> "AsyncIterator[Clust
     """The cluster for anyio's plugin and pytest-trio, which run ordinary async fixtures."""
     async with _new_cluster(request) as running:
         yield running
-
-
-def _pytest_asyncio_fixtures() -> object:
-    """Return a plugin with the fixture for pytest-asyncio, which needs its own decorator."""
-
-    class Fixtures:
-        @sys.modules["pytest_asyncio"].fixture(loop_scope="function")  # type: ignore[untyped-decorator]
-        async def _asyncio_cluster(
-            self, request: pytest.FixtureRequest
-        ) -> "AsyncIterator[Cluster]":
-            async with _new_cluster(request) as running:
-                yield running
-
-    return Fixtures()
 
 
 @pytest.fixture
@@ -190,12 +312,13 @@ def async_cluster(request: pytest.FixtureRequest) -> Any:
             "`async with Cluster() as cluster:`",
             pytrace=False,
         )
-    on_asyncio = request.node.get_closest_marker("asyncio") is not None
+    if (marker := request.node.get_closest_marker("asyncio")) is not None:
+        return asyncio_fixtures.enter(request, marker, _new_cluster)
     on_trio = request.node.get_closest_marker("trio") is not None
-    if not (on_asyncio or on_trio or "anyio_backend" in request.fixturenames):
+    if not (on_trio or "anyio_backend" in request.fixturenames):
         pytest.fail(
             "async_cluster is for an async test with @pytest.mark.anyio, asyncio or trio; "
             "a synchronous test takes the fixture `cluster`",
             pytrace=False,
         )
-    return request.getfixturevalue("_asyncio_cluster" if on_asyncio else "_async_cluster")
+    return request.getfixturevalue("_async_cluster")

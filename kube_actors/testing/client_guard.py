@@ -1,0 +1,140 @@
+"""Keeps this process away from the developer's own clusters while a test uses one of ours.
+
+A client that was configured before the fixture began has another server's address. An audit hook
+(PEP 578) refuses its connections. The hook is installed only if there is a cluster to protect.
+"""
+
+import os
+import socket
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from functools import cache
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+
+from kube_actors.cluster.drop_in import OWN_KUBECONFIG, client_environment
+from kube_actors.kubeconfig import BadKubeconfig, merge_files
+
+Server = tuple[str, int]
+
+_EVENTS = frozenset(
+    ("socket.connect", "socket.getaddrinfo", "http.client.send", "subprocess.Popen")
+)
+_SELECTING = ("HOME", "KUBECONFIG", "KUBERNETES_SERVICE_HOST")
+
+
+class WrongCluster(RuntimeError):
+    """A test that has a cluster fixture tried to reach another cluster.
+
+    It is not an OSError, so that clients neither retry nor hide it.
+    """
+
+
+def server_of(url: str) -> Server:
+    """Return the host and port of a kubeconfig's ``server``. Raises ValueError."""
+    parts = urlsplit(url if "//" in url else f"https://{url}")
+    return parts.hostname or "", parts.port or (80 if parts.scheme == "http" else 443)
+
+
+def other_servers(environment: Mapping[str, str]) -> dict[Server, str]:
+    """Return the API servers that clients find in this environment, each with its source."""
+    servers = {}
+    paths = ["~/.kube/config", *environment.get("KUBECONFIG", "").split(os.pathsep)]
+    for path in paths:
+        if path and path != environment.get(OWN_KUBECONFIG):
+            with suppress(BadKubeconfig):
+                for cluster in merge_files([Path(os.path.expanduser(path))]).clusters.values():
+                    with suppress(ValueError):
+                        servers[server_of(cluster.text("server"))] = path
+    with suppress(KeyError, ValueError):
+        port = int(environment["KUBERNETES_SERVICE_PORT"])
+        servers[environment["KUBERNETES_SERVICE_HOST"], port] = "$KUBERNETES_SERVICE_HOST"
+    return servers
+
+
+class ClientGuard:
+    """Protects the clusters that ``environment``, from before any fixture, leads to."""
+
+    def __init__(self, environment: Mapping[str, str]) -> None:
+        self._environment = environment
+        self._servers = other_servers(environment)
+        self._active: list[tuple[Server, Path, pytest.MonkeyPatch]] = []
+        self._install = cache(lambda: sys.addaudithook(self._audit))
+
+    @contextmanager
+    def allowing_only(self, url: str, kubeconfig: Path) -> Iterator[None]:
+        """Refuse the other clusters during the block. ``url`` is the test cluster's."""
+        with pytest.MonkeyPatch.context() as patches:
+            self._active.append(entry := (server_of(url), kubeconfig, patches))
+            try:
+                if self._servers:
+                    self._install()
+                    self._end_connections()
+                yield
+            finally:
+                self._active.remove(entry)
+
+    def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event not in _EVENTS or not self._active:
+            return
+        if event == "subprocess.Popen":
+            self._update_copy(arguments[3])
+        elif event == "socket.getaddrinfo":
+            self._check(arguments)
+        elif event == "socket.connect":
+            self._check(arguments[1])
+        else:
+            connection = arguments[0]
+            self._check((connection.host, connection.port))
+            self._check((connection._tunnel_host, connection._tunnel_port))
+
+    def _check(self, address: object) -> None:
+        if not isinstance(address, tuple) or len(address) < 2 or not str(address[1]).isdecimal():
+            return
+        host = os.fsdecode(address[0]) if isinstance(address[0], bytes) else str(address[0])
+        server = host.lower(), int(address[1])
+        if server in self._servers and all(server != entry[0] for entry in self._active):
+            raise WrongCluster(
+                f"this test has a kube_actors cluster, but a client tried to reach {host}:"
+                f"{server[1]}, a cluster in {self._servers[server]}. Create the client in the "
+                "test, or run `pytest --kube-actors`, which sets $KUBECONFIG before any import. "
+                "To allow it, set `kube_actors_guard = false` in pytest's configuration"
+            )
+
+    def _update_copy(self, environment: object) -> None:
+        """Lead a subprocess to the test cluster if its environment was copied too early."""
+        if isinstance(environment, dict) and all(
+            environment.get(name) == self._environment.get(name) for name in _SELECTING
+        ):
+            _, kubeconfig, patches = self._active[-1]
+            set_variables(patches, environment, kubeconfig)
+
+    def _end_connections(self) -> None:
+        """Shut down pooled connections to the other clusters, which would need no ``connect``."""
+        for name in os.listdir("/dev/fd") if os.path.isdir("/dev/fd") else ():
+            with suppress(OSError):
+                blocking = os.get_blocking(int(name))
+                connection = socket.socket(fileno=int(name))
+                try:
+                    if socket.getdefaulttimeout() is not None:  # The constructor has applied it.
+                        os.set_blocking(int(name), blocking)
+                    self._check(connection.getpeername())
+                except WrongCluster:
+                    connection.shutdown(socket.SHUT_RDWR)
+                finally:
+                    connection.detach()
+
+
+def set_variables(
+    patches: pytest.MonkeyPatch, environment: Mapping[str, str], kubeconfig: Path
+) -> None:
+    """Change an environment so that it leads to ``kubeconfig``, until ``patches`` are undone."""
+    for name, value in client_environment(kubeconfig).items():
+        if value is None:
+            patches.delitem(environment, name, raising=False)
+        else:
+            patches.setitem(environment, name, value)

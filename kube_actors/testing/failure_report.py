@@ -1,0 +1,113 @@
+"""The section of a failed test's report with the Warning events and the logs of failing pods."""
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import datetime
+from typing import NamedTuple
+
+import anyio
+
+from kube_actors.actor import ActorError
+from kube_actors.api import Object, StatusError
+from kube_actors.client import Client
+from kube_actors.serialization import printable
+
+EVENTS_MAX, CONTAINERS_MAX, LOG_LINES, LINE_CHARACTERS = 30, 8, 20, 500
+TIMEOUT_S = 10
+
+
+class FailingContainer(NamedTuple):
+    """A container whose log is worth showing. ``restarted`` means that it has a previous one."""
+
+    namespace: str
+    pod: str
+    name: str
+    problem: str
+    restarted: bool
+
+
+def failing_containers(pod: Object) -> Iterator[FailingContainer]:
+    """Yield a pod's containers that have failed, cannot start, are not ready or have restarted."""
+    status, metadata = pod.get("status") or {}, pod["metadata"]
+    for container in (
+        *(status.get("initContainerStatuses") or ()),
+        *(status.get("containerStatuses") or ()),
+    ):
+        state, restarts = container.get("state") or {}, container.get("restartCount")
+        if ended := state.get("terminated"):
+            problem = f"exited with code {ended['exitCode']}" if ended["exitCode"] else ""
+        elif waiting := state.get("waiting"):
+            reason = waiting.get("reason", "")
+            problem = "" if reason == "PodInitializing" else f"is waiting: {reason}"
+        elif not container.get("ready"):
+            problem = "is not ready"
+        else:
+            problem = f"has restarted ({restarts}x)" if restarts else ""
+        if problem:
+            where = metadata["namespace"], metadata["name"], container["name"]
+            yield FailingContainer(*where, problem, bool(restarts) and "running" in state)
+
+
+def warning_lines(events: list[Object], since_s: float) -> list[str]:
+    """Describe the latest Warning events that occurred at or after the Unix time ``since_s``."""
+    warnings = [e for e in events if e.get("type") == "Warning" and _time(e) >= int(since_s)]
+    warnings.sort(key=_time)
+    lines = ["Warning events:"] if warnings else []
+    if len(warnings) > EVENTS_MAX:
+        lines.append(f"  ({len(warnings) - EVENTS_MAX} earlier ones are left out)")
+    for event in warnings[-EVENTS_MAX:]:
+        about = event.get("involvedObject") or {}
+        name = "/".join(filter(None, (about.get("namespace"), about.get("name"))))
+        count = f" ({event['count']}x)" if event.get("count", 1) > 1 else ""
+        text = f"{event.get('reason', '')}{count}: {event.get('message', '')}"
+        lines.append(f"  {about.get('kind', '')} {name}: {text}")
+    return lines
+
+
+def _time(event: Object) -> float:
+    last = (event.get("series") or {}).get("lastObservedTime") or event.get("lastTimestamp")
+    return datetime.fromisoformat(last or event["metadata"]["creationTimestamp"]).timestamp()
+
+
+async def describe_failures(client: Client, since_s: float = 0) -> str:
+    """Return the section's text, or "" if nothing is wrong. A broken cluster is no error."""
+    lines: list[str] = []
+    try:
+        with anyio.fail_after(TIMEOUT_S):
+            lines += warning_lines(await client.items("events"), since_s)
+            pods = await client.items("pods")
+            pods.sort(key=lambda pod: pod["metadata"]["creationTimestamp"], reverse=True)
+            failing = [container for pod in pods for container in failing_containers(pod)]
+            for container in failing[:CONTAINERS_MAX]:
+                lines += await _log_lines(client, container)
+            if len(failing) > CONTAINERS_MAX:
+                lines.append(f"({len(failing) - CONTAINERS_MAX} more containers are left out)")
+    except (StatusError, ActorError, TimeoutError) as error:
+        lines.append(f"The cluster does not respond: {str(error) or 'timed out'}")
+    return "\n".join(printable(line.expandtabs()[:LINE_CHARACTERS]) for line in lines)
+
+
+async def _log_lines(client: Client, failing: FailingContainer) -> list[str]:
+    namespace, pod, name, problem, restarted = failing
+    lines = [f"Pod {namespace}/{pod}: container {name} {problem}"]
+    for previous in (True, False) if restarted else (False,):
+        with suppress(StatusError):  # It has not run, or has just been deleted.
+            log = await client.logs(
+                namespace, pod, container=name, previous=previous, tail_lines=LOG_LINES
+            )
+            lines += (f"  {'previous ' if previous else ''}| {line}" for line in log.splitlines())
+    return lines
+
+
+def describe_remote_failures(kubeconfig: str, since_s: float) -> str:
+    """Like ``describe_failures``, for the cluster of ``kube-actors run``."""
+    from kube_actors.client.remote import connect
+
+    async def describe() -> str:
+        async with connect(kubeconfig) as client:
+            return await describe_failures(client, since_s)
+
+    # In another thread, because a new event loop would replace the suite's current one.
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(anyio.run, describe).result()

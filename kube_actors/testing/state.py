@@ -1,0 +1,96 @@
+"""The pytest plugin's state in one run. It imports the rest of kube_actors only when needed."""
+
+import os
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import pytest
+
+if TYPE_CHECKING:
+    from kube_actors.testing.blocking import BlockingCluster
+    from kube_actors.testing.client_guard import ClientGuard
+    from kube_actors.testing.session import SessionCluster
+
+_KEY = pytest.StashKey["PluginState"]()
+
+
+class PluginState:
+    """The session's cluster, and what the report of the current test needs."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._environment = dict(os.environ)
+        self.session: SessionCluster | None = None
+        self.lent: BlockingCluster | None = None
+        """The current test's fixture ``cluster``."""
+        self.has_passed = False
+        self.async_report = ""
+        """The failures in the current test's ``async_cluster``, from just before it stopped."""
+        self._has_failed = False
+        self._started_s = 0.0
+
+    @classmethod
+    def of(cls, config: pytest.Config) -> "PluginState":
+        """Return the state of this run."""
+        if _KEY not in config.stash:
+            config.stash[_KEY] = cls(config)
+        return config.stash[_KEY]
+
+    @cached_property
+    def guard(self) -> "ClientGuard | None":
+        """The guard of the developer's own clusters, unless it is switched off."""
+        from kube_actors.testing.client_guard import ClientGuard
+
+        return ClientGuard(self._environment) if self._config.getini("kube_actors_guard") else None
+
+    def start_session(self, option: Path | None) -> "SessionCluster":
+        """Return the session's cluster, started if need be. ``option`` is --kube-actors-config."""
+        from kube_actors.testing.session import SessionCluster
+
+        config = self._config
+        if self.session is None:
+            file = None
+            if option is not None:
+                file = config.invocation_params.dir / option
+            elif setting := config.getini("kube_actors_config"):
+                file = (config.inipath.parent if config.inipath else config.rootpath) / setting
+            try:
+                self.session = SessionCluster(file, self.guard)
+            except (ValueError, OSError) as error:
+                raise pytest.UsageError(f"kube-actors: {error}") from None
+            config.add_cleanup(self.session.close)
+        return self.session
+
+    def open_pod_access(self) -> None:
+        """Let tests reach the addresses of the session's cluster, if there is one."""
+        # xdist's controller runs no test, and its workers would inherit its filter.
+        runs_tests = not self._config.pluginmanager.has_plugin("dsession")
+        if self.session and runs_tests and self._config.getini("kube_actors_pod_access"):
+            self.session.open_pod_access()
+
+    def add_section(self, report: pytest.TestReport, started_s: float) -> None:
+        """Add the cluster's failures to the report of one phase, if the test has failed."""
+        if report.when == "setup":
+            self._started_s, self._has_failed, self.async_report = started_s, False, ""
+        self.has_passed = report.when == "call" and not report.failed
+        self._has_failed |= report.failed
+        text, self.async_report = self.async_report, ""
+        if report.failed and not text:
+            try:
+                text = self._describe_failures()
+            except Exception as error:  # The test may have stopped the cluster, or mocked anything.
+                text = f"The cluster cannot be read: {error!r}"
+        if self._has_failed and text:
+            report.sections.append((f"Kubernetes cluster at {report.when}", text))
+
+    def _describe_failures(self) -> str:
+        cluster = self.lent or (self.session.cluster if self.session else None)
+        kubeconfig = self._environment.get("KUBE_ACTORS_KUBECONFIG", "")
+        if cluster is None and not kubeconfig:
+            return ""
+        from kube_actors.testing.failure_report import describe_failures, describe_remote_failures
+
+        if cluster is None:
+            return describe_remote_failures(kubeconfig, self._started_s)
+        return cluster.run(describe_failures, cluster.cluster.client, self._started_s)

@@ -1,0 +1,91 @@
+"""With a cluster fixture, clients reach that cluster and never the developer's own."""
+
+import pytest
+
+from kube_actors.testing import BlockingCluster
+from kube_actors.testing.client_guard import other_servers
+from tests.testing.suites import outcome, run_suite
+
+SUITE = """
+import asyncio, os, subprocess, sys
+import kr8s, lightkube, pytest
+from kubernetes import client, config
+from lightkube.resources.core_v1 import Secret
+
+config.load_kube_config()
+EARLY, POOLED, CACHED = client.CoreV1Api(), lightkube.Client(), kr8s.api()
+ENVIRONMENT = dict(os.environ)
+SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "leak"}}
+
+def loaded_on_import():
+    client.CoreV1Api().create_namespaced_secret("default", SECRET)
+
+def loaded_now():
+    config.load_kube_config()
+    loaded_on_import()
+
+def imported_now():
+    import kubernetes_asyncio as official
+    async def create():
+        async with await official.config.new_client_from_config() as api:
+            await official.client.CoreV1Api(api).create_namespaced_secret("default", SECRET)
+    asyncio.run(create())
+
+def cached_by_kr8s():
+    kr8s.objects.Secret(SECRET).create()
+
+def copied_environment():
+    kubectl = os.path.join(os.path.dirname(sys.executable), "kubectl")
+    subprocess.run([kubectl, "create", "secret", "generic", "leak"], env=ENVIRONMENT, check=True)
+
+@pytest.mark.parametrize(
+    "create",
+    [loaded_on_import, loaded_now, imported_now, imported_now, cached_by_kr8s, copied_environment],
+)
+def test_led_to_the_fixture(cluster, create):
+    create()
+    cluster.get("secrets", "leak")
+
+def test_without_a_fixture():
+    config.load_kube_config()
+    client.CoreV1Api().create_namespaced_secret("default", {"metadata": {"name": "meant"}})
+    assert len(list(POOLED.list(Secret))) == len(EARLY.list_namespaced_secret("default").items)
+
+def test_refused(kubeconfig):
+    with pytest.raises(RuntimeError, match="tried to reach"):
+        POOLED.create(Secret.from_dict(SECRET))
+    with pytest.raises(RuntimeError, match="a cluster in ~/.kube/config"):
+        EARLY.create_namespaced_secret("default", SECRET)
+
+@pytest.mark.trio
+async def test_refused_in_async_tests(async_cluster):
+    with pytest.raises(RuntimeError, match="tried to reach"):
+        EARLY.create_namespaced_secret("default", SECRET)
+"""
+
+
+def test_only_a_test_without_a_fixture_writes_to_the_home_cluster(tmp_path):
+    with BlockingCluster(1, 0) as own:
+        own.write_kubeconfig(tmp_path / ".kube" / "config")
+        output = run_suite(tmp_path, {"test_it.py": SUITE}, "-p", "trio", HOME=str(tmp_path))
+        assert [secret["metadata"]["name"] for secret in own.items("secrets")] == ["meant"], output
+    assert outcome(output).startswith("9 passed"), output
+
+
+@pytest.mark.parametrize(
+    ("environment", "expected"),
+    [
+        ({"KUBECONFIG": "missing:broken:two"}, {("a.example", 443), ("::1", 8080)}),
+        ({"KUBECONFIG": "two", "KUBE_ACTORS_KUBECONFIG": "two"}, set()),
+        ({"KUBERNETES_SERVICE_HOST": "h", "KUBERNETES_SERVICE_PORT": "1"}, {("h", 1)}),
+    ],
+)
+def test_every_configured_server_is_protected(tmp_path, monkeypatch, environment, expected):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "broken").write_text("[")
+    (tmp_path / "two").write_text(
+        "clusters: [{name: a, cluster: {server: 'https://A.example/k8s'}},"
+        " {name: b, cluster: {server: 'http://[::1]:8080'}}]"
+    )
+    assert set(other_servers(environment)) == expected
