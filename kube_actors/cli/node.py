@@ -2,13 +2,13 @@
 
 from typing import Any
 
-import anyio
 import click
 
 from kube_actors.cli.foreground import run_until_signal, wait_with_notices
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.output import echo
+from kube_actors.cli.signals import wait_for_signal
 from kube_actors.cluster import InvalidConfig, Timings
 from kube_actors.cluster.processes import NodeOptions, NodeProcess, PkiDirectory, parse_join
 
@@ -40,6 +40,6 @@ def run_node_process(*, backend: str, **given: Any) -> None:
         async with node:
             await wait_with_notices(node.ready, node.missing)
             echo(f"node {options.name} is Ready")
-            await anyio.sleep_forever()
+            await wait_for_signal()
 
     run_until_signal(run, backend=backend, hint="choose another --data-dir")

@@ -5,16 +5,19 @@ import math
 import signal
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import ExitStack, asynccontextmanager, contextmanager
+from contextvars import ContextVar
 
 import anyio
 from anyio.abc import TaskGroup
 
 _STOPPING = (signal.SIGINT, signal.SIGTERM)
+_waiters: ContextVar[list[anyio.Event]] = ContextVar("waiters")
 
 
 @asynccontextmanager
 async def until_signal() -> AsyncIterator[TaskGroup]:
     """Yield a task group that is cancelled on SIGINT or SIGTERM, or when the block exits."""
+    _waiters.set([])
     with receive_signals(_STOPPING) as signals:
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(_cancel_on, signals, tasks.cancel_scope)
@@ -22,9 +25,18 @@ async def until_signal() -> AsyncIterator[TaskGroup]:
             tasks.cancel_scope.cancel()
 
 
+async def wait_for_signal() -> None:
+    """Inside ``until_signal``, return at the next signal, so that only a further one cancels."""
+    _waiters.get().append(signalled := anyio.Event())
+    await signalled.wait()
+
+
 async def _cancel_on(signals: AsyncIterator[int], scope: anyio.CancelScope) -> None:
     async for _ in signals:
-        scope.cancel()
+        if waiters := _waiters.get():
+            waiters.pop().set()
+        else:
+            scope.cancel()
 
 
 @contextmanager

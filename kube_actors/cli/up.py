@@ -7,13 +7,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import anyio
-
 from kube_actors.cli.cluster_options import ClusterOptions, run_reporting_errors
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.output import echo
-from kube_actors.cli.signals import until_signal
+from kube_actors.cli.signals import until_signal, wait_for_signal
 from kube_actors.cluster import (
     Cluster,
 )
@@ -36,7 +34,7 @@ async def _up(options: ClusterOptions) -> None:
             lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
             _print_banner(cluster, path, lines, options["store"])
             await options.apply_manifests(cluster, echo)
-            await anyio.sleep_forever()
+            await wait_for_signal()
     echo("stopped")
 
 

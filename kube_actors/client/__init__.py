@@ -36,6 +36,7 @@ from kube_actors.client.messages import (
     ReleaseAddress,
     ResponseHead,
     ShutDown,
+    StopContainers,
     WatchBatch,
     WatchEvent,
 )
@@ -104,6 +105,7 @@ __all__ = [
     "SessionOutput",
     "SessionSize",
     "ShutDown",
+    "StopContainers",
     "Watch",
     "WatchBatch",
     "WatchEvent",

@@ -87,7 +87,7 @@ class ReadLog:
 
     The replies are ``LogChunk`` messages. ``container`` may be "" if the pod has only one.
     ``since_s`` is the maximum age in seconds. For it, ``tail_lines`` and ``limit_bytes``, -1 means
-    no limit.
+    no limit. ``uid`` tells the pod from an earlier one of the same name.
     """
 
     namespace: str
@@ -99,6 +99,7 @@ class ReadLog:
     tail_lines: int = -1
     limit_bytes: int = -1
     since_s: float = -1.0
+    uid: str = ""
 
 
 @message("kubelet.log_chunk")
@@ -121,6 +122,17 @@ class ReadPods:
 @message("kubelet.shut_down")
 class ShutDown:
     """A request to a kubelet for a graceful node shutdown; it replies once its pods have ended."""
+
+
+@message("kubelet.stop_containers")
+class StopContainers:
+    """A request to a kubelet to stop its containers within ``grace_s``, and start no others.
+
+    Unlike after ``ShutDown``, the pods do not fail: they run again when the node does. The kubelet
+    replies once the containers have exited.
+    """
+
+    grace_s: float
 
 
 @message("kubelet.container_usage")

@@ -51,6 +51,7 @@ from kube_actors.cluster.readiness import (
     start_in_batches,
     wait_ready,
 )
+from kube_actors.cluster.shutdown import stopping_containers
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.store import Store, StoreClient
@@ -78,6 +79,8 @@ class Assembly(Lifecycle):
     _network: MemoryNetwork | None
     _ready_timeout_s: float
     _seed: int
+
+    _has_run = False
 
     # Set when the cluster starts.
     url: str
@@ -170,11 +173,33 @@ class Assembly(Lifecycle):
                 )
                 tasks.start_soon(self.health.run)
                 self.wiring.start(tasks, root, self.client, self.faults)
-                yield
+                async with self._across_restarts():
+                    yield
                 tasks.cancel_scope.cancel()
                 # Kill all at once: one by one, each would wait on a loop the rest keep busy.
                 for spec in self.config.nodes:
                     root.kill(f"node/{spec.name}")
+
+    def _stops_gracefully(self) -> bool:
+        return self.config.data_dir is not None or self._engine is not None
+
+    @asynccontextmanager
+    async def _across_restarts(self) -> AsyncIterator[None]:
+        """Outlast the previous run's statuses; stop containers gracefully if a next may follow."""
+        machines, timings = self.faults.machines, self.config.timings
+        is_durable = self._stops_gracefully()
+        if is_durable or self._disks.is_restored or self._has_run:
+            from kube_actors.cluster.restart import wait_for_current_status
+
+            # The controllers may first have to wait for the previous leader's Lease to expire.
+            patience_s = timings.lease_duration_s + timings.renew_deadline_s
+            await wait_for_current_status(
+                self.client, machines, patience_s, owns_store=self._engine is None
+            )
+        self._has_run = True
+        stopped = machines.values() if is_durable else ()
+        async with stopping_containers(self.system, stopped, timings.shutdown_grace_s):
+            yield
 
     def _plan_programs(self, api: ApiServerConfig) -> ApiServerConfig:
         """Plan the coroutine pods, if there are any, and let the API servers call them."""

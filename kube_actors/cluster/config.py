@@ -23,7 +23,7 @@ from kube_actors.controllers import (
 )
 from kube_actors.host import runs_processes
 from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
-from kube_actors.node.images import Image
+from kube_actors.node.images import Image, resolve_user
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
@@ -145,6 +145,11 @@ def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
             check_argument(
                 right and all(isinstance(one, str) for one in argv), "images", words, value
             )
+        if image.user is not None:
+            try:
+                resolve_user(image.user)
+            except ValueError as error:
+                raise InvalidConfig(f"images: the user of {name}: {error}") from None
         right = _maps_texts(image.env, str) and _maps_texts(image.directories, str, Path)
         check_argument(
             right, "images", f"{words}, with env and directories as dicts of strings", name
@@ -226,6 +231,7 @@ class Timings:
     store_tick_s: float = 0.05
     store_election_ticks: int = 10
     store_heartbeat_ticks: int = 2
+    shutdown_grace_s: float = 10.0
 
     @property
     def election(self) -> ElectionTimes:
@@ -258,6 +264,7 @@ class Timings:
             default_toleration_s=2,
             restart_backoff_s=0.5,
             restart_backoff_max_s=10.0,
+            shutdown_grace_s=2.0,
         )
 
 

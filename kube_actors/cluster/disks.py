@@ -33,6 +33,7 @@ class StoreDisks:
     ) -> None:
         self._data_dir = data_dir
         self._given = given
+        self.is_restored = bool(restored)
         self._disks: dict[int, Disk] = dict(restored or {})
 
     def open(self, number: int) -> Disk:

@@ -41,10 +41,17 @@ class Lifecycle:
     def _live(self) -> AbstractAsyncContextManager[Any]:
         raise NotImplementedError
 
+    def _stops_gracefully(self) -> bool:
+        """Check whether the teardown should run uncancelled even if the block raises."""
+        return False
+
     async def __aenter__(self) -> Self:
         self._check_idle()
         self._loop = HostLoop()
-        self._block = (_DetachedBlock if self._loop.is_asyncio else _InlineBlock)(self._live())
+        if self._loop.is_asyncio:
+            self._block = _DetachedBlock(self._live(), graceful=self._stops_gracefully())
+        else:
+            self._block = _InlineBlock(self._live())
         try:
             await self._block.__aenter__()
         except BaseException:
@@ -194,7 +201,8 @@ class _DetachedBlock(AbstractAsyncContextManager[None]):
     If the cluster fails, the task that entered it is cancelled, and leaving raises the failure.
     """
 
-    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
+    def __init__(self, block: AbstractAsyncContextManager[Any], *, graceful: bool) -> None:
+        self._graceful = graceful
         self._aside = _BackgroundContext(block, self._interrupt)
         self._host = asyncio.current_task()
         self._interrupted = False
@@ -208,7 +216,9 @@ class _DetachedBlock(AbstractAsyncContextManager[None]):
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         self._uncancel()
-        await self._aside.end(abruptly=kind is not None)
+        await self._aside.end(
+            abruptly=kind is GeneratorExit or not (kind is None or self._graceful)
+        )
 
     def check_task(self) -> None:
         """Do nothing, because on asyncio any task may exit the block."""

@@ -18,7 +18,7 @@ from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
-from kube_actors.node import KubeletConfig, PodFaults, run_kubelet
+from kube_actors.node import KubeletConfig, run_kubelet
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, ServiceResolver, run_proxy
@@ -111,7 +111,7 @@ async def run_node(
             try:
                 name = plan.spec.name
                 supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), passivates=True))
-                kubelet = partial(_run_kubelet, plan, runtime, machine.pods)
+                kubelet = partial(_run_kubelet, plan, runtime, machine)
                 supervisor.start(Child(f"kubelet/{name}", kubelet, passivates=True))
                 for child in children:
                     supervisor.start(child)
@@ -206,7 +206,7 @@ async def _run_proxy(plan: NodePlan, actor: Actor) -> None:
 
 
 async def _run_kubelet(
-    plan: NodePlan, runtime: ContainerRuntime, faults: PodFaults, actor: Actor
+    plan: NodePlan, runtime: ContainerRuntime, machine: Machine, actor: Actor
 ) -> None:
     spec, timings, ours = plan.spec, plan.timings, plan.spec.runtime not in ("simulated", "cri")
     handlers = ("process",) if spec.isolation == "none" else _HANDLERS
@@ -232,7 +232,11 @@ async def _run_kubelet(
         restart_backoff_s=timings.restart_backoff_s,
         restart_backoff_max_s=timings.restart_backoff_max_s,
     )
-    await run_kubelet(actor, config, faults)
+
+    def started() -> None:
+        machine.kubelet_started = True
+
+    await run_kubelet(actor, config, machine.pods, on_start=started)
 
 
 def kwok_child(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:

@@ -3,15 +3,17 @@
 It keeps pod state only in memory. The container runtime outlives it, so after a crash it adopts the
 running containers. Its main function runs the pod informer and may be suspended while idle; other
 tasks exist only while there is work. It answers the messages ``ReadLog``, ``ReadPods``,
-``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
+``ReadUsage``, ``ReadMetrics``, ``ShutDown`` and ``StopContainers``.
 """
 
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from functools import cached_property
+
+import anyio
 
 from kube_actors.actor import Actor, Delivery, Metrics, MetricsText, OnDemandHandler
 from kube_actors.api import Object
-from kube_actors.client import Client, Informer, Record, ShutDown
+from kube_actors.client import Client, Informer, Record, ShutDown, StopContainers
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
@@ -28,13 +30,23 @@ from kube_actors.node.pods import (
     PodWorker,
     PodWorkerMetrics,
 )
-from kube_actors.node.runtimes import ImageLister
+from kube_actors.node.runtimes import HostProcesses, ImageLister
 from kube_actors.node.serving import LogServer, UsageMeter
+from kube_actors.serialization import remove_tree
 
 
-async def run_kubelet(actor: Actor, config: KubeletConfig, faults: PodFaults | None = None) -> None:
-    """Run one node until cancelled. Only a bug, never an external failure, crashes it."""
-    kubelet = Kubelet(actor, config, faults)
+async def run_kubelet(
+    actor: Actor,
+    config: KubeletConfig,
+    faults: PodFaults | None = None,
+    *,
+    on_start: Callable[[], None] | None = None,
+) -> None:
+    """Run one node until cancelled. Only a bug, never an external failure, crashes it.
+
+    ``on_start`` is called once the kubelet has reported its Node and listed its pods.
+    """
+    kubelet = Kubelet(actor, config, faults, on_start)
     try:
         await kubelet.run()
     finally:
@@ -45,8 +57,13 @@ class Kubelet:
     """One node's kubelet: holds its pods and connects the informer, queue and workers."""
 
     def __init__(
-        self, actor: Actor, config: KubeletConfig, faults: PodFaults | None = None
+        self,
+        actor: Actor,
+        config: KubeletConfig,
+        faults: PodFaults | None = None,
+        on_start: Callable[[], None] | None = None,
     ) -> None:
+        self._on_start = on_start
         self._actor = actor
         self._config = config
         self._runtime = config.runtime
@@ -133,7 +150,14 @@ class Kubelet:
         """Start syncing pods, once the informer has listed this node's pods."""
         await self._clear_orphans()
         self._queue.open(self._step)
+        if self._on_start is not None:
+            self._on_start()
         if self._runtime.uses_files and (root := self._runtime.root_dir):
+            if isinstance(self._runtime, HostProcesses) and self._runtime.shares_ports:
+                from kube_actors.node.ports import PortMonitor
+
+                monitor = PortMonitor(self._context, self._runtime, self._worker.services)
+                self._tasks.start_soon(monitor.run)
             await self._evictor.watch_machine(root)
 
     def _step(self, entry: PodEntry) -> Awaitable[None]:
@@ -147,8 +171,14 @@ class Kubelet:
     def _answer(self, delivery: Delivery) -> None:
         if isinstance(delivery.message, ShutDown):
             self._tasks.start_soon(self._shut_down, delivery)
+        elif isinstance(delivery.message, StopContainers):
+            self._tasks.start_soon(self._stop_containers, delivery, delivery.message)
         else:
             self._server.answer(delivery)
+
+    async def _stop_containers(self, delivery: Delivery, request: StopContainers) -> None:
+        await self._worker.stop_containers(request.grace_s)
+        delivery.reply(request)
 
     async def _shut_down(self, delivery: Delivery) -> None:
         self._troubles.add("Ready")
@@ -215,11 +245,15 @@ class Kubelet:
             entry.ip = status.get("podIP") or ""
 
     async def _clear_orphans(self) -> None:
-        """Remove the sandboxes of pods that no longer exist in the API."""
+        """Remove the sandboxes and logs of pods that no longer exist in the API."""
         for sandbox in list(self._runtime.sandboxes()):
             if sandbox.pod_uid not in self._pods:
                 await self._runtime.remove_sandbox(sandbox.pod_uid)
                 self._addresses.release(sandbox.pod_uid)
+        if self._runtime.uses_files and (root := self._runtime.root_dir):
+            for directory in list(root.glob("pods/*")):
+                if directory.name not in self._pods:
+                    await anyio.to_thread.run_sync(remove_tree, directory)
 
 
 def _told(record: Record) -> tuple[object, ...]:

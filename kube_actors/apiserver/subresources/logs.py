@@ -50,6 +50,7 @@ def _message(call: Call, pod: Object) -> ReadLog:
         tail_lines=-1 if tail is None else tail,
         limit_bytes=-1 if limit is None else limit,
         since_s=since_s,
+        uid=pod["metadata"]["uid"],
     )
 
 

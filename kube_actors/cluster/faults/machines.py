@@ -26,6 +26,7 @@ class Machine:
         uses_cri: Whether it is a node whose pods run in a CRI engine.
         runtime: A node's container runtime while it is up.
         cache: The watch cache of a master's latest API server.
+        kubelet_started: Whether a node's kubelet has reported its Node and listed its pods.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Machine:
     runtime: ContainerRuntime | None = None
     pods: PodFaults = attrs.field(factory=PodFaults)
     cache: WatchCache | None = None
+    kubelet_started: bool = False
 
     def addresses(self) -> tuple[str, ...]:
         """Return the addresses of this machine's actors, including killed ones.

@@ -47,6 +47,7 @@ from kube_actors.cluster.processes.discovery import KnownMasters, discovery_addr
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
 from kube_actors.cluster.processes.rejections import refusals
+from kube_actors.cluster.shutdown import stopping_containers
 from kube_actors.node.images import Image
 
 READY_POLL_S = 0.05
@@ -85,6 +86,7 @@ class NodeProcess:
         self.options = options
         self.network: TcpNetwork
         self.client: Client
+        self._machine: Machine
 
     async def __aenter__(self) -> "NodeProcess":
         self._life = self._live()
@@ -106,6 +108,8 @@ class NodeProcess:
         return "; ".join((said, *refusals(self.network)))
 
     async def _is_ready(self) -> bool:
+        if not self._machine.kubelet_started:
+            return False  # The stored status may be that of the previous process.
         try:
             node = await self.client.get("nodes", self.options.name)
         except (StatusError, ActorError):
@@ -162,7 +166,9 @@ class NodeProcess:
                     await run_node(system, known, machine, directory, options.images, actor)
 
                 root.start(Child(plan.name, run, passivates=True))
-                yield self
+                self._machine = machine
+                async with stopping_containers(system, [machine], options.timings.shutdown_grace_s):
+                    yield self
 
     def _plan(self, apiservers: Sequence[Address]) -> NodePlan:
         options = self.options

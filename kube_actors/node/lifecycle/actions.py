@@ -120,6 +120,8 @@ def deadline_at(pod: Object, observed: Observed) -> float:
 def grace_period_s(pod: Object, observed: Observed) -> float:
     """Return the time a container has between being asked to stop and being killed."""
     meta = pod["metadata"]
+    if observed.gone and meta.get("deletionTimestamp"):
+        return 0.0  # A terminating pod leaves the API early only if its deletion is forced.
     grace = meta.get("deletionGracePeriodSeconds") if meta.get("deletionTimestamp") else None
     if grace is None:
         grace = pod["spec"].get("terminationGracePeriodSeconds")

@@ -24,6 +24,7 @@ from kube_actors.node.lifecycle import (
     TERMINAL,
     Action,
     BackoffPolicies,
+    Eviction,
     Finish,
     Observed,
     Plan,
@@ -65,6 +66,7 @@ RUNS_KEPT = 2
 HELD_S = 60.0
 PUBLISH_EXIT_S = 1.0
 """The longest that a restart waits for the API server to store the container's exit."""
+_EXIT_POLL_S = 0.02
 _GONE = (404, 409)
 
 
@@ -99,6 +101,37 @@ class PodWorker:
         self._starter = ContainerStarter(context, self._patience, self._volumes, self._referenced)
         self._resizer = Resizer(context)
         self._shortcoming = ""
+        self._halt: Eviction | None = None
+
+    async def services(self) -> tuple[Object, ...]:
+        """Return all Services."""
+        return await self._referenced.services()
+
+    async def stop_containers(self, grace_s: float) -> None:
+        """Stop all containers gracefully and for good; return once the real ones have exited.
+
+        Their exits are not reported: a Job must not complete because its program obeyed SIGTERM.
+        """
+        self._halt = Eviction("Terminated", "", grace_s)
+        self._queue.enqueue_all()
+        while any(map(self._runs_code, self._pods.values())):  # noqa: ASYNC110
+            await anyio.sleep(_EXIT_POLL_S)
+
+    def _runs_code(self, entry: PodEntry) -> bool:
+        return any(
+            run.state is not ContainerState.EXITED and self._volumes.is_real({"image": run.image})
+            for run in self._runtime.containers(entry.uid)
+        )
+
+    async def _advance_halt(self, entry: PodEntry) -> bool:
+        """Do only the steps of a pod's termination that stop containers."""
+        entry.eviction = entry.eviction or self._halt
+        now, pod = self._clock.now(), entry.object()
+        observed = self._observe(entry, pod, now)
+        plan = decide(pod, observed, self._patience, now)
+        self._queue.enqueue_at(entry, plan.wake_at)
+        stops = tuple(action for action in plan.actions if isinstance(action, Stop | Signal))
+        return await self._act(entry, pod, observed, Plan(stops))
 
     async def step(self, entry: PodEntry) -> None:
         """Sync a pod: plan and execute actions until nothing is left to do."""
@@ -144,6 +177,8 @@ class PodWorker:
 
     async def _advance(self, entry: PodEntry) -> bool:
         """Compute and execute one plan for the pod; return whether any action was done."""
+        if self._halt is not None:
+            return await self._advance_halt(entry)
         if not await self._allocator.settle(entry):
             self._queue.enqueue_at(entry, self._clock.now() + self._config.retry_s)
             return False

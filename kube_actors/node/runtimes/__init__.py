@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 from kube_actors._lazy import lazy_exports
 from kube_actors.node.runtimes.capabilities import (
     ExternalRuntime,
+    HostProcesses,
     ImageLister,
     Limiting,
     RunsPrograms,
@@ -51,6 +52,7 @@ __all__ = [
     "ContainerStats",
     "ContainerStatus",
     "ExecResult",
+    "HostProcesses",
     "ImageSpec",
     "ImageState",
     "ImageStatus",

@@ -30,6 +30,19 @@ class ExternalRuntime(Protocol):
 
 
 @runtime_checkable
+class HostProcesses(Protocol):
+    """A runtime whose containers are processes of this machine.
+
+    ``shares_ports`` is true if they have no network namespaces of their own.
+    """
+
+    shares_ports: bool
+
+    def pid(self, container_id: str) -> int | None:
+        """Return the PID of a running container's first process, or None."""
+
+
+@runtime_checkable
 class ImageLister(Protocol):
     """A runtime that can list its stored images."""
 

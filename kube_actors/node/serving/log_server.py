@@ -3,8 +3,9 @@
 Streaming requests (``kubectl exec``) are passed to the session server.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import AsyncGenerator, Callable, Mapping
 from contextlib import aclosing, suppress
+from functools import partial
 from typing import Any
 
 import anyio
@@ -26,9 +27,11 @@ from kube_actors.client import (
 from kube_actors.node.pods import PodEntry
 from kube_actors.node.runtimes import ContainerRuntime, ContainerState, LogQuery, SandboxState
 from kube_actors.node.serving.session_server import SessionServer, not_found
+from kube_actors.node.serving.stored_logs import stored_logs
 from kube_actors.node.serving.usage import UsageMeter
 
 STREAMS_MAX = 256
+_Reader = Callable[[LogQuery], AsyncGenerator[bytes, None]]
 
 
 class LogServer:
@@ -81,7 +84,7 @@ class LogServer:
     async def _serve(self, delivery: Delivery, request: ReadLog) -> None:
         writer = delivery.open()
         try:
-            container_id = self._find(request)
+            read = self._find(request)
             query = LogQuery(
                 follow=request.follow,
                 timestamps=request.timestamps,
@@ -91,7 +94,7 @@ class LogServer:
             )
             async with (
                 anyio.create_task_group() as tasks,
-                aclosing(self._runtime.read_log(container_id, query)) as chunks,
+                aclosing(read(query)) as chunks,
             ):
                 tasks.start_soon(self._stop_when_unread, delivery, tasks.cancel_scope)
                 with suppress(anyio.BrokenResourceError):
@@ -143,25 +146,30 @@ class LogServer:
             raise KubeletRefused("NotFound", f'pod "{request.pod}" not found on this node')
         return entry
 
-    def _find(self, request: ReadLog) -> str:
-        """Return the id of the run whose log is asked for. Raises KubeletRefused."""
-        entry = self._entry(request)
+    def _find(self, request: ReadLog) -> _Reader:
+        """Return the reader of the log that is asked for. Raises KubeletRefused."""
+        entry = self._entry(request, request.uid)
         name = self._container(entry, request)
         runs = [r for r in self._runtime.containers(entry.uid) if r.name == name]
+        stored = sorted(stored_logs(self._runtime.root_dir, entry.uid, name).items())
+        logs: list[_Reader] = [log.read for n, log in stored if not runs or n < runs[0].attempt]
+        logs += [partial(self._runtime.read_log, run.id) for run in runs]
+        status = container_statuses(entry.object()).get(name) or {}
+        container = f'container "{name}" in pod "{request.pod}"'
         if request.previous:
             # While the container waits for a restart, its latest run is the "previous" one.
-            last = (container_statuses(entry.object()).get(name) or {}).get("lastState") or {}
-            if runs and (last.get("terminated") or {}).get("containerID") == runs[-1].id:
-                return runs[-1].id
-            if len(runs) < 2:
-                text = f'previous terminated container "{name}" in pod "{request.pod}" not found'
-                raise KubeletRefused("BadRequest", text)
-            return runs[-2].id
-        if not runs:
+            last = (status.get("lastState") or {}).get("terminated") or {}
+            latest = runs[-1].id if runs else status.get("containerID", "")
+            if last.get("containerID") != latest:
+                del logs[-1:]
+            if not logs:
+                raise KubeletRefused("BadRequest", f"previous terminated {container} not found")
+        if not logs:
+            if "terminated" in (status.get("state") or ()):
+                raise KubeletRefused("BadRequest", f"{container} is terminated")
             reason = _waiting_reason(entry.object(), name)
-            text = f'container "{name}" in pod "{request.pod}" is waiting to start: {reason}'
-            raise KubeletRefused("BadRequest", text)
-        return runs[-1].id
+            raise KubeletRefused("BadRequest", f"{container} is waiting to start: {reason}")
+        return logs[-1]
 
     def _container(self, entry: PodEntry, request: ReadLog) -> str:
         spec = entry.object()["spec"]

@@ -58,6 +58,10 @@ class ProcessContainer:
             **dict(config.env),
         }
         logs = sandbox.directory / "logs" / config.name
+        # Only the previous run's log can still be asked for. Others may predate the node's restart.
+        for file in list(logs.glob("*.log*")):
+            if not file.name.startswith(f"{config.attempt - 1}."):
+                file.unlink()
         self.log = LogFile(logs / f"{config.attempt}.log", clock)
 
     @property

@@ -13,7 +13,9 @@ LOOK_S = 0.25
 
 
 def clear_leftovers(root_dir: Path) -> None:
-    """Kill the processes that a previous runtime left in ``root_dir``, and delete its pods.
+    """Kill the processes that a previous runtime left in ``root_dir``, and delete their files.
+
+    Logs stay, for as long as their pods exist.
 
     PIDs are reused, so a PID file counts only if the process's start time matches. The directory's
     inode must match too: in a copied directory, the processes belong to the original.
@@ -24,7 +26,13 @@ def clear_leftovers(root_dir: Path) -> None:
         is_original = words[2:] in ([], [str(pid_file.parent.stat().st_ino)])
         if len(words) >= 2 and is_original and words[1] == str(start_ticks(int(words[0]))):
             kill_group(int(words[0]))
-    remove_tree(pods)
+    for pod in list(pods.glob("*")):
+        has_logs = not pod.is_symlink() and (pod / "logs").is_dir()
+        for part in set(pod.iterdir()) - {pod / "logs"} if has_logs else (pod,):
+            if part.is_symlink() or not part.is_dir():
+                part.unlink()
+            else:
+                remove_tree(part)
     make_private_directory(pods)
 
 

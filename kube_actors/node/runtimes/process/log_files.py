@@ -144,7 +144,9 @@ class _Renderer:
         return self._left == 0
 
     def selects(self, line: bytes) -> bool:
-        return bool(line) and (not self._since or line.split(b" ", 1)[0] >= self._since)
+        # A power failure may have left a damaged line.
+        is_intact = line.count(b" ") >= 3
+        return is_intact and (not self._since or line.split(b" ", 1)[0] >= self._since)
 
     def render(self, raw: bytes) -> bytes:
         line = parse_line(raw)
@@ -212,8 +214,12 @@ def _stored(path: Path, render: _Renderer) -> tuple[int, list[bytes]]:
 
 def _read_lines(path: Path, offset: int) -> tuple[int, list[bytes]]:
     """Read the complete lines from ``offset`` on; return the next offset and the lines."""
-    with path.open("rb") as file:
-        file.seek(offset)
-        data = file.read()
+    try:
+        with path.open("rb") as file:
+            file.seek(offset)
+            data = file.read()
+    except FileNotFoundError:
+        # The container was removed while a slow client was following its log.
+        return offset, []
     end = data.rfind(b"\n") + 1
     return offset + end, data[:end].split(b"\n")[:-1]

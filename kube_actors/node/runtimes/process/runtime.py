@@ -86,6 +86,7 @@ class ProcessRuntime:
     ) -> None:
         self.root_dir = root_dir = root_dir.absolute()
         self.name, self._network, self.version = handler, network, oci_version(handler) or "0.1.0"
+        self.shares_ports = network is None
         inside = network.fabric.inside if network else ()
         self._isolation = Isolation(isolation, inside, root_dir / "overlay-probe")
         self.catalogue = Catalogue().with_images(images or {})
@@ -97,6 +98,8 @@ class ProcessRuntime:
         self.list_images = self._pulls.held
         self._cgroups = find_parents()
         self._watch, self._stragglers = GroupWatch(), Stragglers()
+        # Many threads that delete files at once would starve the event loop of the GIL.
+        self._deleting = anyio.CapacityLimiter(1)
         self._closed = self._paused = False
         self._faked_exits: dict[str, tuple[int, str]] = {}
         clear_leftovers(root_dir)
@@ -247,7 +250,7 @@ class ProcessRuntime:
         self._pods.pop(pod_uid, None)
         # In a thread: deletion can take 0.1 s, and the control plane shares this event loop.
         with anyio.CancelScope(shield=True):
-            await anyio.to_thread.run_sync(pod.remove_files)
+            await anyio.to_thread.run_sync(pod.remove_files, limiter=self._deleting)
 
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
