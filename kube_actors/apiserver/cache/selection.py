@@ -39,8 +39,8 @@ class Selection:
 
     @cached_property
     def everything(self) -> bool:
-        """True if there is no label or field selector."""
-        return self.labels.empty and self.fields.empty
+        """True if every object of the namespace matches."""
+        return not self.name and self.labels.empty and self.fields.empty
 
     def without_fields(self) -> "Selection":
         """Return this selection without its field selector."""
@@ -115,7 +115,7 @@ async def choose(entries: Sequence[Entry], selection: Selection) -> list[Entry]:
 
     ``entries`` must come from ``ResourceCache.within``, which has applied the namespace.
     """
-    if selection.everything and not selection.name:
+    if selection.everything:
         return list(entries)
     found: list[Entry] = []
     for first in range(0, len(entries), LOOKED_INTO):

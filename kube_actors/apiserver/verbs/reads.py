@@ -144,7 +144,7 @@ def _is_exact(match: str, version: str, limit: int) -> bool:
 
 async def _from_cache(cache: ResourceCache, revision: int, chosen: Selection, limit: int) -> Page:
     remaining = None
-    if limit and chosen.everything and not chosen.name:
+    if limit and chosen.everything:
         count = cache.count(chosen.namespace)
         entries = list(islice(cache.entries(chosen.namespace), min(limit + 1, count)))
         remaining = count - limit
