@@ -380,4 +380,5 @@ GARBAGE_COLLECTOR: Controller[GraphState] = Controller(
     reconcile=reconcile,
     workers=16,
     custom=_watch,
+    tracks_deletions=True,
 )

@@ -189,6 +189,7 @@ class Controller(Generic[S]):
     - ``idle_without`` names a watched kind; the other watches start once such an object exists.
     - ``custom`` builds the watch for each custom resource kind.
     - ``source`` is the source of its Events, by default ``<name>-controller``.
+    - ``tracks_deletions`` keeps the UIDs of deleted objects for ``View.was_deleted``.
     - ``on_failure`` is called when a key fails, unless its last attempt failed in the same way.
     """
 
@@ -202,6 +203,7 @@ class Controller(Generic[S]):
     idle_without: str = ""
     custom: Callable[[Kind], Watch] | None = None
     source: str = ""
+    tracks_deletions: bool = False
     on_failure: Callable[[Key, Failure], None] | None = None
 
 

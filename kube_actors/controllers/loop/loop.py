@@ -72,7 +72,7 @@ class Loop:
         record = new if new is not None else old
         now_s = self._clock.now()
         self._view.note_revision(record.resource_version)
-        if new is None:
+        if new is None and self._controller.tracks_deletions:
             self._view.note_deleted(record.uid)
         if watch.timed and (old is None or new is None or old.heartbeat != new.heartbeat):
             self._view.note_changed(watch.kind, record.namespace, record.name, now_s)
