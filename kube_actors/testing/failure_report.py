@@ -1,16 +1,20 @@
 """The section of a failed test's report with the Warning events and the logs of failing pods."""
 
+import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
 from typing import NamedTuple
+from urllib import request
+from urllib.error import HTTPError
 
 import anyio
 
 from kube_actors.actor import ActorError
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
+from kube_actors.kubeconfig import Credentials, load_config
 from kube_actors.serialization import printable
 
 EVENTS_MAX, CONTAINERS_MAX, LOG_LINES, LINE_CHARACTERS = 30, 8, 20, 500
@@ -25,6 +29,33 @@ class FailingContainer(NamedTuple):
     name: str
     problem: str
     restarted: bool
+
+
+class _Remote:
+    """The two reads of ``Client`` that a report needs, over blocking HTTPS and with no extra."""
+
+    def __init__(self, kubeconfig: str) -> None:
+        config = load_config(kubeconfig)
+        self._server = config.server
+        https = request.HTTPSHandler(context=Credentials(config).tls)
+        self._opener = request.build_opener(request.ProxyHandler({}), https)
+
+    async def items(self, kind: str) -> list[Object]:
+        return list(json.loads(self._get(kind))["items"])
+
+    async def logs(
+        self, namespace: str, pod: str, *, container: str, previous: bool, tail_lines: int
+    ) -> str:
+        query = f"container={container}&previous={json.dumps(previous)}&tailLines={tail_lines}"
+        try:
+            return self._get(f"namespaces/{namespace}/pods/{pod}/log?{query}")
+        except HTTPError as rejected:
+            rejected.close()
+            return ""
+
+    def _get(self, path: str) -> str:
+        with self._opener.open(f"{self._server}/api/v1/{path}", timeout=TIMEOUT_S) as response:
+            return str(response.read(), errors="replace")
 
 
 def failing_containers(pod: Object) -> Iterator[FailingContainer]:
@@ -70,7 +101,7 @@ def _time(event: Object) -> float:
     return datetime.fromisoformat(last or event["metadata"]["creationTimestamp"]).timestamp()
 
 
-async def describe_failures(client: Client, since_s: float = 0) -> str:
+async def describe_failures(client: Client | _Remote, since_s: float = 0) -> str:
     """Return the section's text, or "" if nothing is wrong. A broken cluster is no error."""
     lines: list[str] = []
     try:
@@ -83,12 +114,12 @@ async def describe_failures(client: Client, since_s: float = 0) -> str:
                 lines += await _log_lines(client, container)
             if len(failing) > CONTAINERS_MAX:
                 lines.append(f"({len(failing) - CONTAINERS_MAX} more containers are left out)")
-    except (StatusError, ActorError, TimeoutError) as error:
+    except (StatusError, ActorError, OSError) as error:
         lines.append(f"The cluster does not respond: {str(error) or 'timed out'}")
     return "\n".join(printable(line.expandtabs()[:LINE_CHARACTERS]) for line in lines)
 
 
-async def _log_lines(client: Client, failing: FailingContainer) -> list[str]:
+async def _log_lines(client: Client | _Remote, failing: FailingContainer) -> list[str]:
     namespace, pod, name, problem, restarted = failing
     lines = [f"Pod {namespace}/{pod}: container {name} {problem}"]
     for previous in (True, False) if restarted else (False,):
@@ -102,12 +133,6 @@ async def _log_lines(client: Client, failing: FailingContainer) -> list[str]:
 
 def describe_remote_failures(kubeconfig: str, since_s: float) -> str:
     """Like ``describe_failures``, for the cluster of ``kube-actors run``."""
-    from kube_actors.client.remote import connect
-
-    async def describe() -> str:
-        async with connect(kubeconfig) as client:
-            return await describe_failures(client, since_s)
-
     # In another thread, because a new event loop would replace the suite's current one.
     with ThreadPoolExecutor(1) as thread:
-        return thread.submit(anyio.run, describe).result()
+        return thread.submit(anyio.run, describe_failures, _Remote(kubeconfig), since_s).result()
