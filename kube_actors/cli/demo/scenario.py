@@ -14,6 +14,7 @@ from kube_actors.cli.demo.steps import NotObserved, Steps
 from kube_actors.cli.demo.traffic import Tally, get, load
 from kube_actors.cli.output import echo, first_error
 from kube_actors.cluster import Cluster, InvalidConfig, NotReady, Timings
+from kube_actors.faults import ContainerExit
 
 Object = dict[str, Any]
 APPLICATION = Path(__file__).with_name("web.yaml")
@@ -94,9 +95,9 @@ class _Scenario:
 
     async def kill_process(self) -> str:
         pod = (await self.steps.until(self.all_ready))[0]
-        page = await self.steps.until(partial(get, pod["status"]["podIP"], 8080))
-        # The PID is only valid inside the container's PID namespace.
-        await self.client.exec("default", name(pod), ["sh", "-c", f"kill -9 {int(page['pid'])}"])
+        await self.steps.until(partial(get, pod["status"]["podIP"], 8080))
+        # The server is PID 1, which ignores SIGKILL from inside its container.
+        self.cluster.faults.inject(ContainerExit(f"pod/default/{name(pod)}"))
 
         async def restarted() -> str | None:
             again = await self.client.get("pods", name(pod), "default")
