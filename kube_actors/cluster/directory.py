@@ -9,6 +9,7 @@ import os
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from importlib.util import find_spec
 from pathlib import Path
 
 from kube_actors.cluster.formats import FORMAT_FILE, FORMAT_VERSION, format_problem
@@ -16,7 +17,8 @@ from kube_actors.host import lock_file, unlock_file
 from kube_actors.serialization import make_private_directory, remove_tree, write_private
 
 SCRATCH = "kube-actors-"
-MARK = "scratch"
+# Other kinds of lock do not see flock, so a Python without it would sweep running clusters.
+MARK = "scratch" if find_spec("fcntl") else "scratch.lock"
 """Name of the lock file in a temporary directory; persistent directories use another name."""
 
 

@@ -154,3 +154,16 @@ def test_pods_run_without_namespaces_only_when_asked(tmp_path):
     assert allowed.stdout == "ran\n"
     assert "ports): cannot create network namespaces" in allowed.stderr
     assert "ports): the data directory was made with it" in run(*durable, prefix=offline()).stderr
+
+
+def test_a_python_without_flock_does_not_sweep_a_running_cluster(tmp_path):
+    sweep = """
+import os, sys
+from kube_actors.host import locks
+sys.modules["fcntl"] = locks.fcntl = None
+from kube_actors.cluster import sweep_scratch
+sweep_scratch()
+print(os.path.exists(os.environ["KUBECONFIG"]))
+"""
+    done = run(*SIMULATED, sys.executable, "-c", sweep, env={**os.environ, "TMPDIR": str(tmp_path)})
+    assert done.stdout == "True\n", done.stderr
