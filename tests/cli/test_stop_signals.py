@@ -20,6 +20,5 @@ async def test_only_the_second_signal_cancels() -> None:
         await wait_for_signal()
         steps.append("stopping")
         tasks.start_soon(interrupt)
-        await anyio.sleep(60)
-        steps.append("not cancelled")
+        await anyio.sleep_forever()
     assert steps == ["stopping"]

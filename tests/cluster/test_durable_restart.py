@@ -75,7 +75,7 @@ async def test_containers_get_pre_stop_and_sigterm_with_a_bounded_grace(
 
         container.on_exec = on_exec
         await container.wait_for_stop()
-        await anyio.sleep(0.05)
+        await anyio.lowlevel.checkpoint()
         seen.append("drained")
         if fails:
             await anyio.sleep_forever()
