@@ -20,9 +20,9 @@ from kube_actors.cli.signals import receive_signals
 from kube_actors.cluster.drop_in import (
     client_environment,
     describe_cluster,
+    prepare_for_tests,
     require_isolation,
     temporary_kubeconfig,
-    wait_for_defaults,
 )
 from kube_actors.host import FORWARDED, exit_code, init_command
 from kube_actors.network import ClusterNetwork
@@ -76,7 +76,7 @@ class _Run:
             lines = await options.serve_extras(cluster, kubeconfig.parent, stack)
             for line in (describe_cluster(cluster), *cluster.disk_errors, *lines):
                 echo(f"kube-actors: {line}", err=True)
-            await wait_for_defaults(cluster)
+            await prepare_for_tests(cluster)
             await options.apply_manifests(cluster, partial(echo, err=True))
             merged = {**os.environ, **client_environment(kubeconfig)}
             environment = {name: value for name, value in merged.items() if value is not None}

@@ -57,10 +57,10 @@ class Baseline:
     async def take(cls, cluster: Cluster) -> "Baseline":
         """Save the current objects, once the controllers have reacted to them."""
         await wait_for_defaults(cluster)
-        values = await _read(cluster)
+        values, _ = await _read(cluster)
         for _ in range(PASSES_MAX):
             await _settle()
-            before, values = values, await _read(cluster)
+            before, (values, _) = values, await _read(cluster)
             if before == values:
                 break
         revisions = {key: kv.mod_revision for key, kv in values.items()}
@@ -90,8 +90,9 @@ class Baseline:
     async def _restore_objects(self, cluster: Cluster) -> None:
         reverts: Counter[bytes] = Counter()
         for number in range(PASSES_MAX):
-            there = await _read(cluster)
+            there, heartbeats = await _read(cluster)
             new = [kv for key, kv in there.items() if not _is_same(kv, self.values.get(key))]
+            new = [kv for kv in new if kv.key not in heartbeats]
             if number >= REVERTS_MAX:
                 kept = {_metadata(kv).get("uid") for kv in there.values() if kv.key in self.values}
                 new = [kv for kv in _without_dependents(new, kept) if reverts[kv.key] < REVERTS_MAX]
@@ -99,6 +100,7 @@ class Baseline:
                 key
                 for key, revision in self.revisions.items()
                 if (key not in there or there[key].mod_revision != revision)
+                and key not in heartbeats
                 and reverts[key] < REVERTS_MAX
             ]
             reverts.update({*changed, *(kv.key for kv in new)})
@@ -132,8 +134,8 @@ async def _settle() -> None:
         await anyio.lowlevel.checkpoint()
 
 
-async def _read(cluster: Cluster) -> dict[bytes, KeyValue]:
-    """Read all objects except the Leases that the cluster's own nodes and masters renew."""
+async def _read(cluster: Cluster) -> tuple[dict[bytes, KeyValue], set[bytes]]:
+    """Return all objects, and the keys of the Leases that the cluster's own components renew."""
     config = cluster.config
     holders = {f"master-{number}" for number in range(1, config.masters + 1)}
     nodes = {_LEASES + f"kube-node-lease/{node.name}".encode() for node in config.nodes}
@@ -144,7 +146,7 @@ async def _read(cluster: Cluster) -> dict[bytes, KeyValue]:
         return kv.key in nodes
 
     found = await cluster.store.range(Range(*EVERYTHING))
-    return {kv.key: kv for kv in found.kvs if not is_heartbeat(kv)}
+    return {kv.key: kv for kv in found.kvs}, {kv.key for kv in found.kvs if is_heartbeat(kv)}
 
 
 async def _end_orphans(cluster: Cluster) -> None:

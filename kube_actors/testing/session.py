@@ -9,8 +9,8 @@ from kube_actors.cluster import read_cluster_file, sweep_scratch
 from kube_actors.cluster.drop_in import (
     describe_cluster,
     machine_runtime,
+    prepare_for_tests,
     require_isolation,
-    wait_for_defaults,
 )
 from kube_actors.host import redirect_this_thread
 from kube_actors.testing.blocking import BlockingCluster
@@ -36,7 +36,7 @@ class SessionCluster:
         sweep_scratch()
         with ExitStack() as stack:
             stack.enter_context(self.cluster)
-            self.cluster.run(wait_for_defaults, self.cluster.cluster)
+            self.cluster.run(prepare_for_tests, self.cluster.cluster)
             stack.enter_context(as_default(self.cluster.cluster, guard))
             self.close = stack.pop_all().close
         self.description = describe_cluster(self.cluster.cluster)

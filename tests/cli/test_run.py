@@ -24,6 +24,7 @@ def test_command_gets_the_cluster_and_its_streams_and_leaves_nothing(tmp_path, b
     kubectl = os.path.join(os.path.dirname(sys.executable), "kubectl")
     script = f"""
         {kubectl} get nodes,serviceaccounts -o name; cat; echo "[$KUBERNETES_SERVICE_HOST]"
+        {kubectl} wait -n kube-system pods --all --for condition=Ready >&2 || exit
         (trap '' TERM; setsid sleep 600 & echo $!); exit 7
     """
     environment = {**os.environ, "TMPDIR": str(tmp_path), "KUBERNETES_SERVICE_HOST": "127.0.0.9"}

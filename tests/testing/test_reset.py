@@ -110,7 +110,7 @@ async def next_test(cluster):
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 40), marks=pytest.mark.soak)])
+@pytest.mark.parametrize("seeds", [[0, 33], pytest.param(range(40), marks=pytest.mark.soak)])
 async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
     async with Cluster(1, 2, runtime="simulated", listen=None, seed=1) as cluster:
         for document in kept:
@@ -121,6 +121,7 @@ async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
             await baseline.restore(cluster)
             await make_a_mess(cluster, Random(seed))
             await baseline.restore(cluster)
+            assert len(await cluster.client.items("leases", "kube-node-lease")) == 2
             for found, expected in zip(await next_test(cluster), new, strict=True):
                 assert found == expected, f"seed {seed}"
 

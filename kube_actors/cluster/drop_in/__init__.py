@@ -14,6 +14,7 @@ from kube_actors.cluster.drop_in.start import (
     describe_pods,
     describe_size,
     machine_runtime,
+    prepare_for_tests,
     require_isolation,
     wait_for_defaults,
 )
@@ -25,6 +26,7 @@ __all__ = [
     "describe_pods",
     "describe_size",
     "machine_runtime",
+    "prepare_for_tests",
     "require_isolation",
     "temporary_kubeconfig",
     "wait_for_defaults",

@@ -1,8 +1,24 @@
 """Checks before a test cluster starts, the wait after it, and its description."""
 
+from typing import Final
+
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, RuntimeName
 from kube_actors.host import runs_processes
+
+_PLACEHOLDER: Final = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: placeholder, namespace: kube-system}
+spec:
+  selector: {matchLabels: {k8s-app: placeholder}}
+  template:
+    metadata: {labels: {k8s-app: placeholder}}
+    spec:
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 1
+      containers: [{name: pause, image: pause}]
+"""
 
 
 def machine_runtime() -> RuntimeName:
@@ -30,6 +46,21 @@ async def wait_for_defaults(cluster: Cluster) -> None:
         if "deletionTimestamp" not in namespace["metadata"]:
             for target in (accounts, certificates):
                 await cluster.wait_for(target, "create", namespace=namespace["metadata"]["name"])
+
+
+async def prepare_for_tests(cluster: Cluster) -> None:
+    """Wait for the default objects, and put an idle pod into kube-system.
+
+    Suites that were written for kind list that namespace to get some pod, and our components are
+    not pods. It is left out where it would outlive the run, or would need an image to be pulled.
+    """
+    await wait_for_defaults(cluster)
+    runtimes = {node.runtime for node in cluster.config.nodes}
+    is_temporary = cluster.config.data_dir is None and cluster._engine is None
+    if is_temporary and runtimes and runtimes <= {"process", "simulated"}:
+        await cluster.client.apply(_PLACEHOLDER)
+        has_pod = "jsonpath={.status.replicas}=1"
+        await cluster.wait_for("deployment/placeholder", has_pod, namespace="kube-system")
 
 
 def describe_size(config: ClusterConfig) -> str:
