@@ -8,8 +8,9 @@ STAMP := $(VENV)/.installed
 QUICK := tests/test_structure.py tests/test_conventions.py tests/test_architecture.py tests/compat/test_surface.py \
   tests/actor tests/serialization tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
 BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
+PLATFORMS ?= newest windows
 
-.PHONY: demo quick wheel lowest test lint types layers docs bench-smoke bench soak check clean setup
+.PHONY: demo quick wheel lowest platforms test lint types layers docs bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -37,14 +38,19 @@ quick: lint layers
 	$(BIN)/python -m pytest -q -n logical --dist worksteal -m "not soak and not real_time" $(QUICK) $(ARGS)
 
 wheel: $(STAMP)
-	.ci/installed git $(BIN)/python
+	.ci/installed git $(BIN)/python $(ARGS)
 
 lowest: $(STAMP)
 	.ci/installed lowest $(BIN)/python
 
+platforms: $(STAMP)
+	@status=0; for platform in $(PLATFORMS); do \
+	  .ci/platforms $$platform $(BIN)/python $(ARGS) || status=1; done; exit $$status
+
 soak: $(STAMP)
 	$(BIN)/python -m pytest -m soak $(ARGS)
 	HYPOTHESIS_PROFILE=explore $(BIN)/python -m pytest -m "not soak and not kubectl" $(ARGS)
+	.ci/installed git $(BIN)/python --soak
 
 lint: $(STAMP)
 	$(BIN)/ruff check .

@@ -12,6 +12,7 @@ from kube_actors.cli.certificates import pki
 from kube_actors.cli.chaos import chaos
 from kube_actors.cli.chaos_run import chaos_run
 from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
+from kube_actors.cli.examples import examples
 from kube_actors.cli.images import images
 from kube_actors.cli.lab import lab
 from kube_actors.cli.operators import test, trace
@@ -89,5 +90,5 @@ store.add_command(serve)
 chaos.add_command(chaos_run)
 _RUNNING = (up, run, master, node, pki, images, store, top, trace)
 _TESTING = (chaos, lab, sim, test)
-for _command in (*_RUNNING, *_TESTING, completion, schema):
+for _command in (*_RUNNING, *_TESTING, completion, examples, schema):
     main.add_command(_command)

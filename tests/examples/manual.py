@@ -2,10 +2,9 @@
 
 import os
 import re
-import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
@@ -16,6 +15,9 @@ from tests.polling import until
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 500
+TUTORIALS = ("README.md", "quickstart.md", "replace-kind.md", "operators.md", "lab.md")
+"""The pages that ``tutorials.py`` runs from the wheel; ``test_recipes.py`` runs the others."""
+_PATH = (str(Path(sys.executable).parent), *os.get_exec_path(), f"{sys.prefix}/conda/helm/bin")
 _BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 _NOTE = re.compile(r"|soak|(soak, )?exit \d+|parse; .+")
 _SERVER = re.compile(r"kube-actors (up|master|node|store serve)\b")
@@ -69,17 +71,17 @@ def shows(output: str, line: str) -> bool:
 
 
 class Terminal:
-    """A shell in a directory with the examples and the manual's files."""
+    """A shell in a directory that has only the files which ``blocks`` show."""
 
-    def __init__(self, directory: Path, blocks: list[Block], kubeconfig: Path) -> None:
-        shutil.copytree(ROOT / "examples", directory / "examples")
+    def __init__(
+        self, directory: Path, blocks: list[Block], kubeconfig: Path, path: Sequence[str] = _PATH
+    ) -> None:
+        directory.mkdir(exist_ok=True)
         for block in blocks:
             if block.file:
                 (directory / block.file).write_text(block.text, encoding="utf-8")
         self._directory = directory
-        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-        path += f"{os.pathsep}{sys.prefix}/conda/helm/bin"
-        self._env = {**os.environ, "PATH": path, "KUBECONFIG": str(kubeconfig)}
+        self._env = {**os.environ, "PATH": os.pathsep.join(path), "KUBECONFIG": str(kubeconfig)}
         self._env |= {"KUBECACHEDIR": str(directory / "cache"), "PYTHONUNBUFFERED": "1"}
         self._state = ""
         self._starting: list[tuple[subprocess.Popen[bytes], Path]] = []

@@ -1,4 +1,4 @@
-"""The code blocks of the README and docs/ do what they say, as their reader would run them."""
+"""The manual's code blocks do what they say. Each page starts in an empty directory."""
 
 import os
 import re
@@ -11,13 +11,20 @@ import click
 import pytest
 
 from kube_actors.cli import main
-from tests.examples.manual import Block, Terminal, read_blocks, shows
+from tests.examples.manual import TUTORIALS, Block, Terminal, read_blocks, shows
 
 BLOCKS = read_blocks()
 PYTHON = [each for each in BLOCKS if each.language == "python"]
 CONSOLE = [each for each in BLOCKS if each.commands]
+GUIDES = [block for block in BLOCKS if block.page not in TUTORIALS]
 IMPORTED = {"badges.py"}
 """Files that another example runs."""
+RUN_PROGRAMS = """
+import contextlib, pathlib, runpy, sys
+for path in map(pathlib.Path, sys.argv[1:]):
+    with contextlib.chdir(path.parent):
+        runpy.run_path(path.name, run_name="__main__")
+"""
 
 
 def parse(arguments: list[str]) -> None:
@@ -36,12 +43,27 @@ def parse(arguments: list[str]) -> None:
             parameter.type.convert(value, parameter, context)
 
 
+def blocks_of(page: str) -> list[Block]:
+    return [block for block in GUIDES if block.page == page]
+
+
+def pages_with_commands(tier: str) -> list[str]:
+    return sorted({block.page for block in GUIDES if block.commands and block.tier == tier})
+
+
 @contextmanager
-def terminal_with_cluster(directory: Path) -> Iterator[Terminal]:
-    with closing(Terminal(directory, BLOCKS, directory / "shared")) as terminal:
+def shared_cluster(directory: Path) -> Iterator[Path]:
+    with closing(Terminal(directory, [], directory / "shared")) as terminal:
         up = "kube-actors up --runtime simulated --listen 127.0.0.1:0 --kubeconfig shared"
         terminal.run(up, [])
-        yield terminal
+        yield directory / "shared"
+
+
+def follow_page(page: str, tiers: set[str], root: Path, kubeconfig: Path) -> None:
+    with closing(Terminal(root / page, blocks_of(page), kubeconfig)) as terminal:
+        for block in blocks_of(page):
+            if block.tier in tiers:
+                terminal.follow(block)
 
 
 def test_every_command_parses() -> None:
@@ -66,7 +88,7 @@ def test_shown_output_is_compared() -> None:
 def test_no_block_escapes_these_tests() -> None:
     assert [each for each in BLOCKS if each.language in {"py", "sh", "bash", "shell"}] == []
     assert [each for each in PYTHON if not each.file and each.tier != "parse"] == []
-    files = [each.file for each in BLOCKS if each.file]
+    files = [(block.page, block.file) for block in BLOCKS if block.file]
     assert len(files) == len(set(files))
     for block in PYTHON:
         compile(block.text, block.page, "exec")
@@ -75,37 +97,40 @@ def test_no_block_escapes_these_tests() -> None:
 @pytest.mark.real_time
 @pytest.mark.parametrize("tier", ["default", pytest.param("soak", marks=pytest.mark.soak)])
 def test_every_python_file_runs(tier: str, tmp_path: Path) -> None:
-    files = [each.file for each in PYTHON if each.file and each.tier == tier]
-    tests = [name for name in files if name.startswith("test_")]
-    programs = [name for name in files if name not in {*tests, *IMPORTED}]
-    assert tests
-    assert programs
+    files = [block for block in GUIDES if block in PYTHON and block.tier == tier]
+    programs = []
+    for page in sorted({block.page for block in files}):
+        names = [block.file for block in files if block.page == page and block.file]
+        tests = [name for name in names if name.startswith("test_")]
+        programs += [f"{page}/{name}" for name in names if name not in {*tests, *IMPORTED}]
+        with closing(Terminal(tmp_path / page, blocks_of(page), Path(os.devnull))) as terminal:
+            for block in blocks_of(page):
+                if re.fullmatch(r"\$ kube-actors examples .*\n", block.text):
+                    terminal.follow(block)
+            if tests:
+                terminal.run(shlex.join(["python", "-m", "pytest", *tests]), [])
+    assert 0 < len(programs) < len(files)
     # One interpreter runs all programs: importing the package costs more than most of them.
-    each = "import runpy, sys; [runpy.run_path(p, run_name='__main__') for p in sys.argv[1:]]"
-    with closing(Terminal(tmp_path, BLOCKS, Path(os.devnull))) as terminal:
-        terminal.run(shlex.join(["python", "-c", each, *programs]), [])
-        terminal.run(shlex.join(["python", "-m", "pytest", "-p", "no:cacheprovider", *tests]), [])
+    with closing(Terminal(tmp_path, [], Path(os.devnull))) as terminal:
+        terminal.run(shlex.join(["python", "-c", RUN_PROGRAMS, *programs]), [])
 
 
 @pytest.mark.real_time
 @pytest.mark.kubectl
 def test_the_cheap_commands_run_on_one_cluster(tmp_path: Path) -> None:
-    def injects_faults(block: Block) -> bool:
-        return "chaos" in block.text
+    def injects_faults(page: str) -> bool:
+        return any("$ kube-actors chaos" in block.text for block in blocks_of(page))
 
-    with terminal_with_cluster(tmp_path) as terminal:
+    with shared_cluster(tmp_path) as kubeconfig:
         # Faults come last, so that no other command meets a cluster that is still recovering.
-        for block in sorted(CONSOLE, key=injects_faults):
-            if block.tier == "default":
-                terminal.follow(block)
+        for page in sorted(pages_with_commands("default"), key=injects_faults):
+            follow_page(page, {"default"}, tmp_path, kubeconfig)
 
 
 @pytest.mark.soak
 @pytest.mark.real_time
-@pytest.mark.parametrize("page", sorted({each.page for each in CONSOLE if each.tier == "soak"}))
+@pytest.mark.parametrize("page", pages_with_commands("soak"))
 def test_a_page_runs_from_top_to_bottom(page: str, tmp_path: Path) -> None:
     """The commands run as written, so the ports that they name must be free."""
-    with terminal_with_cluster(tmp_path) as terminal:
-        for block in CONSOLE:
-            if block.page == page and block.tier != "parse":
-                terminal.follow(block)
+    with shared_cluster(tmp_path) as kubeconfig:
+        follow_page(page, {"default", "soak"}, tmp_path, kubeconfig)
