@@ -6,19 +6,20 @@ when it is looked up. A function, which is any name in lower case, is loaded onl
 so other modules can import it and put it in tables as usual.
 """
 
-import ast
+import dis
 import gc
 import sys
 from collections.abc import Callable
 from functools import cache
 from importlib import import_module
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Any
 
 from kube_actors._compat_hooks import old_names
 
 _FROZEN_BY_PYTHON_MAX = 1000
 """Python 3.12 starts with a few hundred frozen objects; ``gc.freeze`` adds many thousands."""
+_package_code: dict[str, CodeType] = {}
 
 
 def lazy_exports(package: str) -> Callable[[str], Any]:
@@ -27,6 +28,7 @@ def lazy_exports(package: str) -> Callable[[str], Any]:
     Results are not stored in the package, so a patched function is forgotten with its patch.
     """
     old_name = old_names(package)
+    _package_code[package] = sys._getframe(1).f_code
 
     def module_getattr(name: str) -> Any:
         source = None if name.startswith("__") else lazy_imports(package).get(name)
@@ -41,16 +43,26 @@ def lazy_exports(package: str) -> Callable[[str], Any]:
 
 @cache
 def lazy_imports(package: str) -> dict[str, tuple[str, str]]:
-    """Map the names that a package imports under ``TYPE_CHECKING`` to their modules and names."""
-    module: Any = sys.modules[package]
-    return {
-        alias.asname or alias.name: (statement.module, alias.name)
-        for block in ast.parse(module.__loader__.get_data(module.__file__)).body
-        if isinstance(block, ast.If) and getattr(block.test, "id", "") == "TYPE_CHECKING"
-        for statement in block.body
-        if isinstance(statement, ast.ImportFrom) and statement.module
-        for alias in statement.names
-    }
+    """Map the names that a package imports under ``TYPE_CHECKING`` to their modules and names.
+
+    They are read from the bytecode, because an installation may have no sources. The block
+    holds only imports, so it ends where the next name is loaded.
+    """
+    found = {}
+    is_inside, module, name = False, "", ""
+    for instruction in dis.get_instructions(_package_code[package]):
+        match instruction.opname:
+            case "LOAD_NAME" if instruction.argval == "lazy_exports":
+                break
+            case "LOAD_NAME":
+                is_inside = instruction.argval == "TYPE_CHECKING"
+            case "IMPORT_NAME":
+                module = instruction.argval
+            case "IMPORT_FROM":
+                name = instruction.argval
+            case "STORE_NAME" if is_inside:
+                found[instruction.argval] = module, name
+    return found
 
 
 def import_uncollected(name: str) -> ModuleType:

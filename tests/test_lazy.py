@@ -1,5 +1,6 @@
 """Lazy exports, and the modules that a cluster's start must leave unloaded."""
 
+import ast
 import importlib
 import inspect
 import json
@@ -128,7 +129,13 @@ def test_slow_modules_are_not_loaded_on_the_event_loop() -> None:
 @pytest.mark.parametrize("package", LAZY_PACKAGES)
 def test_lazy_names_exist_and_follow_the_rules(package: str) -> None:
     directory = Path(importlib.import_module(package).__path__[0])
-    assert lazy_imports(package)
+    assert lazy_imports(package) == {
+        alias.asname or alias.name: (statement.module, alias.name)
+        for block in ast.parse((directory / "__init__.py").read_bytes()).body
+        if isinstance(block, ast.If) and ast.unparse(block.test) == "TYPE_CHECKING"
+        for statement in block.body
+        for alias in statement.names
+    }
     for name, (module, original) in lazy_imports(package).items():
         value = getattr(importlib.import_module(module), original)
         assert callable(value) or not name.islower(), f"{name} is taken for a function"

@@ -14,7 +14,7 @@ def old_module(name: str) -> ModuleSpec | None:
     """Return the spec of an alias for the module once called ``name``, or None if there is none."""
     target = current_name(name)
     path = Path(__file__).parents[2].joinpath(*target.split("."))
-    if target == name or not (path.is_dir() or path.with_suffix(".py").is_file()):
+    if target == name or not (path.is_dir() or path.with_suffix(Path(__file__).suffix).is_file()):
         return None
     # An alias of a package has an empty search path, so its modules are aliases too, not copies.
     return ModuleSpec(name, _AliasLoader(target), is_package=path.is_dir())

@@ -32,7 +32,8 @@ async def exit_when_out_of_memory() -> None:
     while missed < PATIENCE:
         await anyio.sleep(LOOK_S)
         missed = 0 if RESERVE.keep() else missed + 1
-    signal.alarm(END_S)
+    if hasattr(signal, "alarm"):
+        signal.alarm(END_S)
     raise click.ClickException(
         f"there is no more memory: {ROOM_BYTES >> 20} MiB could not be allocated for {PATIENCE} s"
     )

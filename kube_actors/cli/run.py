@@ -24,7 +24,7 @@ from kube_actors.cluster.drop_in import (
     require_isolation,
     temporary_kubeconfig,
 )
-from kube_actors.host import FORWARDED, exit_code, init_command
+from kube_actors.host import FORWARDED, exit_code, init_command, runs_processes
 from kube_actors.network import ClusterNetwork
 
 
@@ -88,7 +88,7 @@ class _Run:
         await anyio.lowlevel.checkpoint()
         with ExitStack() as stack:
             try:
-                if sys.platform == "linux":
+                if runs_processes():
                     process = self._start_below_init(environment, network, stack)
                 else:
                     process = self._start_directly(environment, stack)

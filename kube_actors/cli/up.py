@@ -38,6 +38,14 @@ async def _up(options: ClusterOptions) -> None:
     echo("stopped")
 
 
+def _export_command(kubeconfig: str) -> str:
+    """Return the command that sets ``$KUBECONFIG``: for PowerShell on Windows, else for sh."""
+    if os.name == "nt":
+        quoted = kubeconfig.replace("'", "''")
+        return f"$env:KUBECONFIG = '{quoted}'"
+    return f"export KUBECONFIG={shlex.quote(kubeconfig)}"
+
+
 def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
     config = cluster.config
     where = f"kept in {config.data_dir}" if config.data_dir else "in memory, and is lost on exit"
@@ -52,7 +60,7 @@ def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | N
     for error in cluster.disk_errors:
         echo(f"DEGRADED: {error}")
     echo("")
-    echo(f"  export KUBECONFIG={shlex.quote(os.path.abspath(path))}")
+    echo(f"  {_export_command(os.path.abspath(path))}")
     for line in lines:
         echo(f"  {line}")
     echo("")

@@ -29,6 +29,7 @@ from kube_actors.host.listeners import Listener, find_listeners
 from kube_actors.host.locks import lock_file, unlock_file
 from kube_actors.host.resources import (
     descriptors_max,
+    has_posix_processes,
     is_readable,
     peak_memory_bytes,
     runs_processes,
@@ -50,6 +51,7 @@ __all__ = [
     "exit_child",
     "exit_code",
     "find_listeners",
+    "has_posix_processes",
     "init_command",
     "is_readable",
     "keep_on_fork",

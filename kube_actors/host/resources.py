@@ -1,5 +1,6 @@
 """Queries about this process: its descriptor limit, its memory use and its platform's features."""
 
+import os
 import select
 import sys
 
@@ -34,6 +35,11 @@ def is_readable(descriptor: int) -> bool:
     poller = select.poll()  # Unlike ``select``, it takes descriptors above 1023.
     poller.register(descriptor, select.POLLIN)
     return bool(poller.poll(0))
+
+
+def has_posix_processes() -> bool:
+    """Check whether this platform has ``fork`` and process groups, which Windows lacks."""
+    return hasattr(os, "fork") and hasattr(os, "killpg")
 
 
 def runs_processes() -> bool:

@@ -193,7 +193,7 @@ class ClusterNetwork:
 
 
 def _script(name: str) -> list[str]:
-    return [sys.executable, "-I", "-S", str(Path(__file__).with_name(f"{name}.py"))]
+    return [sys.executable, "-I", "-S", str(Path(__file__).with_stem(name))]
 
 
 def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:

@@ -13,6 +13,7 @@ import select
 import selectors
 import signal
 import socket
+import subprocess
 import sys
 from multiprocessing.process import BaseProcess
 from typing import Any
@@ -28,8 +29,8 @@ _NOT_ON_WINDOWS = {
     "openpty getloadavg setsid",
     select: "poll POLLIN",
     signal: "SIGKILL SIGHUP SIGSTOP SIGCONT SIGUSR1 SIGQUIT SIGWINCH SIGALRM SIGPIPE setitimer "
-    "pthread_sigmask",
-    socket: "SO_REUSEPORT MSG_DONTWAIT",
+    "pthread_sigmask SIGUSR2 SIGCHLD SIGPROF alarm",
+    socket: "SO_REUSEPORT MSG_DONTWAIT send_fds recv_fds",
 }
 
 
@@ -60,6 +61,7 @@ def _windows() -> None:
 
     _remove(_NOT_ON_WINDOWS)
     BaseProcess.kill = BaseProcess.terminate  # type: ignore[method-assign]
+    subprocess.Popen.kill = subprocess.Popen.terminate  # type: ignore[method-assign]
     for name in ("fcntl", "resource", "termios", "pwd", "grp", "tty", "pty"):
         sys.modules[name] = None  # type: ignore[assignment]
     vars(ctypes).update(CDLL=no_library, PyDLL=no_library)

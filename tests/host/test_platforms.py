@@ -10,10 +10,19 @@ from types import SimpleNamespace
 
 import pytest
 
+from kube_actors.cli.demo import scenario
 from kube_actors.host import allocate, files, read_at, sync_data, write_at
 
 ROOT = Path(__file__).parents[2]
 COMMAND = "from kube_actors.cli import main; main()"
+LINUX_ONLY = (
+    "host/redirect.py",
+    "network/holder.py",
+    "node/runtimes/process/",
+    "node/runtimes/oci/",
+    "simulation/guest/shim/",
+    "operators/runners/namespace_init.py",
+)
 ON_DISK = """
 import os, sys
 from pathlib import Path
@@ -70,16 +79,49 @@ def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -
     assert (up.returncode, rest.splitlines()[-1]) == (0, "stopped")
 
 
-@pytest.mark.soak
-def test_every_module_of_the_commands_and_the_simulations_imports() -> None:
+def test_every_module_imports_unless_it_only_runs_on_linux() -> None:
     code = """
-import importlib, pkgutil
-for name in ("cli", "simulation", "testing"):
-    package = importlib.import_module(f"kube_actors.{name}")
-    for each in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
-        print(importlib.import_module(each.name).__name__)
+import importlib, pathlib
+for path in sorted(pathlib.Path("kube_actors").rglob("[!_]*.py")):
+    try:
+        importlib.import_module(".".join(path.with_suffix("").parts))
+    except Exception as error:
+        print(path.relative_to("kube_actors"), error)
 """
-    assert "kube_actors.cli.sim.check" in output_of(on("windows", code))
+    failures = output_of(on("windows", code))
+    assert failures
+    assert [line for line in failures if not line.startswith(LINUX_ONLY)] == []
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "test --python examples/operators/hot_loop.py --setup examples/operators/setup.yaml",
+        "test --operator true --setup examples/operators/setup.yaml",
+    ],
+)
+def test_a_command_that_cannot_work_names_the_platform_that_it_needs(line: str) -> None:
+    command = on("windows", COMMAND, *line.split())
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert (done.returncode, "Linux" in done.stderr) == (2, True), done.stderr
+
+
+def test_run_falls_back_to_simulated_pods_and_returns_the_exit_code() -> None:
+    command = on("windows", COMMAND, "run", "--", "sh", "-c", 'test -f "$KUBECONFIG" && exit 7')
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 7, done.stderr
+    assert "pods are simulated, because real ones need Linux" in done.stderr
+
+
+@pytest.mark.soak
+def test_the_demo_passes_with_coroutine_pods(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(scenario, "runs_processes", lambda: False)
+    scenario.run_demo(backend="trio", manifest=None)
+    output = capsys.readouterr().out
+    assert "Pods are coroutines, because real ones need Linux" in output
+    assert "Every step passed" in output
 
 
 def test_a_campaign_runs_and_writes_its_report(tmp_path: Path) -> None:

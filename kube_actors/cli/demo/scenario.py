@@ -10,11 +10,13 @@ import anyio
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
+from kube_actors.cli.demo.pods import PORT, CoroutinePods, ProcessPods
 from kube_actors.cli.demo.steps import NotObserved, Steps
-from kube_actors.cli.demo.traffic import Tally, get, load
+from kube_actors.cli.demo.traffic import Tally, load
 from kube_actors.cli.output import echo, first_error
-from kube_actors.cluster import Cluster, InvalidConfig, NotReady, Timings
+from kube_actors.cluster import InvalidConfig, NotReady
 from kube_actors.faults import ContainerExit
+from kube_actors.host import runs_processes
 
 Object = dict[str, Any]
 APPLICATION = Path(__file__).with_name("web.yaml")
@@ -36,21 +38,23 @@ def run_demo(*, backend: str, manifest: Path | None) -> None:
 
 async def _run(manifest: Path) -> None:
     steps = Steps()
-    echo("kube_actors: three masters, three nodes, one process, real traffic.")
+    pods = ProcessPods() if runs_processes() else CoroutinePods()
+    echo(f"kube_actors: three masters, three nodes, one process, {pods.traffic}.")
     echo("The demo detects failures in seconds; the default is Kubernetes' longer timeouts.")
     steps.begin("boot 3 masters and 3 nodes")
-    async with Cluster(masters=3, nodes=3, timings=Timings.quick()) as cluster:
+    async with pods.cluster as cluster:
         leader = cluster.health.leader
         steps.observed(f"3 nodes Ready, store/{leader} leads, HTTPS on {cluster.url}")
-        await _Scenario(steps, cluster, manifest).run()
+        await _Scenario(steps, pods, manifest).run()
     echo("", f"Every step passed, in {steps.elapsed_s:.1f} s. Next: kube-actors up --help")
 
 
 class _Scenario:
-    def __init__(self, steps: Steps, cluster: Cluster, manifest: Path) -> None:
+    def __init__(self, steps: Steps, pods: ProcessPods | CoroutinePods, manifest: Path) -> None:
         self.steps = steps
-        self.cluster = cluster
-        self.client = cluster.client
+        self.pods = pods
+        self.cluster = pods.cluster
+        self.client = pods.cluster.client
         self.manifest = manifest
         self.address = ""
         self.port = 0
@@ -59,7 +63,7 @@ class _Scenario:
         step = self.steps.step
         await step(f"apply {self.manifest.stem}: pods become Ready", self.apply)
         await step("HTTP through the Service's virtual IP reaches every ready pod", self.reach)
-        await step("a killed process is restarted", self.kill_process)
+        await step(f"a killed {self.pods.noun} is restarted", self.kill_process)
         await step("a deleted pod is replaced", self.delete_pod)
         await step("a dead node's pods are rescheduled", self.kill_node)
         await step("a rolling update under constant load fails no request", self.roll)
@@ -95,7 +99,7 @@ class _Scenario:
 
     async def kill_process(self) -> str:
         pod = (await self.steps.until(self.all_ready))[0]
-        await self.steps.until(partial(get, pod["status"]["podIP"], 8080))
+        await self.steps.until(partial(self.pods.get, pod["status"]["podIP"], PORT))
         # The server is PID 1, which ignores SIGKILL from inside its container.
         self.cluster.faults.inject(ContainerExit(f"pod/default/{name(pod)}"))
 
@@ -105,9 +109,9 @@ class _Scenario:
             if container["restartCount"] < 1 or not container["ready"]:
                 return None
             code = container["lastState"]["terminated"]["exitCode"]
-            await get(again["status"]["podIP"], 8080)
+            await self.pods.get(again["status"]["podIP"], PORT)
             return (
-                f"{name(pod)}: its process died ({code}), a new one serves; "
+                f"{name(pod)}: its {self.pods.noun} died ({code}), a new one serves; "
                 f"restartCount {container['restartCount']}"
             )
 
@@ -166,7 +170,7 @@ class _Scenario:
     async def roll(self) -> str:
         tally = Tally()
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(load, self.address, self.port, tally)
+            tasks.start_soon(load, partial(self.pods.get, self.address, self.port), tally)
             await anyio.sleep(0.5)
             await self.set_image("kube-actors/web:2")
             await self.steps.until(self.rolled_out)
@@ -290,7 +294,7 @@ class _Scenario:
 
     async def page(self) -> Object:
         """Fetch the demo application's page through its Service IP, retrying until it responds."""
-        return await self.steps.until(partial(get, self.address, self.port))
+        return await self.steps.until(partial(self.pods.get, self.address, self.port))
 
     async def patch(self, patch: Object | list[Object], kind: Literal["json", "strategic"]) -> None:
         change = partial(self.client.patch, "deployments", "web", patch, "default", type=kind)

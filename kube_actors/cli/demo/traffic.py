@@ -1,6 +1,7 @@
 """The demo's HTTP load generator: one request per connection, with every failure counted."""
 
 import json
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import anyio
@@ -52,8 +53,10 @@ class Tally:
         return sum(self.answered.values()) + len(self.failures)
 
 
-async def load(host: str, port: int, tally: Tally, *, clients: int = 4) -> None:
-    """Send HTTP requests in a loop until cancelled, and count the results in ``tally``.
+async def load(
+    fetch: Callable[[], Awaitable[dict[str, Any]]], tally: Tally, *, clients: int = 4
+) -> None:
+    """Call ``fetch`` in a loop until cancelled, and count the results in ``tally``.
 
     ``clients`` is the number of concurrent requests.
     """
@@ -61,7 +64,7 @@ async def load(host: str, port: int, tally: Tally, *, clients: int = 4) -> None:
     async def one() -> None:
         while True:
             try:
-                page = await get(host, port)
+                page = await fetch()
             except RequestFailed as failed:
                 tally.failures.append(str(failed))
                 continue

@@ -8,6 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
+from kube_actors.host import has_posix_processes
 from kube_actors.lab.maelstrom.messages import parse
 from kube_actors.lab.node import LabError
 
@@ -21,6 +22,11 @@ class NodeProcess:
     """
 
     def __init__(self, name: str, command: Sequence[str], log: Path) -> None:
+        if not has_posix_processes():
+            raise LabError(
+                "Maelstrom nodes need POSIX signals, which Windows lacks: "
+                "use Linux, for example in WSL"
+            )
         self.name, self._log = name, log
         self._unsent, self._unread = bytearray(), b""
         with log.open("ab") as stderr:

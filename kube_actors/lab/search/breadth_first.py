@@ -1,6 +1,6 @@
 """Breadth-first search of a model, within limits on states, depth, memory and time."""
 
-import resource
+import mmap
 import sys
 from array import array
 from collections import deque
@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from kube_actors.host import peak_memory_bytes
 from kube_actors.invariants import Violation
 from kube_actors.lab.models import Model
 from kube_actors.lab.node import LabError
@@ -52,10 +53,9 @@ class Progress:
 def resident_bytes() -> int:
     """Return the memory of this process; without ``/proc``, its peak."""
     try:
-        return int(Path("/proc/self/statm").read_bytes().split()[1]) * resource.getpagesize()
+        return int(Path("/proc/self/statm").read_bytes().split()[1]) * mmap.PAGESIZE
     except OSError:
-        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        return peak if sys.platform == "darwin" else peak * 1024
+        return peak_memory_bytes()
 
 
 class BreadthFirst:

@@ -20,7 +20,7 @@ from kube_actors._frozen import frozen
 from kube_actors.node.images.interpreter import PYTHON, python_environment
 
 HUB, HUB_ALIAS = "docker.io", "index.docker.io"
-WEB_PROGRAM = os.path.abspath(Path(__file__).with_name("web.py"))
+WEB_PROGRAM = os.path.abspath(Path(__file__).with_stem("web"))
 _PAUSE: Final = """
 f=tmp/pause; mkfifo "$f" && exec 3<>"$f" && rm "$f"
 trap 'exit 0' TERM INT

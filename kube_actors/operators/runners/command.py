@@ -13,6 +13,7 @@ from typing import Any
 
 import anyio
 
+from kube_actors.host import runs_processes
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
@@ -37,6 +38,8 @@ class Command:
         pace: float = 1.0,
     ) -> None:
         self.arguments = given_arguments(Command, locals())
+        if not runs_processes():
+            raise ValueError("testing an operator as a command needs Linux: use WSL or a VM")
         if not command or not 1 <= pace <= 100:
             raise ValueError("an operator is a command, and its cluster's pace is from 1 to 100")
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))

@@ -15,7 +15,7 @@ from kube_actors.actor.tcp import BareStream
 from kube_actors.network import connect_socket, connect_tcp
 from kube_actors.operators.runners.protocol import Stage
 
-_SCRIPT = Path(__file__).with_name("namespace_init.py")
+_SCRIPT = Path(__file__).with_stem("namespace_init")
 _LOOPBACK = "127.0.0.1"
 _STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
 

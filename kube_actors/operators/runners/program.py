@@ -13,6 +13,7 @@ from anyio.abc import ByteStream
 
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import serve_connection
+from kube_actors.host import has_posix_processes
 from kube_actors.operators.runners.function import FunctionLife, Main
 from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
 from kube_actors.simulation import determinism
@@ -58,7 +59,8 @@ class Program:
         files: Contents that the operator finds at these absolute paths.
 
     Raises:
-        ValueError: The program does not exist, or ``kube-actors[operators]`` is not installed.
+        ValueError: The program does not exist or cannot run on this platform, or
+            ``kube-actors[operators]`` is not installed.
     """
 
     quiet_s, settle_s, linger_s, pace = 2.0, 150.0, 65.0, 1.0
@@ -74,6 +76,11 @@ class Program:
         files: Mapping[str, str | bytes] | None = None,
     ) -> None:
         self.arguments = given_arguments(Program, locals())
+        if not callable(source) and not has_posix_processes():
+            raise ValueError(
+                "testing a Python file or module needs fork(), which Windows lacks: "
+                "use Linux, for example in WSL"
+            )
         if find_spec("time_machine") is None:
             raise ValueError("operators on virtual time need the extra kube-actors[operators]")
         if callable(source) and (args or interpreter or files):

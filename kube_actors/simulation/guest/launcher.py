@@ -18,6 +18,7 @@ from attrs import evolve, frozen
 from kube_actors.simulation.guest.shim import IMPORT_VARIABLES
 
 SHIM = Path(__file__).with_name("shim")
+_SHIM_MAIN = SHIM / f"__main__{Path(__file__).suffix}"  # .pyc in an installation without sources
 _TEMPLATES_MAX = 4
 _PYTHON = re.compile(r"(python|pypy)[\d.]*")
 _RELATIVE_IMPORT = re.compile(rb"^from \.", re.MULTILINE)
@@ -105,7 +106,7 @@ def _script_interpreter(name: str, source: bytes) -> str | None:
 class _Template:
     def __init__(self, invocation: Invocation, env: Mapping[str, str]) -> None:
         self.control, theirs = socket.socketpair()
-        script = [str(SHIM / "__main__.py"), str(theirs.fileno()), invocation.search_path]
+        script = [str(_SHIM_MAIN), str(theirs.fileno()), invocation.search_path]
         self.errors = tempfile.TemporaryFile()  # noqa: SIM115
         with theirs:
             self.process = subprocess.Popen(
