@@ -374,5 +374,5 @@ def test_no_pattern_repeats_a_group_possessively() -> None:
 
 
 def test_nothing_is_called_that_some_builds_of_python_lack() -> None:
-    lacking = re.compile(r"\b(os|signal)\.(pidfd_|memfd_|setns|unshare|copy_file_range)")
+    lacking = re.compile(r"\b(os|signal)\.(pidfd_|memfd_|setns|unshare|copy_file_range)|setsid=")
     assert not [path for path in LIBRARY if lacking.search(path.read_text(encoding="utf-8"))]

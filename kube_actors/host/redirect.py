@@ -208,7 +208,7 @@ def redirect_this_thread(holder: socket.socket, routes: Mapping[str, int]) -> No
         argv = [sys.executable, "-I", "-S", __file__, json.dumps(routes)]
         # It keeps no pipe of ours open, for whose end a reader would wait.
         actions = [(os.POSIX_SPAWN_DUP2, theirs.fileno(), number) for number in (0, 1, 2)]
-        pid = os.posix_spawn(argv[0], argv, os.environ, file_actions=actions, setsid=True)
+        pid = os.posix_spawn(argv[0], argv, os.environ, file_actions=actions)
         theirs.close()
         if (greeting := ours.recv(1024)) != b"ready":
             raise OSError(f"the supervisor did not start: {greeting!r}")
@@ -220,6 +220,7 @@ def redirect_this_thread(holder: socket.socket, routes: Mapping[str, int]) -> No
 
 
 def _main() -> None:
+    os.setsid()  # Not by posix_spawn: builds for an old glibc, such as conda's, lack that option.
     os.closerange(3, 1024)
     os.chdir("/")
     parent = socket.socket(fileno=0)
