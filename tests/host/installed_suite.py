@@ -36,10 +36,12 @@ import pytest
 def anyio_backend():
     return "asyncio"
 
+@pytest.mark.cluster(nodes=2)
 def test_kubeconfig(cluster, kubeconfig):
     anyio.run(deploy)
     assert len(cluster.items("pods")) == 3
 
+@pytest.mark.cluster(nodes=2)
 def test_reset(cluster):
     assert cluster.items("pods") == []
 
