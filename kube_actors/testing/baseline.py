@@ -51,6 +51,7 @@ class Baseline:
     revisions: dict[bytes, int]
     actors: Mapping[str, Child]
     namespace: str
+    runs_dns: bool
     snapshot: bytes | None
 
     @classmethod
@@ -66,7 +67,8 @@ class Baseline:
         revisions = {key: kv.mod_revision for key, kv in values.items()}
         snapshot = await cluster.snapshot() if cluster._engine is None else None
         actors = cluster._spawned.running()
-        return cls(values, revisions, actors, cluster.client.namespace, snapshot)
+        namespace, runs_dns = cluster.client.namespace, cluster.wiring.runs_dns
+        return cls(values, revisions, actors, namespace, runs_dns, snapshot)
 
     async def respawn(self, cluster: Cluster) -> None:
         """Start the kept actors that are not running."""
@@ -79,6 +81,8 @@ class Baseline:
         """Revert all changes; raises NotRestored, and any error of a store transaction."""
         with anyio.move_on_after(TIMEOUT_S) as deadline:
             await cluster._spawned.stop_all_but(self.actors)
+            if cluster.wiring.runs_dns and not self.runs_dns:
+                await cluster.wiring.stop_dns(cluster._root)
             await self._restore_objects(cluster)
         if deadline.cancelled_caught:
             raise NotRestored(f"the cluster was not reset within {TIMEOUT_S:g} s")

@@ -272,7 +272,9 @@ def kubeconfig(
     from kube_actors.testing.default_cluster import as_default
 
     guard = PluginState.of(pytestconfig).guard
-    with as_default(cluster.cluster, guard, tmp_path / "kubeconfig") as path:
+    # A suite's own fixture `cluster` may give a ``Cluster``.
+    running: Any = getattr(cluster, "cluster", cluster)
+    with as_default(running, guard, tmp_path / "kubeconfig") as path:
         yield path
 
 

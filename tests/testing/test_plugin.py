@@ -10,7 +10,7 @@ from tests.testing.suites import outcome, run_suite
 MARKED = """
 import pytest
 
-@pytest.mark.cluster(1, 2)
+@pytest.mark.cluster(1, 2, listen=None)
 def test_positional(cluster):
     assert len(cluster.items("nodes")) == 2
 

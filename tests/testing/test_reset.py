@@ -105,6 +105,7 @@ async def next_test(cluster):
     for document in APPLICATION:
         await cluster.client.apply(document)
     await anyio.sleep(15)
+    assert await cluster.resolve("kube-dns.kube-system.svc.cluster.local")
     return before, await observe(cluster)
 
 

@@ -1,7 +1,7 @@
 """Pod network setup, on loopback addresses or in separate network namespaces."""
 
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from functools import partial
 from ipaddress import ip_address
@@ -68,6 +68,7 @@ class PodNetwork:
     nodes: dict[str, NodeNetwork] = Factory(dict)
     suffix: str = ""
     fallback_reason: str = ""
+    _launch_dns: Callable[[], object] = lambda: None
     _enforcing: anyio.Event = Factory(anyio.Event)
     _asked: anyio.Event = Factory(anyio.Event)
     _answering: anyio.Event = Factory(anyio.Event)
@@ -91,7 +92,8 @@ class PodNetwork:
 
     def start_services(self, tasks: TaskGroup, root: Supervisor, client: Client) -> None:
         """Start cluster DNS and the controller for LoadBalancer Services."""
-        tasks.start_soon(self._start_dns, root, client)
+        self._launch_dns = partial(tasks.start_soon, self._start_dns, root, client)
+        self._launch_dns()
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
             balancer = partial(
@@ -112,9 +114,21 @@ class PodNetwork:
             tasks.start_soon(self._start_policies, root, client)
             root.start(Child("links", partial(self._follow, self.fabric, faults)))
 
+    @property
+    def runs_dns(self) -> bool:
+        """False while DNS, which no pod can query, waits for the first ``resolve``."""
+        return self.dns is not None or self._asked.is_set()
+
+    async def stop_dns(self, root: Supervisor) -> None:
+        """Stop the DNS actor that ``resolve`` has started, until the next ``resolve``."""
+        await self._answering.wait()
+        await root.stop(f"dns{self.suffix}")
+        self._asked, self._answering = anyio.Event(), anyio.Event()
+        self._launch_dns()
+
     async def started(self) -> None:
         """Wait until ``start`` has created the API objects of DNS and of NetworkPolicies."""
-        if self.dns is not None or self._asked.is_set():
+        if self.runs_dns:
             await self._answering.wait()
         if self.fabric is not None:
             await self._enforcing.wait()
