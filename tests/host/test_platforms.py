@@ -98,6 +98,7 @@ for path in sorted(pathlib.Path("kube_actors").rglob("[!_]*.py")):
     [
         "test --python examples/operators/hot_loop.py --setup examples/operators/setup.yaml",
         "test --operator true --setup examples/operators/setup.yaml",
+        "lab maelstrom --duration 1 /bin/cat",
     ],
 )
 def test_a_command_that_cannot_work_names_the_platform_that_it_needs(line: str) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import gc
 import os
 import random
 import sys
@@ -12,6 +11,7 @@ import time
 import uuid
 from typing import Any
 
+from .builtin_types import replace_methods
 from .kernel import kernel, never
 from .origins import importing_library
 
@@ -102,7 +102,5 @@ def _replace_now() -> None:
     def today(cls: Any) -> Any:
         return cls.fromtimestamp(_wall())
 
-    gc.get_referents(vars(datetime.date))[0].update(today=classmethod(today))
-    methods = gc.get_referents(vars(datetime.datetime))[0]
-    methods.update(now=classmethod(now), utcnow=classmethod(utcnow))
-    sys._clear_type_cache()
+    replace_methods(datetime.date, today=classmethod(today))
+    replace_methods(datetime.datetime, now=classmethod(now), utcnow=classmethod(utcnow))

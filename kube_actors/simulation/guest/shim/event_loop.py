@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
+import warnings
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec, module_from_spec
 from typing import Any
@@ -35,11 +36,14 @@ def install() -> None:
     vars(asyncio)["as_completed"] = _as_completed
     sys.modules["aiodns"] = None  # type: ignore[assignment]
     if find_spec("uvloop"):
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)  # From Python 3.14 on.
+            policy = getattr(asyncio, "DefaultEventLoopPolicy", None)
         uvloop = sys.modules["uvloop"] = module_from_spec(ModuleSpec("uvloop", None))
         vars(uvloop).update(
             Loop=asyncio.SelectorEventLoop,
             new_event_loop=asyncio.SelectorEventLoop,
-            EventLoopPolicy=getattr(asyncio, "DefaultEventLoopPolicy", None),
+            EventLoopPolicy=policy,
             install=lambda: None,
             run=asyncio.run,
         )

@@ -6,12 +6,11 @@ Python and allow weak references; functions and objects of C types keep their ad
 
 from __future__ import annotations
 
-import gc
-import sys
 import threading
 import weakref
 from typing import Any
 
+from .builtin_types import replace_methods
 from .origins import importing_library
 
 _address_hash = object.__hash__
@@ -35,8 +34,7 @@ def _hash(self: Any) -> int:
 
 def install() -> None:
     """Change the hash of threads, and of the classes that are defined from now on."""
-    gc.get_referents(vars(object))[0]["__hash__"] = _hash
-    sys._clear_type_cache()
+    replace_methods(object, __hash__=_hash)
     main = threading.main_thread()
     vars(threading)["_dangling"].discard(main)
     threading.Thread.__hash__ = _hash  # type: ignore[method-assign]
