@@ -39,18 +39,18 @@ def anyio_backend():
 @pytest.mark.cluster(nodes=2)
 def test_kubeconfig(cluster, kubeconfig):
     anyio.run(deploy)
-    assert len(cluster.items("pods")) == 3
+    assert len(cluster.items("pods", "default")) == 3
 
 @pytest.mark.cluster(nodes=2)
 def test_reset(cluster):
-    assert cluster.items("pods") == []
+    assert cluster.items("pods", "default") == []
 
 @pytest.mark.anyio
 async def test_async(async_cluster):
     assert len(await async_cluster.client.items("nodes")) == 1
 
 def test_session(session_cluster):
-    assert len(session_cluster.items("pods")) == 3
+    assert len(session_cluster.items("pods", "default")) == 3
 """
 # Windows cannot send Ctrl-C to one other process, so this one raises it when its stdin closes.
 INTERRUPTIBLE = """

@@ -25,7 +25,7 @@ assert _SCRIPT.exists()
 async def main():
     async with kube_actors.connect() as client:
         await client.wait_for("deployment/web", "condition=Available", timeout_s=120)
-        pod = (await client.items("pods"))[0]
+        pod = (await client.items("pods", "default"))[0]
         print(await client.logs("default", pod["metadata"]["name"]))
 
 anyio.run(main)
