@@ -88,8 +88,11 @@ async def until_ready(
                 await anyio.sleep(poll_s)
                 with suppress(httpx.TransportError, FileNotFoundError):
                     async with httpx.AsyncClient(verify=context()) as client:
-                        path = "api/v1/namespaces/default"
-                        if (await client.get(f"https://127.0.0.1:{port}/{path}")).is_success:
+                        paths = ("readyz", "api/v1/namespaces/default")
+                        responses = [
+                            await client.get(f"https://127.0.0.1:{port}/{p}") for p in paths
+                        ]
+                        if all(response.is_success for response in responses):
                             break
 
 

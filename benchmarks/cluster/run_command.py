@@ -3,7 +3,7 @@
     python -m benchmarks.cluster.run_command [--smoke] [--json] [--kube-apiserver PROGRAM]
 
 Ours has one master and one node for real pods, and is timed until its process has exited. Theirs
-start together, and are timed until the namespace ``default`` can be read, polled every 50 ms.
+start together, and are timed until ``/readyz`` and a read succeed, polled every 50 ms.
 The two take turns. Without the program, only ours is measured.
 """
 

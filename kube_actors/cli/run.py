@@ -1,5 +1,7 @@
 """``kube-actors run``: run a command against a cluster that lasts as long as the command."""
 
+import atexit
+import gc
 import os
 import shutil
 import signal
@@ -36,7 +38,13 @@ def run_command(*, command: Sequence[str], backend: str, **options: Any) -> NoRe
         echo(f"error: the command {command[0]!r} {problem}", err=True)
         sys.exit(126 if exists else 127)
     run = _Run(command, ClusterOptions(options))
-    run_reporting_errors(run.main, backend)
+    # Collections find next to nothing during the start, and are of no use at the exit.
+    atexit.register(gc.freeze)
+    gc.disable()
+    try:
+        run_reporting_errors(run.main, backend)
+    finally:
+        gc.enable()
     sys.exit(run.exit_code)
 
 
@@ -94,6 +102,8 @@ class _Run:
                     process = self._start_directly(environment, stack)
             except OSError as error:
                 raise click.ClickException(f"cannot run {self._command[0]!r}: {error}") from None
+            gc.freeze()
+            gc.enable()
             returncode = await anyio.to_thread.run_sync(process.wait, abandon_on_cancel=True)
             self.exit_code, self._forward = exit_code(returncode), lambda number: None
 

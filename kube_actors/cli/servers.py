@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from kube_actors._lazy import import_uncollected
 from kube_actors.cli import flags
 from kube_actors.cli.parameters import InputPath
 
@@ -144,9 +145,7 @@ def run(**options: Any) -> None:
     COMMAND finds the cluster through $KUBECONFIG. When it exits, the cluster and every process
     that it left running are ended. Example: kube-actors run -- pytest
     """
-    from kube_actors.cli.run import run_command
-
-    run_command(**options)
+    import_uncollected("kube_actors.cli.run").run_command(**options)
 
 
 @click.command()
