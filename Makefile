@@ -9,6 +9,10 @@ QUICK := tests/test_structure.py tests/test_conventions.py tests/test_architectu
   tests/actor tests/serialization tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
 BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
 PLATFORMS ?= newest windows
+# One more than there are cores, because many tests wait for real processes.
+WORKERS ?= $(shell $(PYTHON) -c 'import os; print(os.cpu_count() + 1)')
+# Otherwise each pytest that a test starts compiles its plugins and test files again.
+unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo quick wheel lowest platforms test lint types layers docs bench-smoke bench soak check clean setup
 
@@ -31,7 +35,7 @@ test: $(STAMP)
 	@.ci/debian
 	@.ci/conda $(VENV)
 	@.ci/cel-spec $(BIN)/python
-	$(BIN)/python -m pytest -n logical --dist worksteal -m "not soak" $(ARGS)
+	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not soak" $(ARGS)
 
 # About two minutes: the structure of the code, the pure cores, and a cluster of simulated pods.
 quick: lint layers

@@ -14,6 +14,8 @@ NAMES = sorted(
     for path in ROOT.glob("benchmarks/*/*.py")
     if path.parent.name != "harness"
 )
+CAMPAIGNS = re.compile(r"simulation\.(cluster|events|operators)|failover|fairness|against_peers")
+"""Benchmarks that take a quarter of a minute or more even at their smoke size."""
 
 
 def test_the_manual_names_benchmarks_that_exist() -> None:
@@ -24,7 +26,9 @@ def test_the_manual_names_benchmarks_that_exist() -> None:
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize(
+    "name", [pytest.param(n, marks=pytest.mark.soak) if CAMPAIGNS.search(n) else n for n in NAMES]
+)
 def test_a_benchmark_reports_its_figures(name: str) -> None:
     command = [sys.executable, "-m", name, "--smoke", "--json"]
     done = subprocess.run(

@@ -22,7 +22,7 @@ STAGE = "\n{apiVersion: kwok.x-k8s.io/v1alpha1, kind: Stage, metadata: {name: s}
 
 @pytest.fixture(autouse=True)
 def _no_logging_setup(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    for module in ("up", "node"):
+    for module in ("cluster_options", "node"):
         monkeypatch.setattr(f"kube_actors.cli.{module}.begin_log", lambda options: None)
     monkeypatch.chdir(tmp_path)
 
