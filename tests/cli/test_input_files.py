@@ -91,7 +91,9 @@ def test_the_documented_catalogue_gives_what_a_cluster_takes(tmp_path: Path) -> 
             working_dir="/site",
             directories={"/site": public},
             stop_signal=signal.SIGINT,
+            user="1000:100",
         ),
+        "ghcr.io/dask/*": Image(),
     }
 
 
