@@ -159,7 +159,7 @@ async def test_a_call_from_another_loop_names_the_remedy() -> None:
 async def test_a_start_that_keeps_crashing_names_the_cause(
     part: str, address: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def crash(*_: object) -> None:
+    async def crash(*_: object, **__: object) -> None:
         raise AttributeError("planted")
 
     monkeypatch.setattr(f"kube_actors.cluster.{part}", crash)
