@@ -33,6 +33,7 @@ NEAR_USERS = re.compile(
 NOT_USERS_TEXT = {
     "apiserver.protobuf.generate": "sources of Kubernetes, at development time",
     "apiserver.protobuf.types": "package data",
+    "cli.examples": "package data, and the copies that it compares with them",
     "cli.store": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
     "simulation.report.html": "package data",

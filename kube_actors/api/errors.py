@@ -9,6 +9,8 @@ switch on them and people read them. A ``kind`` argument is anything with ``grou
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
+import attrs
+
 from kube_actors._frozen import frozen
 from kube_actors.api.causes import Cause, aggregate, quote
 
@@ -61,7 +63,7 @@ class StatusError(Exception):
     reason: str
     message: str
     details: Mapping[str, Any] | None = None
-    token: str = ""
+    token: str = attrs.field(default="", repr=False)
 
     def __str__(self) -> str:
         return self.message

@@ -128,7 +128,9 @@ class StoreAdministration:
             )
         number = REQUESTS.read(AskedMember, asked).member
         if verb == "remove":
-            return await client.remove_member(number)
+            # The member that leaves is asked last, because it may exit before it replies.
+            places = sorted(self._places, key=lambda place: place == number)
+            return await self._client(*places).remove_member(number)
         return await client.promote_member(number)
 
     async def _rebuilt(self, place: int) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from kube_actors.serialization import Malformed, StrictConverter, shown
 class _Entry:
     entrypoint: tuple[str, ...] = ()
     arguments: tuple[str, ...] = ()
-    env: Mapping[str, str] = field(factory=dict)
+    env: Mapping[str, str] = field(factory=dict, repr=False)
     working_dir: str = ""
     directories: Mapping[str, str] = field(factory=dict)
     stop_signal: int | str = "SIGTERM"
