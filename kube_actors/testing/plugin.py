@@ -5,6 +5,7 @@ rest of kube_actors is imported only when a test needs it.
 """
 
 import inspect
+import os
 from collections.abc import AsyncIterator, Generator, Iterator
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
@@ -127,6 +128,16 @@ def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Generator[None, A
     outcome = yield
     if outcome.excinfo is None:
         PluginState.of(item.config).add_section(outcome.get_result(), call.start)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Look for no tests among pods' files, if $TMPDIR or the data directory is in the project."""
+    if PluginState.of(config).session is None and "KUBE_ACTORS_KUBECONFIG" not in os.environ:
+        return None
+    directory = collection_path.parent
+    is_temporary = directory.name.startswith("kube-actors-")
+    marks = ("scratch",) if is_temporary else ("lock", "ip-version")
+    return all(os.path.isfile(directory / name) for name in marks) or None
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:

@@ -8,8 +8,11 @@ from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
 from tests.testing.suites import outcome, run_suite
 
 ON_IMPORT = """
+import os
 from kube_actors.kubeconfig import load_config
 load_config()
+with open(os.path.join(os.path.dirname(os.environ["KUBECONFIG"]), "test_of_a_pod.py"), "w") as file:
+    file.write("raise AssertionError('collected')")
 """
 SHARED = """
 import subprocess, sys, urllib.request
@@ -36,7 +39,7 @@ def test_it(web, cluster, session_cluster, again):
 
 @pytest.mark.parametrize(
     ("arguments", "user"),
-    [("", ()), ("--kube-actors", UNPRIVILEGED), ("--kube-actors -p xdist -n 2", ())],
+    [("", ()), ("--kube-actors", UNPRIVILEGED), ("--kube-actors -p xdist -n 2 test_it.py", ())],
     ids=["fixture", "flag", "xdist"],
 )
 def test_tests_share_a_cluster_and_reach_its_pods(tmp_path, arguments, user):
