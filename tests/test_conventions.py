@@ -130,6 +130,13 @@ def relative(path: Path) -> str:
     return path.relative_to(ROOT).as_posix()
 
 
+@pytest.fixture(autouse=True, scope="module")
+def _release_trees():
+    """Syntax trees that stayed cached would slow every later garbage collection."""
+    yield
+    parsed.cache_clear()
+
+
 @functools.cache
 def parsed(path: Path) -> ast.Module:
     return ast.parse(path.read_text(encoding="utf-8"), str(path))

@@ -26,6 +26,13 @@ def module_name(path: Path) -> str:
     return ".".join(parts[:-1] if parts[-1] == "__init__" else parts)
 
 
+@pytest.fixture(autouse=True, scope="module")
+def _release_trees():
+    """Syntax trees that stayed cached would slow every later garbage collection."""
+    yield
+    library.cache_clear()
+
+
 @functools.cache
 def library() -> Modules:
     return {

@@ -18,8 +18,9 @@ def test_a_bare_object_of_every_watched_kind_is_survived(controller):
     for spec in ODD["spec"]:
         for status in ODD["status"]:
             world = World()
-            for watch in controller.watches:
-                kind = BUILTIN.find(watch.kind)
+            kinds = [BUILTIN.find(watch.kind) for watch in controller.watches]
+            # The garbage collector watches some kinds twice: as dependents, and as owners.
+            for kind in {kind.group_resource: kind for kind in kinds}.values():
                 obj = {
                     "apiVersion": kind.api_version,
                     "kind": kind.kind,
