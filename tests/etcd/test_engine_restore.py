@@ -174,7 +174,7 @@ async def test_an_apiserver_on_a_wiped_etcd_expires_watches_and_bootstraps_again
             await etcd[0].disconnect()
             await anyio.sleep(5)
             await w.ok("POST", MAPS, api.config_map("new"))
-            assert _names(await w.ok("GET", MAPS)) == {"new"}
+            assert _uids(await w.ok("GET", MAPS)) == {"new"}
             await w.ok("GET", "/apis/rbac.authorization.k8s.io/v1/clusterroles/cluster-admin")
             since = {"resourceVersion": lost["metadata"]["resourceVersion"]}
             async with w.watch(MAPS, since) as stream:
@@ -224,8 +224,9 @@ async def test_a_cluster_that_cannot_reach_its_etcd_says_why() -> None:
             pass
 
 
-def _names(listed: Any) -> set[str]:
-    return {each["metadata"]["name"] for each in listed["items"]}
+def _uids(listed: Any) -> set[str]:
+    # Not names: a ReplicaSet derives those from its state, so a new pod may get a lost one's.
+    return {pod["metadata"]["uid"] for pod in listed["items"]}
 
 
 @pytest.mark.real_time
@@ -253,17 +254,17 @@ async def test_controllers_scheduler_and_kubelets_go_on_after_a_real_restore(
 
             await cluster.client.create(DEPLOYMENT)
             await scale(2)
-            saved = _names(await cluster.client.list("pods", "default"))
+            saved = _uids(await cluster.client.list("pods", "default"))
             assert etcdctl(etcd.url, "snapshot", "save", str(tmp_path / "saved")).returncode == 0
             await scale(4)
-            lost = _names(await cluster.client.list("pods", "default")) - saved
+            lost = _uids(await cluster.client.list("pods", "default")) - saved
             etcd.kill()
             shutil.rmtree(etcd.directory / "data")
             restore = ("snapshot", "restore", str(tmp_path / "saved"))
             assert etcdctl(etcd.url, *restore, f"--data-dir={etcd.directory}/data").returncode == 0
             etcd.start()
             await eventually(lambda: scale(3), StatusError, timeout_s=200)
-            pods = _names(await cluster.client.list("pods", "default"))
+            pods = _uids(await cluster.client.list("pods", "default"))
             # A saved pod may be gone too: informers list again one by one, so the ReplicaSet
             # controller can see the restored count beside four pods, and delete some.
             assert len(lost) == 2
