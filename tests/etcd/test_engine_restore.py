@@ -174,7 +174,7 @@ async def test_an_apiserver_on_a_wiped_etcd_expires_watches_and_bootstraps_again
             await etcd[0].disconnect()
             await anyio.sleep(5)
             await w.ok("POST", MAPS, api.config_map("new"))
-            assert _uids(await w.ok("GET", MAPS)) == {"new"}
+            assert _names(await w.ok("GET", MAPS)) == {"new"}
             await w.ok("GET", "/apis/rbac.authorization.k8s.io/v1/clusterroles/cluster-admin")
             since = {"resourceVersion": lost["metadata"]["resourceVersion"]}
             async with w.watch(MAPS, since) as stream:
@@ -222,6 +222,10 @@ async def test_a_cluster_that_cannot_reach_its_etcd_says_why() -> None:
     with pytest.raises(TimeoutError, match=r"engine does not answer: .*certificate verify failed"):
         async with Cluster(engine=unreachable, ready_timeout_s=1, **options):
             pass
+
+
+def _names(listed: Any) -> set[str]:
+    return {each["metadata"]["name"] for each in listed["items"]}
 
 
 def _uids(listed: Any) -> set[str]:
