@@ -192,7 +192,7 @@ def test_the_plugin_gives_the_fixture_and_its_options(
     broken.stdout.no_fnmatch_line("*def _tell*")  # our own insides would bury it
     slip = pytester.runpytest(*plugin, "-k", "slip")
     slip.assert_outcomes(errors=1)
-    slip.stdout.fnmatch_lines(["*test_a_slip*sees*"])
+    slip.stdout.fnmatch_lines(["*test_a_slip*", "*sees*did you mean seeds*"])
 
 
 def test_loading_the_plugin_does_not_load_the_simulator() -> None:
