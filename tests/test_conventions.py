@@ -61,14 +61,15 @@ ALLOWED = {
     },
     "kube_actors/simulation/guest/ambient.py": {"time.time", "time.time_ns", "time.monotonic"},
     "kube_actors/simulation/guest/loop.py": {"random.random"},
-    "kube_actors/simulation/guest/process.py": {"random.random"},
+    "kube_actors/operators/runners/program.py": {"random.random"},
     # The shim replaces them in the operator's process.
-    "kube_actors/simulation/guest/shim/clocks.py": {
+    "kube_actors/machine/guest/shim/clocks.py": {
         "random.Random.seed",
         "random.seed",
         "time.monotonic",
     },
-    "kube_actors/simulation/guest/shim/kernel.py": {"time.sleep"},
+    "kube_actors/machine/guest/shim/sqlite.py": {"os.urandom", "time.sleep", "time.time"},
+    "kube_actors/machine/guest/shim/kernel.py": {"time.sleep"},
     # The wiring injects the machine's time and a fresh seed when its caller gives none.
     "kube_actors/cluster/assembly.py": {"os.urandom"},
     "kube_actors/cluster/cluster.py": {"os.urandom"},

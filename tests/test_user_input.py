@@ -39,9 +39,10 @@ NOT_USERS_TEXT = {
     "simulation.report.html": "package data",
     "operators.runners.command": "/proc",
     "operators.runners.program": "a kubeconfig that it has just written",
-    "simulation.guest.launcher": "Python source, which declares its own encoding",
-    "simulation.guest.process": "the operator's output",
-    "simulation.guest.shim.launch": "Python source, which declares its own encoding",
+    "machine.guest.launcher": "Python source, which declares its own encoding",
+    "machine.guest.channel": "the guest's output",
+    "machine.guest.shim.tls": "certificates",
+    "machine.guest.shim.launch": "Python source, which declares its own encoding",
     "operators.report": "package data",
 }
 UNITS = {"s": 1, "": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}

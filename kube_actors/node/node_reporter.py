@@ -161,6 +161,7 @@ class NodeReporter:
             return
         self._uid, self._registered = node["metadata"]["uid"], True
         images = self._images
+        self._note_outage(outage_of(self._config))  # It may have begun during the read above.
         status = node_status(self._config, node.get("status") or {}, now, self._troubles)
         if images:
             status["images"] = [*images]

@@ -20,7 +20,7 @@ LINUX_ONLY = (
     "network/holder.py",
     "node/runtimes/process/",
     "node/runtimes/oci/",
-    "simulation/guest/shim/",
+    "machine/guest/shim/",
     "operators/runners/namespace_init.py",
 )
 ON_DISK = """

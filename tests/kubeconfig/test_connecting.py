@@ -59,7 +59,7 @@ def test_every_command_that_reads_a_kubeconfig_takes_a_context() -> None:
         for below in getattr(command, "commands", {}).values():
             yield from lacking(below)
 
-    assert sorted(map(str, lacking(main))) == ["master", "up"], "these two write one"
+    assert sorted(map(str, lacking(main))) == ["master", "run", "up"], "these write one"
 
 
 def test_a_running_command_keeps_its_context(tmp_path: Path, running: BlockingCluster) -> None:

@@ -8,22 +8,27 @@ import subprocess
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import anyio
 import pytest
 
-from kube_actors.operators import Program
-from kube_actors.simulation.guest import (
+from kube_actors.machine.guest import (
     GuestProcess,
     Hooks,
+    StaticFiles,
     Unsupported,
-    host_guests,
+    channel,
     parse_invocation,
     process,
 )
+from kube_actors.operators import Program
+from kube_actors.operators.runners.network import OperatorNetwork
+from kube_actors.simulation.guest import host_guests
+from tests.machine.harness import running_timers
 
-Client = Callable[[GuestProcess], Awaitable[None]]
+Client = Callable[[GuestProcess, OperatorNetwork], Awaitable[None]]
 
 
 @pytest.fixture(scope="module")
@@ -45,20 +50,25 @@ def run(
     output, notes = bytearray(), list[str]()
 
     async def main(_: object) -> None:
-        guest = GuestProcess(Hooks(lambda stream: None, output.extend, notes.append))
-        if client:
-            tasks = anyio.create_task_group()
-            async with tasks:
-                tasks.start_soon(client, guest)
-                await start(guest)
-        else:
+        async with running_timers() as timers, anyio.create_task_group() as tasks:
+            network = OperatorNetwork(timers, Random(seed), lambda stream: None)
+            guest = GuestProcess(
+                network.host,
+                Hooks(output.extend, notes.append),
+                seed=str(seed),
+                wall_clock=lambda: 86400.0 + timers.now(),
+                is_operator=True,
+            )
+            if client:
+                tasks.start_soon(client, guest, network)
             await start(guest)
 
     async def start(guest: GuestProcess) -> None:
         files = {"/no/such/folder/tls.key": b"key", "/var/run/no-such/token": b"token"}
         invocation = parse_invocation(folder / "o.py", python, more=["--flag"])
         env = {"PYTHONHASHSEED": hash_seed}
-        notes.append(await guest.run(invocation, env, files, folder, 86400.0))
+        ending = await guest.run(invocation, env, StaticFiles(folder, files), folder)
+        notes.append(ending.description)
 
     host_guests(main, seed)
     return [*output.decode().splitlines(), *notes]
@@ -205,11 +215,11 @@ asyncio.run(main())
 
 @pytest.mark.parametrize("name", SERVERS)
 def test_the_host_connects_to_a_listening_port(folder: Path, name: str) -> None:
-    async def client(guest: GuestProcess) -> None:
+    async def client(guest: GuestProcess, network: OperatorNetwork) -> None:
         await anyio.sleep(1)
         with pytest.raises(ConnectionRefusedError):
-            guest.connect(8081)
-        stream = guest.connect(8080)
+            await network.dial(8081)
+        stream = await network.dial(8080)
         await stream.send(b"GET / HTTP/1.0\r\n\r\n")
         with anyio.fail_after(1):
             assert (await stream.receive()).startswith(b"HTTP/1.0 501")
@@ -218,7 +228,7 @@ def test_the_host_connects_to_a_listening_port(folder: Path, name: str) -> None:
     assert run(folder, SERVERS[name], client=client)[-1] == "it was killed"
 
 
-@pytest.mark.parametrize("host", ["127.0.0.1", "db.invalid"])
+@pytest.mark.parametrize("host", ["192.0.2.1", "db.invalid"])
 def test_another_address_is_not_dialled_and_the_line_is_named(folder: Path, host: str) -> None:
     *_, note, ending = run(folder, f"import socket\nsocket.create_connection(({host!r}, 22501))")
     assert host in note
@@ -281,7 +291,7 @@ def test_what_cannot_run_is_named_with_its_line(
 ) -> None:
     run(folder, "")
     monkeypatch.setattr(process, "CPU_S", 0.1)
-    monkeypatch.setattr(process, "BLOCKED_S", 1 if "read" in line else 60)
+    monkeypatch.setattr(channel, "BLOCKED_S", 1 if "read" in line else 60)
     with pytest.raises(Unsupported, match=f"{said}.* at .*o.py:2$"):
         run(folder, f"import os, subprocess\n{line}")
 

@@ -14,8 +14,9 @@ from unittest import mock
 from anyio.abc import ByteStream
 
 from kube_actors.apiserver.http import serve_connection
+from kube_actors.operators.runners.network import API_HOST
 from kube_actors.operators.runners.protocol import Output, Stage
-from kube_actors.simulation.guest import API_HOST, GuestLoop
+from kube_actors.simulation.guest import GuestLoop
 from kube_actors.simulation.harness import describe_exception
 
 Main = Callable[[], Awaitable[object]]

@@ -1,9 +1,11 @@
 """An unmodified Python operator on virtual time."""
 
 import os
+import random
 import sys
 import warnings
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
@@ -14,20 +16,19 @@ from anyio.abc import ByteStream
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import serve_connection
 from kube_actors.host import has_posix_processes
-from kube_actors.operators.runners.function import FunctionLife, Main
-from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
-from kube_actors.simulation import determinism
-from kube_actors.simulation.guest import (
-    API_HOST,
-    HOSTNAME,
+from kube_actors.machine.guest import (
     GuestProcess,
     Hooks,
     Invocation,
+    StaticFiles,
     Unsupported,
-    epoch_of,
-    host_guests,
     parse_invocation,
 )
+from kube_actors.operators.runners.function import FunctionLife, Main
+from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
+from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
+from kube_actors.simulation import determinism
+from kube_actors.simulation.guest import epoch_of, host_guests
 
 _KUBECONFIG = "/var/run/kube-actors/kubeconfig"
 """The same path in every run: clients read $KUBECONFIG when they are imported."""
@@ -126,16 +127,11 @@ class Program:
         if not isinstance(self._source, Invocation):
             return FunctionLife(self._source, self._env, stage, self._before_turn)
 
-        def serve(stream: ByteStream) -> None:
-            stage.tasks.start_soon(serve_connection, stage.cluster.app, stream)
-
-        hooks = Hooks(serve, stage.output.write, stage.note, _coverage() and self._lines.add)
-        process = GuestProcess(hooks)
+        hooks = Hooks(stage.output.write, stage.note, _coverage() and self._lines.add)
         invocation = self._source.with_arguments(stage.args)
         env = _environment({**stage.env, **self._env})
         files = {**_credentials(stage), **stage.files, **self._files}
-        run = partial(process.run, invocation, env, files, stage.directory, self._epoch_s)
-        return _ProcessLife(process, run, stage)
+        return _ProcessLife(stage, hooks, invocation, env, files, self._epoch_s)
 
     def lines_missed(self) -> str:
         """Name the lines of the main file that never ran, if coverage.py is running."""
@@ -152,14 +148,35 @@ class Program:
 
 class _ProcessLife:
     def __init__(
-        self, process: GuestProcess, run: Callable[[], Awaitable[str]], stage: Stage
+        self,
+        stage: Stage,
+        hooks: Hooks,
+        invocation: Invocation,
+        env: Mapping[str, str],
+        contents: Mapping[str, bytes],
+        epoch_s: float,
     ) -> None:
-        self._process, self._run, self._stage = process, run, stage
-        self._files = dict(stage.files)
+        def serve(stream: ByteStream) -> None:
+            # A connection may still arrive after the run's tasks have ended.
+            with suppress(RuntimeError):
+                stage.tasks.start_soon(serve_connection, stage.cluster.app, stream)
+
+        seed, timers = str(random.random()), stage.cluster.system.timers
+        self._network = OperatorNetwork(timers, random.Random(seed), serve)
+        self._process = GuestProcess(
+            self._network.host,
+            hooks,
+            seed=seed,
+            wall_clock=lambda: epoch_s + timers.now(),
+            is_operator=True,
+        )
+        self._run = partial(self._process.run, invocation, env)
+        self._stage, self._contents, self._files = stage, contents, dict(stage.files)
 
     async def run(self) -> str:
-        with self._stage.ports.served_by(self._process.connect):
-            return await self._run()
+        directory = self._stage.directory
+        with self._stage.ports.served_by(self._network.dial):
+            return (await self._run(StaticFiles(directory, self._contents), directory)).description
 
     def kill(self) -> None:
         self._process.kill()
@@ -172,7 +189,7 @@ class _ProcessLife:
         return self._process.suspend() and self._stage.files == self._files
 
     def resume(self, directory: Path) -> bool:
-        return self._process.resume(directory)
+        return self._process.resume(StaticFiles(directory, self._contents), directory)
 
 
 def _coverage() -> Any:
@@ -181,8 +198,7 @@ def _coverage() -> Any:
 
 def _environment(given: Mapping[str, str]) -> dict[str, str]:
     ours = {k: v for k, v in os.environ.items() if not k.upper().startswith(_NOT_INHERITED)}
-    # The iteration order of the operator's sets is part of a run.
-    return {"PYTHONHASHSEED": "0", **ours, **_POD_ENV, **given, "KUBECONFIG": _KUBECONFIG}
+    return {**ours, **_POD_ENV, **given, "KUBECONFIG": _KUBECONFIG}
 
 
 def _credentials(stage: Stage) -> dict[str, bytes]:

@@ -36,32 +36,27 @@ class Ports:
     """Connects the cluster to the ports of the running operator instance, as for webhooks."""
 
     def __init__(self) -> None:
-        self._connect: Callable[[int], ByteStream] | None = None
         self.dial: Callable[[int], Awaitable[ByteStream]] | None = None
-        """Set while a ``Command`` is running."""
+        """Set while the operator is running."""
 
     async def open(self, port: int) -> ByteStream:
-        """Open a connection to a ``Command`` or a ``Program``. Raises OSError."""
-        return await self.dial(port) if self.dial else self.connect(port)
-
-    def connect(self, port: int) -> ByteStream:
-        """Open a connection to a ``Program``. It carries plain text, even to a TLS server.
+        """Open a connection. To a ``Program`` it carries plain text, even for a TLS server.
 
         Raises:
-            ConnectionRefusedError: The operator is down, or does not listen on that port.
+            OSError: The operator is down, or does not listen on that port.
         """
-        if self._connect is None:
+        if self.dial is None:
             raise ConnectionRefusedError(errno.ECONNREFUSED, "the operator is not running")
-        return self._connect(port)
+        return await self.dial(port)
 
     @contextmanager
-    def served_by(self, connect: Callable[[int], ByteStream]) -> Iterator[None]:
-        """Pass connections to ``connect`` inside the block."""
-        self._connect = connect
+    def served_by(self, dial: Callable[[int], Awaitable[ByteStream]]) -> Iterator[None]:
+        """Pass connections to ``dial`` inside the block."""
+        self.dial = dial
         try:
             yield
         finally:
-            self._connect = None
+            self.dial = None
 
 
 @frozen

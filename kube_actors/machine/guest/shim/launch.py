@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import atexit
 import logging
+import os
 import runpy
+import signal
 import sys
 import threading
 import traceback
@@ -26,17 +28,25 @@ def run(spec: dict[str, Any]) -> NoReturn:
     """Run the program, wait for its threads, call its exit handlers and exit."""
     if spec["traced"]:
         _trace(spec["target"])
-    ending = "it has exited"
+    code, ending = 0, "it has exited"
     try:
-        _run_main(spec["target"], spec["is_module"], spec["arguments"])
+        if spec["directory"]:
+            os.chdir(spec["directory"])
+        _run_main(spec["target"], spec["is_module"], spec["is_code"], spec["arguments"])
     except SystemExit as error:
         ending = f"SystemExit: {error.code}"
+        if error.code is None or isinstance(error.code, int):
+            code = int(error.code or 0) & 0xFF
+        else:
+            code = 1
+            sys.stderr.write(f"{error.code}\n")
     except BaseException as error:
-        traceback.print_exc()
+        code = 128 + signal.SIGINT if isinstance(error, KeyboardInterrupt) else 1
+        _print_exception(error)
         frames = reversed(traceback.extract_tb(error.__traceback__))
         where = location((each.filename, each.lineno or 0) for each in frames)
         ending = f"{type(error).__name__}: {error}"[:300] + where
-        if isinstance(error, ImportError):
+        if isinstance(error, ImportError) and kernel.is_operator:
             ending += f" (in {sys.executable}; --interpreter names another)"
     try:
         for hook in reversed(vars(threading).get("_threading_atexits", ())):
@@ -46,7 +56,14 @@ def run(spec: dict[str, Any]) -> NoReturn:
         atexit._run_exitfuncs()
         sys.stdout.flush()
     finally:
-        kernel.finish("exit", ending)
+        kernel.finish("exit", code, ending)
+
+
+def _print_exception(error: BaseException) -> None:
+    trace = error.__traceback__
+    while trace and trace.tb_frame.f_globals is globals():
+        trace = trace.tb_next
+    sys.excepthook(type(error), error.with_traceback(trace), trace)
 
 
 def _other_threads() -> list[threading.Thread]:
@@ -54,10 +71,12 @@ def _other_threads() -> list[threading.Thread]:
     return [each for each in threading.enumerate() if not each.daemon and each is not main]
 
 
-def _run_main(target: str, is_module: bool, arguments: list[str]) -> None:
-    sys.argv = [target, *arguments]
+def _run_main(target: str, is_module: bool, is_code: bool, arguments: list[str]) -> None:
+    sys.argv = ["-c" if is_code else target, *arguments]
     main = sys.modules["__main__"] = types.ModuleType("__main__")
-    if is_module and not _is_package_of_handlers(target):
+    if is_code:
+        exec(compile(target, "<string>", "exec", dont_inherit=True), vars(main))
+    elif is_module and not (kernel.is_operator and _is_package_of_handlers(target)):
         vars(runpy)["_run_module_as_main"](target)
     elif not is_module:
         main.__file__ = target
@@ -65,7 +84,7 @@ def _run_main(target: str, is_module: bool, arguments: list[str]) -> None:
             code = compile(file.read(), target, "exec", dont_inherit=True)
         exec(code, vars(main))
     # A file of kopf handlers does nothing by itself.
-    if not sockets.remote and _has_handlers():
+    if kernel.is_operator and not sockets.dialled - {"127.0.0.1"} and _has_handlers():
         _run_kopf(sys.modules["kopf"], arguments)
 
 

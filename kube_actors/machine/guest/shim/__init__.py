@@ -5,7 +5,7 @@ only the standard library and its own files, by relative imports. One thread run
 only while the host waits. The host starts ``__main__.py`` by its path.
 """
 
-from .addresses import API_HOST, HOSTNAME
 from .origins import IMPORT_VARIABLES, location
+from .states import CONNECTED, PLAINTEXT
 
-__all__ = ["API_HOST", "HOSTNAME", "IMPORT_VARIABLES", "location"]
+__all__ = ["CONNECTED", "IMPORT_VARIABLES", "location", "PLAINTEXT"]

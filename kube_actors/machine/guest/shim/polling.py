@@ -8,8 +8,9 @@ from select import POLLIN, POLLOUT
 from typing import Any
 
 from .clocks import Builtin
+from .descriptors import remotes
 from .kernel import kernel
-from .sockets import ends, real_poll
+from .sockets import real_poll
 
 _ONESHOT = getattr(select, "EPOLLONESHOT", 0)
 
@@ -46,10 +47,10 @@ class _Poll:
     def _ready(self) -> list[tuple[int, int]]:
         found, real = [], real_poll()
         for descriptor, mask in self._masks.items():
-            end = ends.get(descriptor)
-            if end is None:
+            remote = remotes.get(descriptor)
+            if remote is None:
                 real.register(descriptor, mask & (POLLIN | POLLOUT))
-            elif events := mask & (POLLOUT | POLLIN * end.readable()):
+            elif events := remote.poll(mask & (POLLIN | POLLOUT)):
                 found.append((descriptor, events))
         return found + real.poll(0)
 

@@ -10,6 +10,7 @@ from types import FrameType
 
 LIBRARIES = frozenset(
     """aiohttp anyio attr attrs boto3 botocore cattrs certifi click cryptography dask dateutil
+    annotated_types fastapi flask itsdangerous starlette uvicorn websockets werkzeug
     distributed h11 httpcore httpcore2 httpx httpx2 httpx_ws jinja2 jmespath jsonschema kopf kr8s
     kube_actors kubernetes kubernetes_asyncio lightkube numpy oauthlib pandas pkg_resources
     prometheus_client pydantic pydantic_core pykube pytz requests rich tornado trio urllib3
@@ -19,7 +20,7 @@ LIBRARIES = frozenset(
 
 IMPORT_VARIABLES = tuple(
     """AIOHTTP AWS BOTO DASK DYLD_ HOME KUBE LANG LC_ LD_ MULTIDICT NPY NUMPY OMP OPENSSL PATH
-    PROMETHEUS PYDANTIC PYTHON SSL TZ VIRTUAL_ENV YARL""".split()  # noqa: SIM905
+    PROMETHEUS PYDANTIC PYTHON SSL TZ VIRTUAL_ENV WEBSOCKETS YARL""".split()  # noqa: SIM905
 )
 """Prefixes of the environment variables that the interpreter or ``LIBRARIES`` read at start."""
 

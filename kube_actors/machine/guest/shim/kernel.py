@@ -1,18 +1,22 @@
 """The guest's scheduler: it runs one thread at a time, and asks the host when all are blocked.
 
 Each message is a length and a marshalled value. The guest sends ``(wake_s, events)``: the time of
-its next timer, and what it has done. The host replies ``(now_s, events)`` when there is work again.
+its next timer, and what it has done. When there is work again, the host replies with the changed
+states of sockets and ``(now_s, epoch_s, signals)``. If ``wake_s`` is None the last event is a call,
+and the host replies at once, with the states and ``(result, error)``.
 """
 
 from __future__ import annotations
 
 import _thread
+import errno
 import gc
 import marshal
 import math
 import os
 import random
 import signal
+import socket
 import time
 from collections.abc import Callable
 from typing import Any, NoReturn
@@ -26,6 +30,9 @@ COLLECT_TURNS = 256
 SUBPROCESS_POLLS = 5000
 
 real_lock, real_sleep = _thread.allocate_lock, time.sleep
+_raise_signal, _setitimer = signal.raise_signal, signal.setitimer
+_read, _write = os.read, os.write
+real_exit = os._exit
 
 
 def never() -> bool:
@@ -50,11 +57,16 @@ class Kernel:
     def __init__(self) -> None:
         self.now_s = self.epoch_s = self.cpu_s = 0.0
         self.channel = -1
-        self.current = Task()
+        self.current = self._main = Task()
         self.tasks = [self.current]
         self.running = _thread.get_ident()
         self.events: list[tuple[Any, ...]] = []
-        self.handlers: dict[str, Callable[..., None]] = {}
+        self.socket_states: dict[int, int] = {}
+        self.hostname, self.ip, self.subject = "localhost", "127.0.0.1", "the program"
+        self.is_operator = self._is_init = False
+        self.signals: list[int] = []
+        self.signals_handled = 0
+        self.alarm_s, self.alarm_interval_s = math.inf, 0.0
         self.before_turn: list[Callable[[], None]] = []
         self.subprocesses: list[Any] = []
         self.random = random.Random(0)
@@ -65,9 +77,12 @@ class Kernel:
     def start(self, channel: int, spec: dict[str, Any]) -> None:
         """Initialize the clock, seed and channel in a guest process that was just forked."""
         self.channel, self.running, self._steps = channel, _thread.get_ident(), 0
-        self.now_s, self.epoch_s, self.cpu_s = spec["now_s"], spec["epoch_s"], spec["cpu_s"]
+        self.now_s, self.epoch_s, self.signals = spec["first_turn"]
+        self.hostname, self.ip, self.cpu_s = spec["hostname"], spec["ip"], spec["cpu_s"]
+        self.is_operator, self._is_init = spec["is_operator"], spec["is_init"]
+        self.subject = "the operator" if self.is_operator else self.subject
         self.random.seed(spec["seed"])
-        signal.setitimer(signal.ITIMER_PROF, self.cpu_s * 3)  # Imports take longer than a turn.
+        _setitimer(signal.ITIMER_PROF, self.cpu_s * 3)  # Imports take longer than a turn.
 
     def clock(self) -> float:
         """Return the virtual time. Repeated calls let it advance, so busy-waiting loops end."""
@@ -83,8 +98,29 @@ class Kernel:
             return bool(ready())
         self._step()
         deadline_s = math.inf if timeout_s is None else self.now_s + timeout_s
-        self._block(ready, deadline_s)
-        return bool(ready())
+        while True:
+            self._block(ready, deadline_s)
+            if (is_ready := bool(ready())) or deadline_s <= self.now_s:
+                return is_ready
+
+    def call(self, *event: Any) -> Any:
+        """Ask the host, and return its answer; no time passes. Raises OSError."""
+        if self.channel < 0:
+            raise OSError(errno.ENETDOWN, "a preloaded module has no network")
+        events, self.events = [*self.events, event], []
+        send(self.channel, (None, events))
+        result, failure = self._receive()
+        if failure is None:
+            return result
+        raise _exception(*failure)
+
+    def handle_signals(self) -> None:
+        """Run the handlers of the pending signals, if this is the main thread."""
+        while self.signals and self.current is self._main:
+            number = self.signals.pop(0)
+            if not self._is_init or signal.getsignal(number) not in (signal.SIG_DFL, None):
+                self.signals_handled += 1
+                _raise_signal(number)
 
     def leave(self) -> None:
         """End the current thread and run the next."""
@@ -113,13 +149,13 @@ class Kernel:
         """Send a last event and exit."""
         self.events.append(event)
         self._send(math.inf)
-        os._exit(0)
+        real_exit(0)
 
     def _step(self) -> None:
         self._steps += 1
         if self._steps > STEPS_MAX and self.channel >= 0 and self.running == _thread.get_ident():
             if self._pause_s >= PAUSE_MAX_S:
-                self.note(f"the operator busy-waits{location()}")
+                self.note(f"{self.subject} busy-waits{location()}")
             turn = self._turns
             self._block(lambda: self._turns != turn, self.now_s + self._pause_s)
 
@@ -138,10 +174,14 @@ class Kernel:
             # Finalizers run code, so garbage is collected at points that the seed decides.
             self._turns += 1
             gc.collect()
+        if self.signals:
+            self.handle_signals()
 
     def _next(self) -> Task:
         polls = 0
         while True:
+            if self.signals:
+                return self._main
             # Polled first: a subprocess that ends later has yet to make its pipes readable.
             working = [each for each in self.subprocesses if each.poll() is None]
             ready = [each for each in self.tasks if each.deadline_s <= self.now_s or each.ready()]
@@ -159,24 +199,41 @@ class Kernel:
             raise RuntimeError("a preloaded module blocks while it is imported")
         spinning = self._steps > STEPS_MAX
         self._pause_s = min(self._pause_s * 2, PAUSE_MAX_S) if spinning else PAUSE_MIN_S
-        self._send(min(each.deadline_s for each in self.tasks))
-        self.now_s, events = receive(self.channel)
-        signal.setitimer(signal.ITIMER_PROF, self.cpu_s)
+        self._send(min(self.alarm_s, *(task.deadline_s for task in self.tasks)))
+        self.now_s, self.epoch_s, self.signals = self._receive()
+        _setitimer(signal.ITIMER_PROF, self.cpu_s)
         self._steps, self._turns = 0, self._turns + 1
-        for name, *arguments in events:
-            self.handlers[name](*arguments)
+        if self.alarm_s <= self.now_s:
+            self.alarm_s = self.now_s + (self.alarm_interval_s or math.inf)
+            self.signals.append(signal.SIGALRM)
 
     def _send(self, wake_s: float) -> None:
         for hook in self.before_turn:
             hook()
         events, self.events = self.events, []
-        body = marshal.dumps((wake_s, events), 4)
-        data = len(body).to_bytes(4, "big") + body
-        try:
-            while data:
-                data = data[os.write(self.channel, data) :]
-        except OSError:
-            os._exit(1)
+        send(self.channel, (wake_s, events))
+
+    def _receive(self) -> Any:
+        states, answer = receive(self.channel)
+        self.socket_states.update(states)
+        return answer
+
+
+def _exception(code: int, text: str, is_lookup: bool, is_outside: bool) -> OSError:
+    error = (socket.gaierror if is_lookup else OSError)(code, text)
+    vars(error)["is_outside"] = is_outside
+    return error
+
+
+def send(channel: int, message: Any) -> None:
+    """Send a message to the host, or exit if the host is gone."""
+    body = marshal.dumps(message, 4)
+    data = len(body).to_bytes(4, "big") + body
+    try:
+        while data:
+            data = data[_write(channel, data) :]
+    except OSError:
+        real_exit(1)
 
 
 def receive(channel: int) -> Any:
@@ -184,11 +241,11 @@ def receive(channel: int) -> Any:
     data = bytearray()
     while len(data) < 4 or len(data) < 4 + int.from_bytes(data[:4], "big"):
         try:
-            chunk = os.read(channel, 1 << 16)
+            chunk = _read(channel, 1 << 16)
         except OSError:
             chunk = b""
         if not chunk:
-            os._exit(1)
+            real_exit(1)
         data += chunk
     return marshal.loads(data[4:])
 

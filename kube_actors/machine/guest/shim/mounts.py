@@ -10,6 +10,7 @@ import io
 import os
 import pathlib
 import ssl
+import tempfile
 import types
 from typing import Any
 
@@ -20,8 +21,9 @@ _files: dict[str, str] = {}
 _directories: dict[str, str] = {}
 
 
-def mount(root: str, paths: list[str]) -> None:
+def mount(spec: dict[str, Any]) -> None:
     """Serve each of ``paths``, and its directories that do not exist, from below ``root``."""
+    root, paths, tempfile.tempdir = spec["root"], spec["files"], spec["temporary"]
     for path in paths:
         _mount(path, root + path)
         if path.startswith("/var/run/"):  # In an image, /var/run is a link to /run.

@@ -15,24 +15,29 @@ from pathlib import Path
 
 from attrs import evolve, frozen
 
-from kube_actors.simulation.guest.shim import IMPORT_VARIABLES
+from kube_actors.machine.guest.shim import IMPORT_VARIABLES
 
 SHIM = Path(__file__).with_name("shim")
 _SHIM_MAIN = SHIM / f"__main__{Path(__file__).suffix}"  # .pyc in an installation without sources
-_TEMPLATES_MAX = 4
+_TEMPLATES_MAX = 8
 _PYTHON = re.compile(r"(python|pypy)[\d.]*")
 _RELATIVE_IMPORT = re.compile(rb"^from \.", re.MULTILINE)
 
 
 @frozen
 class Invocation:
-    """A Python program. ``target`` is a file or a module; ``search_path`` is ``sys.path[0]``."""
+    """A Python program. ``target`` is a file, a module, or with ``is_code`` source text.
+
+    ``search_path`` is ``sys.path[0]``, and ``directory`` is the working directory, if not ours.
+    """
 
     interpreter: str
     target: str
     is_module: bool
     arguments: tuple[str, ...]
     search_path: str
+    directory: str = ""
+    is_code: bool = False
 
     def with_arguments(self, more: Sequence[str]) -> "Invocation":
         """Return this with more arguments at the end."""
@@ -128,11 +133,12 @@ class _Template:
         return " ".join(text.split())[-300:]
 
     def close(self) -> None:
-        self.control.close()
-        self.errors.close()
+        # Killed first: it would take a closed socket for our death, and kill its guests.
         if self._owner == os.getpid():
             self.process.kill()
             self.process.wait()
+        self.control.close()
+        self.errors.close()
 
 
 _templates: dict[object, _Template] = {}

@@ -66,7 +66,12 @@ def install() -> None:
         "strftime": lambda form, at=None: real["strftime"](form, at or time.localtime()),
         "asctime": lambda at=None: real["asctime"](at or time.localtime()),
     }
-    for name, clock in (("time", _wall), ("monotonic", _monotonic), ("perf_counter", _monotonic)):
+    clocks = {"time": _wall, "monotonic": _monotonic, "perf_counter": _monotonic}
+    for name, clock in {
+        **clocks,
+        "process_time": kernel.clock,
+        "thread_time": kernel.clock,
+    }.items():
         replaced[name] = clock
         replaced[name + "_ns"] = lambda clock=clock: int(clock() * 1e9)
     if "clock_gettime" in real:

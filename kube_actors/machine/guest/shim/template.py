@@ -11,13 +11,14 @@ import faulthandler
 import gc
 import importlib
 import os
+import platform
 import signal
 import sys
 import tempfile
 from contextlib import suppress
 from typing import Any
 
-from . import clocks, hashes, polling, processes, sockets, threads
+from . import clocks, container, descriptors, hashes, polling, processes, signals, sockets, threads
 from .isolation import leave_network
 from .kernel import kernel, receive
 from .origins import IMPORT_VARIABLES, LIBRARIES, STDLIB, is_library
@@ -33,10 +34,10 @@ def serve(descriptor: int, search_path: str) -> None:
     os.set_inheritable(descriptor, False)
     gc.disable()
     leave_network()
-    for module in (hashes, threads, clocks, sockets, polling, processes):
+    for module in (hashes, threads, clocks, descriptors, sockets, polling, processes, signals):
         module.install()
     # These import ssl, asyncio and logging, which must find the replacements above.
-    for name in ("tls", "mounts", "event_loop"):
+    for name in ("names", "sqlite", "tls", "mounts", "event_loop"):
         importlib.import_module("." + name, __package__).install()
     from . import launch, mounts
 
@@ -56,7 +57,7 @@ def serve(descriptor: int, search_path: str) -> None:
                 control.close()
                 spec = _become_guest(channel)
                 _report_imports(imported.fileno())
-                mounts.mount(spec["root"], spec["files"])
+                mounts.mount(spec["files"])
                 launch.run(spec)
             guests.add(guest)
             os.close(channel)
@@ -79,16 +80,18 @@ def _preload(names: list[str]) -> None:
 def _become_guest(channel: int) -> dict[str, Any]:
     os.setsid()
     os.set_inheritable(channel, False)
-    os.write(channel, os.getpid().to_bytes(4, "big"))
+    os.write(channel, (4).to_bytes(4, "big") + os.getpid().to_bytes(4, "big"))
     spec: dict[str, Any] = receive(channel)
     output = os.open(spec["output"], os.O_WRONLY | os.O_APPEND)
     for standard in (1, 2):
         os.dup2(output, standard)
     os.close(output)
+    if not spec["is_operator"]:
+        container.enter(channel, spec["is_init"])
     # A guest that never blocks gets this signal, prints its stacks and dies.
     faulthandler.register(signal.SIGPROF, 2, chain=True)
     os.environ.update(spec["env"])
-    tempfile.tempdir = spec["temporary"]
+    vars(platform)["_uname_cache"] = None
     clocks.seed(spec["seed"])
     kernel.start(channel, spec)
     return spec

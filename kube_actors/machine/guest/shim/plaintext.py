@@ -1,6 +1,7 @@
 """TLS without encryption: a wrapped connection carries plain text, and every peer is trusted.
 
-OpenSSL reads the machine's clock and entropy, and handshakes would be most of a run's cost.
+It serves the API server and the operator under test: handshakes would be most of a run's cost, and
+encrypted bytes cannot be replayed.
 """
 
 from __future__ import annotations
@@ -35,7 +36,9 @@ class _Session:
     shared_ciphers = get_channel_binding = unwrap = do_handshake
 
 
-class _Object(_Session):
+class Object(_Session):
+    """Stands for an ``SSLObject``."""
+
     def __init__(
         self,
         context: Any,
@@ -51,6 +54,7 @@ class _Object(_Session):
         self.write = outgoing.write
 
     def read(self, size: int = 1024, buffer: Any = None) -> Any:
+        """Return the data that has arrived, or copy it to ``buffer``."""
         data = self._incoming.read(size if buffer is None else min(size, len(buffer)))
         if not data and not self._incoming.eof:
             raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "no data has arrived")
@@ -60,22 +64,10 @@ class _Object(_Session):
         return len(data)
 
 
-def _wrap_bio(context: Any, *arguments: Any, **options: Any) -> _Object:
-    return _Object(context, *arguments, **options)
-
-
-def _wrap_socket(context: Any, sock: Any, *_: Any, server_hostname: Any = None, **__: Any) -> Any:
+def wrap_socket(context: Any, sock: Any, *_: Any, server_hostname: Any = None, **__: Any) -> Any:
+    """Give a socket the methods of an ``SSLSocket``, and return it."""
     session = _Session()
     session.server_hostname = server_hostname
     vars(sock).update({name: getattr(session, name) for name in dir(session) if name[0] != "_"})
     sock.context = context
     return sock
-
-
-def install() -> None:
-    """Replace the methods of ``SSLContext`` that start a session or read authorities."""
-    context: Any = ssl.SSLContext
-    context.wrap_socket = _wrap_socket
-    context.wrap_bio = _wrap_bio
-    for name in ("load_default_certs", "load_verify_locations", "set_default_verify_paths"):
-        setattr(context, name, lambda *_, **__: None)

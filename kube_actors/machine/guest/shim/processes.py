@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import os
-import signal
 import subprocess
 from multiprocessing.process import BaseProcess
 from typing import Any
 
 from .clocks import Builtin
-from .kernel import kernel, never
+from .kernel import kernel, real_exit
 from .origins import importing_library, location
 
 _API_CLIENTS = ("kubectl", "helm", "oc")
@@ -24,11 +23,11 @@ def install() -> None:
         fork=_rejected("it forks a process"),
         execv=_rejected("it replaces its process"),
         execve=_rejected("it replaces its process"),
+        _exit=Builtin(_exit, "_exit"),
         system=Builtin(_system, "system"),
         waitpid=Builtin(_waitpid, "waitpid"),
     )
     BaseProcess.start = _rejected("it forks a process")  # type: ignore[method-assign]
-    vars(signal).update(pause=lambda: kernel.wait(never), alarm=_alarm)
 
 
 def _rejected(what: str) -> Any:
@@ -52,10 +51,10 @@ def _wait_status(code: int) -> int:
     return code << 8 if code >= 0 else -code
 
 
-def _alarm(seconds: int) -> int:
-    if seconds:
-        kernel.note(f"the operator's alarm signal{location()} never arrives")
-    return 0
+def _exit(code: int) -> None:
+    if kernel.channel < 0:
+        real_exit(code)
+    kernel.finish("exit", code & 0xFF, "its process has died")
 
 
 def _watch_subprocesses(popen: Any) -> None:
@@ -70,7 +69,7 @@ def _watch_subprocesses(popen: Any) -> None:
         kernel.subprocesses.append(process)
         _children[process.pid] = process
         if not importing_library() and (where := location()):
-            kernel.note(f"the operator runs {name}{where}: it takes no virtual time")
+            kernel.note(f"{kernel.subject} runs {name}{where}: it takes no virtual time")
 
     def wait(process: Any, timeout: float | None = None) -> Any:
         if not kernel.wait(lambda: process.poll() is not None, timeout):

@@ -1,0 +1,21 @@
+"""Runs an unmodified Python program (a guest) on the simulated machine.
+
+A ``GuestProcess`` has an interpreter of its own, with threads and blocking calls. Its clocks,
+randomness and sockets come from the simulation, so one seed gives one run.
+"""
+
+from kube_actors.machine.guest.channel import Unsupported
+from kube_actors.machine.guest.launcher import Invocation, parse_invocation
+from kube_actors.machine.guest.process import Exit, GuestFiles, GuestProcess, Hooks
+from kube_actors.machine.guest.static_files import StaticFiles
+
+__all__ = [
+    "Exit",
+    "GuestFiles",
+    "GuestProcess",
+    "Hooks",
+    "Invocation",
+    "parse_invocation",
+    "StaticFiles",
+    "Unsupported",
+]

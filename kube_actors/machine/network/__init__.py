@@ -1,0 +1,45 @@
+"""TCP and UDP between simulated hosts, in memory.
+
+Sockets have the non-blocking BSD calls and are driven by timers, so they need no task and work on
+any event loop. A ``Fabric`` decides names, routes, latency and loss. ``connect`` and ``listen``
+give anyio streams.
+"""
+
+from kube_actors.machine.network.datagram import DatagramSocket
+from kube_actors.machine.network.endpoints import (
+    ANY_PORT,
+    ERROR,
+    HANG_UP,
+    READABLE,
+    WRITABLE,
+    Cancellable,
+    Endpoint,
+    OutsideAddress,
+    OutsideName,
+    Socket,
+)
+from kube_actors.machine.network.hosts import Fabric, Host, Network
+from kube_actors.machine.network.streams import Listener, Stream, connect, listen
+from kube_actors.machine.network.tcp import StreamSocket
+
+__all__ = [
+    "ANY_PORT",
+    "Cancellable",
+    "connect",
+    "DatagramSocket",
+    "Endpoint",
+    "ERROR",
+    "Fabric",
+    "HANG_UP",
+    "Host",
+    "listen",
+    "Listener",
+    "Network",
+    "OutsideAddress",
+    "OutsideName",
+    "READABLE",
+    "Socket",
+    "Stream",
+    "StreamSocket",
+    "WRITABLE",
+]

@@ -1,0 +1,170 @@
+"""What TCP and UDP sockets share: addresses, a host's table of ports, and errors."""
+
+import errno
+import os
+import socket
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import ClassVar, Final, Protocol
+
+Endpoint = tuple[str, int]
+
+ANY_PORT: Final = -1
+"""A listener on this port gets the connections to every port that has no other listener."""
+READABLE, WRITABLE, ERROR, HANG_UP = 1, 4, 8, 16
+"""The bits of ``Socket.events``, which are those of ``poll``."""
+WILDCARDS: Final = ("0.0.0.0", "::")
+_EPHEMERAL: Final = range(32768, 61000)
+
+
+class OutsideAddress(ConnectionRefusedError):
+    """An address is not part of the simulation. Unlike other refusals, it is raised at once."""
+
+
+class OutsideName(socket.gaierror):
+    """A host name is not part of the simulation."""
+
+
+def os_error(code: int) -> OSError:
+    """Return the exception that Python raises for an ``errno`` value."""
+    return OSError(code, os.strerror(code))
+
+
+def is_loopback(ip: str) -> bool:
+    """Check whether an address means the sender's own host, whichever that is."""
+    return ip.startswith("127.") or ip == "::1" or ip in WILDCARDS
+
+
+class Cancellable(Protocol):
+    """A pending timer."""
+
+    def cancel(self) -> None:
+        """Keep the timer from firing."""
+
+
+class Scheduler(Protocol):
+    """The clock and timers that drive a network."""
+
+    @property
+    def now(self) -> Callable[[], float]:
+        """A function that reads the monotonic clock, in seconds."""
+
+    def after(self, delay_s: float, action: Callable[[], None], /) -> Cancellable:
+        """Call ``action`` after ``delay_s`` seconds; equal times keep their order."""
+
+
+class Interface(ABC):
+    """A host as its sockets see it: an address, bound ports, and paths to other hosts."""
+
+    def __init__(self, ip: str, timers: Scheduler) -> None:
+        self.ip, self.timers = ip, timers
+        self.is_powered = True
+        self._ports: dict[tuple[str, int], dict[str, Socket]] = {}
+        self._assigned = 0
+
+    @abstractmethod
+    def route(self, protocol: str, to: Endpoint) -> Endpoint | None:
+        """Return where a new flow really goes, or None if it is dropped. Raises OSError."""
+
+    @abstractmethod
+    def find(self, ip: str) -> "Interface | None":
+        """Return the host that has an address now."""
+
+    @abstractmethod
+    def delay_to(self, target: "Interface | None") -> float | None:
+        """Return the seconds that the next packet to a host takes, or None if it is lost."""
+
+    def source_ip(self, destination: str) -> str:
+        """Return the address from which this host sends to ``destination``."""
+        if is_loopback(destination):
+            return "::1" if ":" in destination else "127.0.0.1"
+        return self.ip
+
+    def claim(self, sock: "Socket", address: Endpoint) -> Endpoint:
+        """Bind a socket and return its address; port 0 takes a free port. Raises OSError."""
+        ip, port = address
+        if ip != self.ip and not is_loopback(ip):
+            raise os_error(errno.EADDRNOTAVAIL)
+        port = port or self._free_port(sock.protocol)
+        users = self._ports.setdefault((sock.protocol, port), {})
+        for other in users:
+            if other == ip or ((":" in other) == (":" in ip) and {other, ip} & {*WILDCARDS}):
+                raise os_error(errno.EADDRINUSE)
+        users[ip] = sock
+        return ip, port
+
+    def release(self, protocol: str, address: Endpoint) -> None:
+        """Free an address that ``claim`` returned."""
+        users = self._ports[protocol, address[1]]
+        del users[address[0]]
+        if not users:
+            del self._ports[protocol, address[1]]
+
+    def bound(self, protocol: str, address: Endpoint) -> "Socket | None":
+        """Return the socket that gets the packets for an address of this host."""
+        ip, port = address
+        users = self._ports.get((protocol, port)) or self._ports.get((protocol, ANY_PORT), {})
+        return users.get(ip) or (None if ":" in ip else users.get("0.0.0.0")) or users.get("::")
+
+    def _free_port(self, protocol: str) -> int:
+        for _ in _EPHEMERAL:
+            port = _EPHEMERAL[self._assigned % len(_EPHEMERAL)]
+            self._assigned += 1
+            if (protocol, port) not in self._ports:
+                return port
+        raise os_error(errno.EADDRNOTAVAIL)
+
+
+def _ignore() -> None:
+    pass
+
+
+class Socket(ABC):
+    """A non-blocking socket. A call that would block raises BlockingIOError.
+
+    Attributes:
+        local: Its own address, once it has one.
+        peer: The address that it was connected to; for a Service, not that of the pod behind it.
+        on_change: Called from a timer when ``events`` may have changed. It must not raise.
+    """
+
+    protocol: ClassVar[str]
+
+    def __init__(self, host: Interface) -> None:
+        self.host = host
+        self.local: Endpoint | None = None
+        self.peer: Endpoint | None = None
+        self.on_change: Callable[[], object] = _ignore
+        self.is_closed = False
+        self._claimed: Endpoint | None = None
+        self._error: OSError | None = None
+
+    @abstractmethod
+    def events(self) -> int:
+        """Return the bits that ``poll`` would report."""
+
+    def bind(self, address: Endpoint) -> None:
+        """Take a local address; port 0 takes a free port."""
+        if self.local:
+            raise os_error(errno.EINVAL)
+        self.local = self._claimed = self.host.claim(self, (address[0] or "0.0.0.0", address[1]))
+
+    def take_error(self) -> OSError | None:
+        """Return and clear the pending error, as ``SO_ERROR`` does."""
+        error, self._error = self._error, None
+        return error
+
+    def close(self) -> None:
+        """Free the socket's port."""
+        self.is_closed, self.on_change = True, _ignore
+        if self._claimed:
+            self.host.release(self.protocol, self._claimed)
+            self._claimed = None
+
+    def _source(self, destination: str) -> Endpoint:
+        """Return the address that ``destination`` sees, and bind the socket if it is unbound."""
+        if self.local is None:
+            self.bind(("", 0))
+        assert self.local
+        ip, port = self.local
+        return self.host.source_ip(destination) if ip in WILDCARDS else ip, port
