@@ -199,6 +199,34 @@ class MemoryNetwork:
         """Return a snapshot of the fault counters."""
         return attrs.evolve(self._counts)
 
+    def is_cut(self, one: Address, other: Address) -> bool:
+        """Check whether a partition separates two addresses, either way."""
+        return not self._calm and (self._link(one, other).cut or self._link(other, one).cut)
+
+    def transit_s(self, source: Address, target: Address) -> float | None:
+        """Apply a link's faults to a packet that travels outside this network.
+
+        Returns the seconds that they add, or None if it is lost. A held link loses it too.
+        """
+        if self._calm:
+            return 0.0
+        link = self._link(source, target)
+        fault, draw = link.fault, link.random.random
+        if link.cut or link.held:
+            self._counts.cut += 1
+        elif fault.drop and draw() < fault.drop:
+            self._counts.dropped += 1
+        elif fault.corrupt and draw() < fault.corrupt:
+            self._counts.corrupted += 1
+        else:
+            delay_s = link.random.uniform(*fault.delay_s) if fault.delay_s[1] else 0.0
+            if fault.reorder and draw() < fault.reorder:
+                delay_s += link.random.uniform(0, fault.reorder_s)
+                self._counts.reordered += 1
+            self._counts.delayed += delay_s > 0
+            return delay_s
+        return None
+
     def is_reliable(self, addresses: Sequence[Address]) -> bool:
         """Check that messages among these addresses are delivered immediately and exactly once."""
         if not vars(type(self)).get("faults_are_rules"):

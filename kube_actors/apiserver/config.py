@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import Protocol
 
 import attrs
+from anyio.abc import ByteStream
 from attrs.validators import ge, gt
 
 from kube_actors._frozen import frozen
@@ -36,10 +37,8 @@ class CoroutinePods(Protocol):
     def serves(self, pod: Object) -> bool:
         """Check whether one of a pod's containers runs as a Python coroutine."""
 
-    async def post(
-        self, actor: Actor, ip: str, port: int, path: str, body: bytes
-    ) -> tuple[int, Mapping[str, str], bytes]:
-        """Post JSON to a pod, and return the status, headers and body. Raises OSError."""
+    async def connect(self, actor: Actor, ip: str, port: int) -> ByteStream:
+        """Connect from an API server to a pod. Raises OSError."""
 
 
 @frozen(kw_only=True)

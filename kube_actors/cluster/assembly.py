@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 import anyio
 import attrs
+from anyio.abc import TaskGroup
 
 from kube_actors.actor import (
     Actor,
@@ -58,7 +59,7 @@ from kube_actors.store import Store, StoreClient
 
 if TYPE_CHECKING:
     from kube_actors.cluster.programs import ProgramWiring
-    from kube_actors.node.runtimes.programs import HttpClient, Program
+    from kube_actors.node.runtimes.programs import Program
 
 _REPORTING_MAX = 64
 RESTARTS_MAX = 1000
@@ -97,7 +98,7 @@ class Assembly(Lifecycle):
     _files: Path
     _root: Supervisor
     _spawned: SpawnedActors
-    _http: "HttpClient | None"
+    _tasks: TaskGroup
     _programs: "ProgramWiring | None"
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
@@ -139,17 +140,16 @@ class Assembly(Lifecycle):
                 anyio.create_task_group() as tasks,
             ):
                 self.system, self._root, self._spawned = system, root, SpawnedActors(root)
-                self.actor = embedder
+                self.actor, self._tasks, self._programs = embedder, tasks, None
                 system.ports[embedder.address].library = CheckedLibrary(system.library, self._loop)
                 self.faults = Faults(root, network, self.app.faults)
                 api = api_config(self.config, self.wiring, self.keys)
-                api = self._plan_programs(api)
+                if self._by_image:
+                    api = attrs.evolve(api, coroutine_pods=self._programs_wiring())
                 waves = self._start_machines(system, root, api)
                 self.client = Client(
                     embedder, self._every("apiserver"), user=ADMIN_USER, groups=(ADMIN_GROUP,)
                 )
-                programs = self._programs
-                self._http = programs.http(embedder, self.client, tasks) if programs else None
                 engine = self._engine(embedder) if self._engine else None
                 self.store = engine or StoreClient(embedder, self._every("store"))
                 self.health = Health(embedder, self.config.masters, self.app, engine)
@@ -201,16 +201,22 @@ class Assembly(Lifecycle):
         async with stopping_containers(self.system, stopped, timings.shutdown_grace_s):
             yield
 
-    def _plan_programs(self, api: ApiServerConfig) -> ApiServerConfig:
-        """Plan the coroutine pods, if there are any, and let the API servers call them."""
-        self._programs = None
-        if self._by_image:
+    def _programs_wiring(self) -> "ProgramWiring":
+        """Return the cluster's simulated network, which is created on first use."""
+        if self._programs is None:
             from kube_actors.cluster.programs import ProgramWiring
 
-            simulated = [each.name for each in self.config.nodes if each.runtime == "simulated"]
-            blocks = {name: api.pod_cidrs[name] for name in simulated}
-            self._programs = ProgramWiring(self._by_image, blocks, self._every("apiserver"))
-        return attrs.evolve(api, coroutine_pods=self._programs)
+            self._programs = ProgramWiring(
+                self._by_image,
+                self.config,
+                self.wiring,
+                system=self.system,
+                embedder=self.actor,
+                faults=self.faults,
+                app=self.app,
+                tasks=self._tasks,
+            )
+        return self._programs
 
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
@@ -262,8 +268,8 @@ class Assembly(Lifecycle):
         self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec
     ) -> None:
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
-        if self._programs is not None and not node.real:
-            node = attrs.evolve(node, programs=self._programs.programs)
+        if self._by_image and not node.real:
+            node = attrs.evolve(node, programs=self._programs_wiring())
         machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")
         self.faults.machines[node.name] = machine
         run = partial(run_node, system, node, machine, self._files, self.config.images)

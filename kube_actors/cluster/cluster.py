@@ -293,9 +293,9 @@ class Cluster(Assembly, PodStreaming, Checks):
 
         For example: ``await cluster.http.get("http://web")``.
         """
-        if self._http is None:
+        if not self._by_image:
             raise InvalidConfig("cluster.http reaches coroutine pods: pass images={NAME: program}")
-        return self._http
+        return self._programs_wiring().http
 
     @property
     def _api(self) -> Client:

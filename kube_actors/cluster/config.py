@@ -232,6 +232,7 @@ class Timings:
     store_election_ticks: int = 10
     store_heartbeat_ticks: int = 2
     shutdown_grace_s: float = 10.0
+    endpoint_lag_s: float = 0.5
 
     @property
     def election(self) -> ElectionTimes:
@@ -265,6 +266,7 @@ class Timings:
             restart_backoff_s=0.5,
             restart_backoff_max_s=10.0,
             shutdown_grace_s=2.0,
+            endpoint_lag_s=0.1,
         )
 
 

@@ -37,6 +37,8 @@ DebugHandler = Callable[[str, object], Awaitable[dict[str, Any] | AsyncIterator[
 
 DEBUG_PREFIX = "/debug/kube-actors/"
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
+PREFERRED_MASTER = "kube_actors.preferred_master"
+"""An ASGI extension: the master with its ``number`` answers the request, if it is running."""
 
 
 class _Master:
@@ -128,7 +130,8 @@ class ApiLoadBalancer:
             else:
                 await send_error(send, self._refusal(what, scope))
             return
-        for number in self.masters()[:1]:
+        preferred = (scope.get("extensions") or {}).get(PREFERRED_MASTER, {}).get("number")
+        for number in [preferred] if preferred in self._masters else self.masters()[:1]:
             if scope.get("asgi") is not ASGI and _is_endless(scope, path):
                 await self._forward_endless(self._masters[number], scope, receive, send)
             else:

@@ -21,10 +21,11 @@ from kube_actors.network import NodeNetwork
 from kube_actors.node import KubeletConfig, run_kubelet
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, SimulatedRuntime
-from kube_actors.proxy import ProxyConfig, ServiceResolver, run_proxy
+from kube_actors.proxy import ProxyConfig, run_proxy
 
 if TYPE_CHECKING:
-    from kube_actors.node.runtimes.programs import Programs
+    from kube_actors.cluster.programs import ProgramWiring
+    from kube_actors.machine.network import Host
 
 logger = logging.getLogger(__name__)
 
@@ -49,7 +50,7 @@ class NodePlan:
     dns: tuple[str, ...] = ()
     network: NodeNetwork | None = None
     dual_stack: bool = False
-    programs: "Programs | None" = None
+    programs: "ProgramWiring | None" = None
 
     @property
     def name(self) -> str:
@@ -98,10 +99,11 @@ async def run_node(
     the node need not hold an event loop task.
     """
     children: list[Child] = []
+    host = None
     if plan.programs is None:
         runtime = await _open_runtime(plan, actor, directory, images)
     else:
-        runtime = _program_runtime(plan, plan.programs, machine, actor, children)
+        runtime, host = _program_runtime(plan, plan.programs, machine, actor, children)
     try:
         async with Supervisor(
             system, name=plan.name, intensity=20, window_s=30.0, within=actor
@@ -124,6 +126,8 @@ async def run_node(
             finally:
                 machine.supervisor = machine.shut_down = machine.runtime = None
     finally:
+        if host is not None:
+            host.power_off()
         with anyio.CancelScope(shield=True):
             await runtime.aclose()
 
@@ -162,27 +166,30 @@ async def _open_runtime(
 
 
 def _program_runtime(
-    plan: NodePlan, programs: "Programs", machine: Machine, actor: Actor, children: list[Child]
-) -> ContainerRuntime:
-    """Make a runtime for coroutine pods, and add the actor that watches Services for them."""
+    plan: NodePlan, wiring: "ProgramWiring", machine: Machine, actor: Actor, children: list[Child]
+) -> "tuple[ContainerRuntime, Host]":
+    """Make a runtime for programs and the node's host, and add the actor that watches Services."""
     from kube_actors.node.runtimes.programs import ProgramRuntime
 
     spec = plan.spec
-    resolver = ServiceResolver(spec.name, actor.random)
+    host = wiring.add_node(spec, plan.address, actor)
 
     async def watch(actor: Actor) -> None:
         groups = ("system:authenticated",)
-        await resolver.run(Client(actor, plan.apiservers, user="system:kube-proxy", groups=groups))
+        client = Client(actor, plan.apiservers, user="system:kube-proxy", groups=groups)
+        await host.services.run(client)
 
     children.append(Child(f"routes/{spec.name}", watch))
-    return ProgramRuntime(
+    runtime = ProgramRuntime(
         lambda: actor.random,
         spec.script,
         spec.image_scripts,
-        programs=programs,
+        programs=wiring.programs,
         supervisor=lambda: machine.supervisor,
-        resolve=resolver.resolve,
+        host=host,
+        add_host=partial(wiring.add_pod, host),
     )
+    return runtime, host
 
 
 def _disk_size(directory: Path | None) -> str:

@@ -6,15 +6,22 @@ cluster imports this package.
 """
 
 from kube_actors.dns.actor import DnsConfig, Resolve, run_dns
+from kube_actors.dns.records import ServiceRecord, SliceRecord, record_service, record_slice
 from kube_actors.dns.sockets import PORT, DnsSockets, open_sockets
 from kube_actors.dns.upstreams import machine_servers
+from kube_actors.dns.zone import Zone
 
 __all__ = [
     "Resolve",
     "PORT",
     "DnsConfig",
     "DnsSockets",
+    "ServiceRecord",
+    "SliceRecord",
+    "Zone",
     "machine_servers",
     "open_sockets",
+    "record_service",
+    "record_slice",
     "run_dns",
 ]

@@ -22,6 +22,7 @@ from kube_actors.faults.catalogue import (
 from kube_actors.serialization import Malformed, StrictConverter
 
 _ANY: Final = ("master", "node", "actor")
+_ANY_OR_POD: Final = (*_ANY, "pod")
 _MACHINES: Final = ("master", "node")
 _STORES: Final = ("master", "store")
 _PODS: Final = ("pod",)
@@ -44,7 +45,7 @@ class Crash(TargetedFault):
     """Crash the target as an unhandled exception would; its supervisor restarts it."""
 
 
-@register("pause", "process", _ANY)
+@register("pause", "process", _ANY_OR_POD)
 @frozen
 class Pause(TargetedFault):
     """Freeze the target like SIGSTOP, holding back its messages; a node's pods stop too."""
@@ -56,7 +57,7 @@ class Shutdown(TargetedFault):
     """Shut a node down gracefully: it ends its pods, then stays down until healed."""
 
 
-@register("partition", "network", _ANY)
+@register("partition", "network", _ANY_OR_POD)
 @frozen
 class Partition(TargetedFault):
     """Partition the network between groups, or between one group and everything else.
@@ -100,13 +101,13 @@ class RandomLinkFault(LinkFault):
     probability: float = field(metadata=about("The probability for each message.", 0, 1))
 
 
-@register("loss", "network", _ANY)
+@register("loss", "network", _ANY_OR_POD)
 @frozen
 class Loss(RandomLinkFault):
     """Drop messages."""
 
 
-@register("delay", "network", _ANY)
+@register("delay", "network", _ANY_OR_POD)
 @frozen
 class Delay(LinkFault):
     """Delay messages; they keep their order."""
@@ -117,7 +118,7 @@ class Delay(LinkFault):
     )
 
 
-@register("reorder", "network", _ANY)
+@register("reorder", "network", _ANY_OR_POD)
 @frozen
 class Reorder(RandomLinkFault):
     """Hold messages for up to 50 ms, so that later ones overtake them."""
@@ -129,7 +130,7 @@ class Duplicate(RandomLinkFault):
     """Deliver messages twice."""
 
 
-@register("corrupt", "network", _ANY)
+@register("corrupt", "network", _ANY_OR_POD)
 @frozen
 class Corrupt(RandomLinkFault):
     """Flip one bit of messages; the receiver's checksum rejects them."""

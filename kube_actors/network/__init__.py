@@ -12,7 +12,13 @@ from kube_actors._compat_hooks import old_names
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
 from kube_actors.network.delays import forward_delayed
 from kube_actors.network.guard import SimulatedAddress, guard_addresses
-from kube_actors.network.http import HttpConnection, MalformedResponse, StaleConnection
+from kube_actors.network.http import (
+    HttpConnection,
+    MalformedResponse,
+    StaleConnection,
+    is_plaintext,
+    unverified_tls,
+)
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.routes import (
     connect_socket,
@@ -31,6 +37,8 @@ __all__ = [
     "ClusterNetwork",
     "HostPort",
     "HttpConnection",
+    "is_plaintext",
+    "unverified_tls",
     "MalformedResponse",
     "StaleConnection",
     "NoNetwork",

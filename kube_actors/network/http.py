@@ -7,6 +7,7 @@ feeds, folded headers and a repeated ``Content-Length``, which llhttp rejects.
 
 import re
 import ssl
+from functools import cache
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute
@@ -30,6 +31,19 @@ class MalformedResponse(Exception):
 
 class StaleConnection(Exception):
     """The peer closed a reused connection without responding, so the request may be repeated."""
+
+
+@cache
+def unverified_tls() -> ssl.SSLContext:
+    """Return a client's TLS context that accepts any certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
+
+
+def is_plaintext(stream: ByteStream) -> bool:
+    """Check whether a stream leads to a simulated server that serves ``https`` without TLS."""
+    return getattr(getattr(stream, "socket", None), "plaintext", False)
 
 
 class HttpConnection:
@@ -93,13 +107,17 @@ class HttpConnection:
             if reused:
                 raise StaleConnection from None
             raise
+        await self.read_head(head_bytes_max, is_head=data.startswith(b"HEAD "))
+
+    async def read_head(self, head_bytes_max: int = HEAD_BYTES_MAX, *, is_head: bool) -> None:
+        """Read the head of the final response, for a caller that writes to ``stream`` itself."""
         self._budget, version, status = head_bytes_max, b"", 100
         while status < 200 and status != 101:
             line = await self._line()
             if (found := _STATUS_LINE.fullmatch(line)) is None:
                 raise MalformedResponse(f"illegal status line {line[:80]!r}")
             version, status, self.fields = found[1], int(found[2]), await self._read_fields()
-        self._choose_framing(version, status, data.startswith(b"HEAD "))
+        self._choose_framing(version, status, is_head)
         self.headers = {
             name.decode(): value.decode("latin-1") for name, value in reversed(self.fields)
         }

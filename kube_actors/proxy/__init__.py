@@ -14,7 +14,7 @@ from kube_actors.proxy.load_balancer import (
     run_simulated_load_balancer,
 )
 from kube_actors.proxy.nftables import Nftables, try_nftables
-from kube_actors.proxy.resolver import ServiceResolver
+from kube_actors.proxy.resolver import ServiceResolver, by_service, draw_lag_s
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
 
 __all__ = [
@@ -27,6 +27,8 @@ __all__ = [
     "ProxyConfig",
     "Route",
     "ServiceResolver",
+    "by_service",
+    "draw_lag_s",
     "make_routes",
     "on_loopback",
     "project_service",

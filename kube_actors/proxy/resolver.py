@@ -1,20 +1,21 @@
-"""Resolves a host name or IP to a pod, for clients on the simulated network.
+"""kube-proxy for the simulated network: one node's view of the Services.
 
-It does the work of cluster DNS and kube-proxy in one step, from its own watches of Services and
-EndpointSlices. So a node that is cut off from the API keeps routing by what it last saw.
+The view comes from the node's own watches, so a node that is cut off from the API keeps routing by
+what it last saw. A change of an EndpointSlice takes effect after a random lag.
 """
 
-import errno
-import socket
-from ipaddress import ip_address
+from collections import deque
+from collections.abc import Iterable
+from functools import partial
 from random import Random
 
 import anyio
 
+from kube_actors.actor.loop import Timers
 from kube_actors.client import Client, Informer
-from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.routing import (
     Frontend,
+    Route,
     ServiceInfo,
     SliceInfo,
     make_routes,
@@ -22,90 +23,88 @@ from kube_actors.proxy.routing import (
     project_slice,
 )
 
+_Key = tuple[str, str]
 
-def service_of(host: str, namespace: str) -> tuple[str, str]:
-    """Return the namespace and name of the Service that a host name means in ``namespace``."""
-    short = host.removesuffix(".").removesuffix(".svc.cluster.local").removesuffix(".svc")
-    name, _, rest = short.partition(".")
-    return rest or namespace, name
+
+def draw_lag_s(random: Random, lag_s: float) -> float:
+    """Return how long one change of endpoints takes to reach a proxy: half of ``lag_s`` or more."""
+    return random.uniform(lag_s / 2, lag_s)
+
+
+def by_service(slices: Iterable[SliceInfo]) -> dict[_Key, list[SliceInfo]]:
+    """Group EndpointSlices by the namespace and name of their Service."""
+    grouped: dict[_Key, list[SliceInfo]] = {}
+    for found in slices:
+        grouped.setdefault((found.namespace, found.service), []).append(found)
+    return grouped
 
 
 class ServiceResolver:
-    """Resolves Service names and IPs to backend pods, for the simulated clients on one node.
+    """The Service routes of one simulated node, whose IP address is ``address``."""
 
-    ``node`` is the node's name, or "" for clients that are not on any node.
-    """
-
-    def __init__(self, node: str, random: Random) -> None:
-        self._node, self._random = node, random
-        self._views: tuple[Informer[ServiceInfo], Informer[SliceInfo]] | None = None
-        self._synced = anyio.Event()
-        self._balancers: dict[Frontend, Balancer] = {}
+    def __init__(
+        self, node: str, random: Random, *, address: str = "", zone: str = "", lag_s: float = 0.0
+    ) -> None:
+        self._make_routes = partial(
+            make_routes, node=node, node_address=address, zone=zone, balancers=True
+        )
+        self._random, self._lag_s = random, lag_s
+        self._services: Informer[ServiceInfo] | None = None
+        self._slices: dict[_Key, SliceInfo] = {}
+        self._pending: dict[_Key, deque[SliceInfo | None]] = {}
+        self._routes: dict[Frontend, Route] | None = None
 
     async def run(self, client: Client) -> None:
         """Watch Services and EndpointSlices until cancelled. The last view stays in use."""
-        services = Informer(
-            client, "services", project=project_service, indexes={"ip": lambda s: s.cluster_ips}
-        )
-        slices = Informer(
-            client,
-            "endpointslices",
-            project=project_slice,
-            indexes={"service": lambda s: (f"{s.namespace}/{s.service}",)},
-        )
+        services = Informer(client, "services", project=project_service)
+        slices = Informer(client, "endpointslices", project=project_slice)
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(services.run)
             tasks.start_soon(slices.run)
             await services.wait_synced()
             await slices.wait_synced()
-            self._views = (services, slices)
-            self._synced.set()
+            self._services, self._slices, self._pending = services, {}, {}
+            services.subscribe(self._invalidate)
+            slices.subscribe(partial(self._slice_changed, client.actor.runtime.timers))
+            self.catch_up()
 
-    async def resolve(
-        self, namespace: str, client_ip: str, host: str, port: int
-    ) -> tuple[str, int]:
-        """Choose the pod IP and port that a connection from a client in ``namespace`` goes to.
+    def route(self, frontend: Frontend) -> Route | None:
+        """Return the backends of a Service's address and port, if this node knows it."""
+        if self._routes is None:
+            services = self._services.values() if self._services is not None else ()
+            self._routes = self._make_routes(services, by_service(self._slices.values()))
+        return self._routes.get(frontend)
 
-        Raises:
-            socket.gaierror: No Service has that name.
-            ConnectionRefusedError: The Service lacks the port or a ready endpoint.
+    def catch_up(self) -> None:
+        """End the lag of each EndpointSlice that has no ready endpoint in this view.
+
+        A simulated pod starts in no time. Without this, it would be refused by a Service that was
+        ready before the pod was created, which a real pod is too slow to see.
         """
-        if self._views is None:
-            await self._synced.wait()
-        assert self._views is not None
-        services, slices = self._views
-        try:
-            found = list(services.indexed("ip", str(ip_address(host))))
-            if not found:
-                return host, port
-        except ValueError:
-            found = [each for each in [services.get(*service_of(host, namespace))] if each]
-        if not found:
-            return self._pod_by_name(host, namespace), port
-        service = found[0]
-        own = list(slices.indexed("service", f"{service.namespace}/{service.name}"))
-        if service.cluster_ips:
-            frontend = Frontend(service.cluster_ips[0], port, "TCP")
-            by_name = {(service.namespace, service.name): own}
-            route = make_routes(found, by_name, node=self._node, node_address="").get(frontend)
-            if route is None:
-                raise ConnectionRefusedError(errno.ECONNREFUSED, f"{host} has no port {port}")
-            if frontend not in self._balancers:
-                self._balancers[frontend] = Balancer(self._random)
-            balancer, now_s = self._balancers[frontend], anyio.current_time()
-            for backend in balancer.order(route, client_ip, now_s):
-                balancer.used(route, client_ip, backend, now_s)
-                return backend
-        elif ready := [end.address for each in own for end in each.endpoints if end.ready]:
-            return self._random.choice(ready), port
-        raise ConnectionRefusedError(errno.ECONNREFUSED, f"{host} has no ready endpoints")
+        for key, changes in list(self._pending.items()):
+            known = self._slices.get(key)
+            if known is None or not any(endpoint.ready for endpoint in known.endpoints):
+                while changes:
+                    self._apply_oldest(key, changes)
 
-    def _pod_by_name(self, host: str, namespace: str) -> str:
-        """Resolve ``POD.SERVICE``, the name of a StatefulSet's pod."""
-        assert self._views is not None
-        hostname, _, service = host.partition(".")
-        for each in self._views[1].indexed("service", "/".join(service_of(service, namespace))):
-            for endpoint in each.endpoints:
-                if endpoint.ready and endpoint.hostname == hostname:
-                    return endpoint.address
-        raise socket.gaierror(socket.EAI_NONAME, f"{host} is not a Service of this cluster")
+    def _invalidate(self, old: object, new: object) -> None:
+        self._routes = None
+
+    def _slice_changed(self, timers: Timers, old: SliceInfo | None, new: SliceInfo | None) -> None:
+        if (known := new or old) and old != new:
+            key = known.namespace, known.name
+            changes = self._pending.setdefault(key, deque())
+            changes.append(new)
+            apply = partial(self._apply_oldest, key, changes)
+            timers.after(draw_lag_s(self._random, self._lag_s), apply)
+
+    def _apply_oldest(self, key: _Key, changes: deque[SliceInfo | None]) -> None:
+        if self._pending.get(key) is not changes:
+            return
+        if new := changes.popleft():
+            self._slices[key] = new
+        else:
+            self._slices.pop(key, None)
+        if not changes:
+            del self._pending[key]
+        self._routes = None

@@ -67,7 +67,6 @@ class EndpointInfo:
     for_nodes: tuple[str, ...] = ()
     for_zones: tuple[str, ...] = ()
     needs_cni: bool = False
-    hostname: str = ""
 
 
 @frozen
@@ -154,7 +153,6 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
                 tuple(hint["name"] for hint in hints.get("forNodes", ())),
                 tuple(hint["name"] for hint in hints.get("forZones", ())),
                 is_pod and is_remote(address),
-                endpoint.get("hostname") or "",
             )
             for address in endpoint.get("addresses") or ()
         )

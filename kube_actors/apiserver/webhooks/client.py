@@ -3,7 +3,7 @@
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from random import Random
 
 import anyio
@@ -22,7 +22,7 @@ from kube_actors.apiserver.webhooks.endpoints import endpoint_of
 from kube_actors.apiserver.webhooks.failures import WebhookFailed, describe_connection_error
 from kube_actors.apiserver.webhooks.hook import Hook
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
-from kube_actors.network import HttpConnection, MalformedResponse, StaleConnection
+from kube_actors.network import HttpConnection, MalformedResponse, StaleConnection, is_plaintext
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 """Large enough for the conversion of a long list; admission responses are far smaller."""
@@ -131,34 +131,29 @@ class WebhookClient:
     async def _follow(self, hook: Hook, path: str, body: bytes | None) -> Reply:
         """Send the request and follow same-server redirects, like Go's ``http.Client``."""
         for _ in range(_REDIRECTS_MAX):
-            try:
-                reply = await self._exchange(hook, _request(hook, path, body))
-            except SimulatedBackend as backend:
-                reply = await self._in_memory(backend, path, body or b"")
+            reply = await self._exchange(hook, _request(hook, path, body))
             if reply.status not in _REDIRECTS or not reply.location:
                 return reply
             path = hook.redirected(path, reply.location)
             body = body if reply.status in _REDIRECTS_WITH_BODY else None
         raise WebhookFailed(f"stopped after {_REDIRECTS_MAX} redirects")
 
-    async def _in_memory(self, backend: SimulatedBackend, path: str, body: bytes) -> Reply:
-        """Call a simulated pod if it runs as a coroutine; otherwise raise ``backend``."""
+    def _simulated_route(self, backend: SimulatedBackend) -> Route:
+        """Return the way to a simulated pod if it runs a program; otherwise raise ``backend``."""
         pod = self._cache.resource("", "pods").get(*backend.pod.split("/"))
         if not (pod and self._coroutine_pods and self._coroutine_pods[0].serves(pod.decode())):
             raise backend
         pods, actor = self._coroutine_pods
-        try:
-            status, headers, answer = await pods.post(actor, *backend.endpoint, path, body)
-        except OSError as error:
-            raise WebhookFailed(describe_connection_error(error, *backend.endpoint)) from None
-        media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
-        return Reply(status, media_type, headers.get("location", ""), answer)
+        return Route(partial(pods.connect, actor, *backend.endpoint))
 
     async def _exchange(self, hook: Hook, request: bytes) -> Reply:
         host, port = hook.host, hook.port
         route = self._route(hook)
         if hook.service is not None and route is None:
-            host, port = endpoint_of(self._cache, hook.service, self._random)
+            try:
+                host, port = endpoint_of(self._cache, hook.service, self._random)
+            except SimulatedBackend as backend:
+                (host, port), route = backend.endpoint, self._simulated_route(backend)
         place = (host, port, hook.host, hook.ca_bundle)
         try:
             if route is not None:
@@ -196,7 +191,7 @@ class WebhookClient:
         """Use a new connection each time, since the server behind a route comes and goes."""
         connection = HttpConnection(await route.connect())
         try:
-            if route.tls:
+            if route.tls and not is_plaintext(connection.stream):
                 await connection.start_tls(_trust(hook.ca_bundle), hook.host)
             return await self._ask(connection, request)
         finally:

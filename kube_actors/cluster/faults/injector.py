@@ -13,6 +13,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor import ActorSystem, MemoryNetwork, Supervisor, log_event
 from kube_actors.actor.loop import Timer
+from kube_actors.api import Object
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.client import Client
 from kube_actors.cluster.faults.clocks import Clocks
@@ -20,7 +21,7 @@ from kube_actors.cluster.faults.disks import ERASING, Disks
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.links import link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
-from kube_actors.cluster.faults.pods import Pods, cached, delete_pod
+from kube_actors.cluster.faults.pods import Pods, cached, delete_pod, extend_to
 from kube_actors.cluster.faults.processes import Processes
 from kube_actors.debug import FaultRule
 from kube_actors.faults import (
@@ -97,6 +98,18 @@ class Injector:
         They are not constructor arguments because they exist only once the masters are running.
         """
         self._deleter, self.leader = (tasks, client), leader
+
+    def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
+        """Say which pods network faults and pauses can reach. The cluster calls this."""
+        self._pods.runs_program = runs_program
+
+    def pod_started(self, pod: Object) -> None:
+        """Extend the network faults that select a new pod to it. The cluster calls this."""
+        metadata = pod["metadata"]
+        name = f"pod/{metadata['namespace']}/{metadata['name']}"
+        target = Target(name, metadata.get("labels") or {})
+        if sum(extend_to(handle, target) for handle in self._of_group("network")):
+            self._derive("network")
 
     @property
     def active(self) -> tuple[FaultHandle, ...]:
@@ -247,7 +260,7 @@ class Injector:
         kinds = [head] if name in self.machines or head == "pod" else ["actor"]
         if not any(kind in spec.targets for kind in (*kinds, "store" if head == "store" else "")):
             return f"it applies to a {' or '.join(spec.targets)}"
-        if spec.group == "pod":
+        if spec.group == "pod" or name in self._pods.known:
             return self._pods.obstacle(fault, name)
         if spec.group == "disk" and machine_of(name) not in self._logs():
             return "it runs no member of the embedded store"

@@ -78,9 +78,12 @@ def machine_of(address: str) -> str:
 def owners(address: str) -> frozenset[str]:
     """Return all fault target names that cover the actor at ``address``.
 
-    These are the prefixes of the address, the actor's parent, and the machine that it runs on.
+    These are the prefixes of the address, the actor's parent or pod, and the machine that it runs
+    on.
     """
     names = [*covering(address), machine_of(address)]
     if address.startswith("controller/"):
         names.append(f"controllers/{address.rpartition('/')[2]}")
+    elif address.startswith("sandbox/"):  # sandbox/NODE/IP/NAMESPACE/POD
+        names.append(f"pod/{address.split('/', 3)[-1]}")
     return frozenset(filter(None, names))

@@ -62,6 +62,9 @@ class Faults(Injector):
         """
         fault = kinds.Pause(target)
         kinds.check_duration(fault, for_s)
+        selectors = (found for text in fault.targets for found in kinds.parse_selectors(text))
+        if any(selector.pattern.startswith("pod/") for selector in selectors):
+            return self.inject(fault, for_s)
         groups, _ = self._resolve(kinds.Kill(target))
         for name in (name for group in groups for name in group):
             if obstacle := self._obstacle(fault, name):

@@ -1,6 +1,6 @@
 """Pod faults: finds pods in the API servers' caches and injects through the nodes that run them."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 import anyio
 
@@ -14,6 +14,7 @@ from kube_actors.faults import (
     ContainerExit,
     ContainerFault,
     Fault,
+    LinkFault,
     OomKill,
     PodKill,
     PullFailure,
@@ -42,6 +43,8 @@ class Pods:
 
     def __init__(self, machines: Mapping[str, Machine]) -> None:
         self._machines = machines
+        self.runs_program: Callable[[Object], bool] = lambda pod: False
+        """Tests whether a pod runs Python code on the simulated network."""
         self._active: list[FaultHandle] = []
         self.elsewhere: dict[str, list[str]] = {}
         """The names of the containers that run in other processes, by pod UID."""
@@ -67,6 +70,12 @@ class Pods:
             return ""
         if node and f"node/{node}" not in self._machines:
             return f"its node {node} has no kubelet in this cluster"
+        if fault.spec.group != "pod" and not self.runs_program(pod):
+            remedy = f"node/{node}" if node else "its node"
+            return (
+                "it is a scripted or real pod, and this fault reaches only coroutine pods and "
+                f"Python images on simulated nodes; target {remedy} instead"
+            )
         names = [container["name"] for container in containers_of(pod["spec"])]
         if isinstance(fault, ContainerFault) and fault.container not in ("", *names):
             return f"it has no container {fault.container!r}, only {', '.join(names)}"
@@ -129,6 +138,25 @@ def _follow(handle: FaultHandle, pod: Target) -> bool:
         return False
     handle.targets = handle.remaining = (*handle.targets, pod.name)
     return True
+
+
+def extend_to(handle: FaultHandle, pod: Target) -> bool:
+    """Add a new pod to each side of a network fault that selects it; return whether any does."""
+
+    def extended(names: tuple[str, ...], texts: Iterable[str]) -> tuple[str, ...]:
+        selectors = (selector for text in texts for selector in parse_selectors(text))
+        following = (s for s in selectors if s.pattern.startswith("pod/") and not s.count)
+        is_new = pod.name not in names and any(selector.matches(pod) for selector in following)
+        return (*names, pod.name) if is_new else names
+
+    fault, before = handle.fault, (handle.groups, handle.peers)
+    assert isinstance(fault, TargetedFault)
+    pairs = zip(handle.groups, fault.targets, strict=True)
+    handle.groups = tuple(extended(group, [text]) for group, text in pairs)
+    handle.targets = handle.remaining = extended(handle.targets, fault.targets)
+    if isinstance(fault, LinkFault):
+        handle.peers = extended(handle.peers, fault.peers)
+    return before != (handle.groups, handle.peers)
 
 
 async def delete_pod(client: Client, handle: FaultHandle, name: str, uid: str) -> None:

@@ -8,6 +8,7 @@ from kube_actors.actor import ActorSystem, Supervisor
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, machine_of, owners
 from kube_actors.faults import Fault, Kill, Pause, Shutdown
+from kube_actors.node.runtimes import RunsPrograms
 
 
 class Processes:
@@ -105,7 +106,14 @@ class Processes:
             names = owners(address)
             paused = not names.isdisjoint(self._paused)
             if paused == names.isdisjoint(before) and (supervisor := self.supervisor_of(address)):
-                (supervisor.pause if paused else supervisor.resume)(address)
+                self._pause_actor(supervisor, address, paused)
+
+    def _pause_actor(self, supervisor: Supervisor, address: str, paused: bool) -> None:
+        (supervisor.pause if paused else supervisor.resume)(address)
+        machine = self._machines.get(machine_of(address))
+        runtime: object = machine.runtime if machine else None
+        if address.startswith("sandbox/") and isinstance(runtime, RunsPrograms):
+            runtime.pause_pod(address, paused)
 
     def _pause_pods(self, machine: Machine) -> None:
         from kube_actors.node import ProcessRuntime
@@ -132,7 +140,7 @@ class Processes:
         if address in self._down:
             supervisor.kill(address)
         elif not owners(address).isdisjoint(self._paused):
-            supervisor.pause(address)
+            self._pause_actor(supervisor, address, True)
 
 
 def _targets(handles: Iterable[FaultHandle], kind: type[Fault]) -> dict[str, None]:

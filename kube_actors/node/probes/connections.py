@@ -6,8 +6,8 @@ response.
 """
 
 import ssl
+from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
-from functools import cache
 from urllib.parse import urlsplit
 
 import anyio
@@ -21,8 +21,13 @@ from kube_actors.network import (
     MalformedResponse,
     connect_tcp,
     connection_error_reason,
+    is_plaintext,
+    unverified_tls,
 )
 from kube_actors.node.probes.requests import Request
+
+Connect = Callable[[int], Awaitable[ByteStream]] | None
+"""Connects to a port of a pod on the simulated network; None for the real network."""
 
 BODY_BYTES_MAX = 10240
 HEAD_BYTES_MAX = 10 << 20
@@ -62,10 +67,10 @@ class _Response:
     body_error: str = ""
 
 
-async def dial(host: str, port: int) -> ByteStream:
+async def dial(host: str, port: int, connect: Connect = None) -> ByteStream:
     """Open a TCP connection. Raises ProbeFailed."""
     try:
-        return await connect_tcp(host, port)
+        return await (connect(port) if connect else connect_tcp(host, port))
     except OSError as error:
         raise ProbeFailed(
             f"dial tcp {with_port(host, port)}: connect: {connection_error_reason(error)}"
@@ -74,17 +79,17 @@ async def dial(host: str, port: int) -> ByteStream:
         raise ProbeFailed(f"dial tcp: lookup {host}: no such host") from None
 
 
-async def tcp_probe(host: str, port: int, timeout_s: float) -> None:
+async def tcp_probe(host: str, port: int, timeout_s: float, connect: Connect = None) -> None:
     """Open a connection and close it. Raises ProbeFailed."""
     with anyio.move_on_after(timeout_s):
-        await (await dial(host, port)).aclose()
+        await (await dial(host, port, connect)).aclose()
         return
     raise ProbeFailed(f"dial tcp {with_port(host, port)}: i/o timeout")
 
 
-async def http_probe(request: Request, timeout_s: float) -> str:
+async def http_probe(request: Request, timeout_s: float, connect: Connect = None) -> str:
     """Send a probe's request; return a warning or "". Raises ProbeFailed, ProbeErrored."""
-    response = await _fetch(request, timeout_s)
+    response = await _fetch(request, timeout_s, connect)
     if response.body_error:
         raise ProbeErrored(response.body_error, "failure")
     if not 200 <= response.status < 400:
@@ -94,17 +99,19 @@ async def http_probe(request: Request, timeout_s: float) -> str:
     return f"Probe terminated redirects, Response body: {response.body.decode(errors='replace')}"
 
 
-async def http_hook(request: Request, timeout_s: float) -> str:
+async def http_hook(request: Request, timeout_s: float, connect: Connect = None) -> str:
     """Send the HTTP request of a lifecycle hook. Raises ProbeFailed.
 
     Returns a warning if an HTTPS hook had to fall back to plain HTTP, and otherwise "".
     """
     try:
-        await _fetch(request, timeout_s)
+        await _fetch(request, timeout_s, connect)
     except ProbeFailed as failure:
         if str(failure).endswith(_PLAIN_HTTP):
             with suppress(ProbeFailed):
-                await _fetch(evolve(request.without("Authorization"), scheme="http"), timeout_s)
+                await _fetch(
+                    evolve(request.without("Authorization"), scheme="http"), timeout_s, connect
+                )
                 return (
                     f"request to HTTPS lifecycle hook {request.authority} got HTTP response, "
                     "retry with HTTP succeeded"
@@ -113,14 +120,14 @@ async def http_hook(request: Request, timeout_s: float) -> str:
     return ""
 
 
-async def _fetch(request: Request, timeout_s: float) -> _Response:
+async def _fetch(request: Request, timeout_s: float, connect: Connect = None) -> _Response:
     """Follow redirects to the last response; one timeout covers all requests and the body."""
     deadline = anyio.current_time() + timeout_s
     for _ in range(REQUESTS_MAX):
         response = _Response()
         try:
             with anyio.CancelScope(deadline=deadline) as timeout:
-                await _exchange(request, response)
+                await _exchange(request, response, connect)
             if timeout.cancelled_caught and not response.status:
                 raise ProbeFailed(_HEAD_TIMEOUT)
         except (ProbeFailed, ValueError) as error:
@@ -131,17 +138,17 @@ async def _fetch(request: Request, timeout_s: float) -> _Response:
     raise ProbeFailed(f'Get "{request.url}": stopped after {REQUESTS_MAX} redirects')
 
 
-async def _exchange(request: Request, response: _Response) -> None:
+async def _exchange(request: Request, response: _Response, connect: Connect) -> None:
     """Fill in ``response`` as it arrives, so that a timeout leaves what was received."""
     if request.scheme not in _PORTS:
         raise ProbeFailed(f'unsupported protocol scheme "{request.scheme}"')
     url, data = urlsplit(request.url), request.encode()
     host = url.hostname or ""
-    connection = HttpConnection(await dial(host, url.port or _PORTS[request.scheme]))
+    connection = HttpConnection(await dial(host, url.port or _PORTS[request.scheme], connect))
     async with aclosing(connection):
         try:
-            if request.scheme == "https":
-                await connection.start_tls(_unverified(), host)
+            if request.scheme == "https" and not is_plaintext(connection.stream):
+                await connection.start_tls(unverified_tls(), host)
             await connection.request(data, HEAD_BYTES_MAX)
             await _read(connection, request, response)
         except (OSError, anyio.EndOfStream, anyio.BrokenResourceError, MalformedResponse) as error:
@@ -176,10 +183,3 @@ def _describe(error: Exception) -> str:
     if isinstance(error, MalformedResponse):
         return f"malformed HTTP response: {error}"
     return connection_error_reason(error) or "EOF"
-
-
-@cache
-def _unverified() -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    return context

@@ -4,6 +4,7 @@ Messages are the kubelet's (``pkg/kubelet/prober`` and ``pkg/kubelet/lifecycle``
 """
 
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import anyio
@@ -12,6 +13,7 @@ import orjson
 from kube_actors.node.backoff import format_duration
 from kube_actors.node.env import expand_all
 from kube_actors.node.probes.connections import (
+    Connect,
     ProbeErrored,
     ProbeFailed,
     http_hook,
@@ -58,16 +60,14 @@ async def _attempt(
     runtime: ContainerRuntime,
     timeout_s: float,
 ) -> str:
-    if "exec" not in probe and not runtime.uses_files and isinstance(runtime, RunsPrograms):
-        status = await _in_memory(probe, container, container_id, runtime, timeout_s)
-        if not 200 <= status < 400:
-            raise ProbeFailed(f"HTTP probe failed with statuscode: {status}")
-        return ""
+    connect = None if "exec" in probe else _simulated(runtime, container_id)
     if (action := probe.get("httpGet")) is not None:
         request = request_for(action, *_address(action, container, pod_ip), "probe")
-        return await http_probe(request, timeout_s)
+        return await http_probe(request, timeout_s, connect)
     if (action := probe.get("tcpSocket")) is not None:
-        await tcp_probe(*_address(action, container, pod_ip), timeout_s)
+        await tcp_probe(*_address(action, container, pod_ip), timeout_s, connect)
+    elif connect and (action := probe.get("grpc")) is not None:
+        await tcp_probe(pod_ip, action["port"], timeout_s, connect)
     elif (action := probe.get("grpc")) is not None:
         await _grpc(action, pod_ip, timeout_s)
     elif (action := probe.get("exec")) is not None:
@@ -105,13 +105,10 @@ async def run_hook(
     """
     if (action := hook.get("httpGet")) is not None:
         try:
-            if isinstance(runtime, RunsPrograms):
-                await _in_memory(hook, container, container_id, runtime, timeout_s)
-                return ""
             request = request_for(action, *_address(action, container, pod_ip), "lifecycle")
         except ProbeErrored as error:
             raise ProbeFailed(str(error)) from None
-        return await http_hook(request, timeout_s)
+        return await http_hook(request, timeout_s, _simulated(runtime, container_id))
     if (action := hook.get("exec")) is not None:
         argv = action.get("command") or ()
         result = await runtime.exec(container_id, argv, timeout_s)
@@ -130,21 +127,10 @@ async def run_hook(
     return ""
 
 
-async def _in_memory(
-    handler: dict[str, Any],
-    container: dict[str, Any],
-    container_id: str,
-    runtime: RunsPrograms,
-    timeout_s: float,
-) -> int:
-    """Probe a coroutine container and return the HTTP status. A gRPC probe only connects."""
-    action = handler.get("httpGet") or handler.get("tcpSocket") or handler["grpc"]
-    request = request_for(action, *(place := _address(action, container, "localhost")), "probe")
-    target = request.target if handler.get("httpGet") else ""
-    try:
-        return await runtime.get(container_id, place[1], target, request.headers, timeout_s)
-    except OSError as error:
-        raise ProbeFailed(error.strerror or str(error)) from None
+def _simulated(runtime: ContainerRuntime, container_id: str) -> Connect:
+    if not runtime.uses_files and isinstance(runtime, RunsPrograms):
+        return partial(runtime.connect, container_id)
+    return None
 
 
 def _address(action: dict[str, Any], container: dict[str, Any], pod_ip: str) -> tuple[str, int]:

@@ -3,6 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from anyio.abc import ByteStream
+
 from kube_actors.api import Object
 from kube_actors.node.runtimes.security import Limits
 
@@ -69,16 +71,8 @@ class RunsPrograms(Protocol):
         volume that outlives the pod. All other volumes start empty.
         """
 
-    async def get(
-        self,
-        container_id: str,
-        port: int,
-        target: str,
-        headers: Sequence[tuple[str, str]],
-        timeout_s: float,
-    ) -> int:
-        """Send an HTTP probe to a container's port, and return the response's status code.
+    async def connect(self, container_id: str, port: int) -> ByteStream:
+        """Connect from the node to a port of a container's pod. Raises OSError."""
 
-        ``target`` is the URL path. If it is empty, this only checks that the port is open, as a TCP
-        probe does. Raises OSError.
-        """
+    def pause_pod(self, address: str, paused: bool) -> None:
+        """Stop the code of the pod whose actor has this address, or let it continue."""

@@ -1,4 +1,4 @@
-"""Translates NetworkPolicies to a node's nftables rules, applied after Service DNAT. Pure.
+"""NetworkPolicies as a node's nftables rules, or a verdict on one flow, after Service DNAT. Pure.
 
 A pod that a policy selects is isolated in that direction, and the rules of all such policies are
 additive. Reply traffic is allowed, as is all traffic between a pod and its own node. See the
@@ -64,6 +64,36 @@ class Policies:
     def rules(self, *pod_cidrs: str) -> list[str]:
         """Return the nftables commands that build a node's policy tables, one per IP family."""
         return [line for cidr in pod_cidrs for line in self._of(family_of(cidr))._table(cidr)]
+
+    def allows(self, side: str, source: Peer, target: Peer, protocol: str, port: int) -> bool:
+        """Decide one new flow by the source's "Egress" or the target's "Ingress" rules.
+
+        A peer that is not a pod has an empty namespace.
+        """
+        own, other = (source, target) if side == "Egress" else (target, source)
+        is_isolated = False
+        for policy in self.policies:
+            namespace, spec = policy["metadata"]["namespace"], policy["spec"]
+            selector = {"podSelector": spec.get("podSelector")}
+            if side not in spec["policyTypes"] or not self._chosen(selector, namespace, [own]):
+                continue
+            is_isolated = True
+            for rule in spec.get(side.lower()) or ():
+                peers, ports = rule.get(_SIDES[side][2]), rule.get("ports")
+                if peers and not any(self._covers(peer, namespace, other) for peer in peers):
+                    continue
+                if not ports or any(_is_port(entry, target, protocol, port) for entry in ports):
+                    return True
+        return not is_isolated
+
+    def _covers(self, entry: Object, namespace: str, peer: Peer) -> bool:
+        if not (block := entry.get("ipBlock")):
+            return bool(self._chosen(entry, namespace, [peer]))
+        with suppress(ValueError):
+            cidrs = (block["cidr"], *block.get("except", ()))
+            inside, *excepted = (peer.address in ip_network(cidr, strict=False) for cidr in cidrs)
+            return inside and not any(excepted)
+        return False
 
     def _of(self, family: str) -> "Policies":
         if family == "ip":
@@ -144,6 +174,15 @@ class Policies:
         return [
             f"{match} th dport >= {port} th dport <= {said.get('endPort', port)}" if port else match
         ]
+
+
+def _is_port(entry: Object, target: Peer, protocol: str, port: int) -> bool:
+    wanted = entry.get("port", 0)
+    if entry.get("protocol", "TCP") != protocol:
+        return False
+    if isinstance(wanted, str):
+        return (wanted, protocol, port) in target.ports
+    return not wanted or bool(wanted <= port <= entry.get("endPort", wanted))
 
 
 def _among(field: str, peers: Sequence[Peer]) -> list[str]:

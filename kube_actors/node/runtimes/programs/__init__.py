@@ -1,13 +1,14 @@
 """Containers that are Python coroutines or ASGI apps, on a simulated node.
 
-``ProgramRuntime`` runs them as tasks of one actor per pod. Their HTTP requests are messages between
-those actors, so network faults apply and a seed decides the run. Nothing here opens a socket or a
+``ProgramRuntime`` runs them as tasks of one actor per pod. Each pod is a host on the simulated
+network, so network faults apply and a seed decides the run. Nothing here opens a real socket or
 file.
 """
 
 from kube_actors.node.runtimes.programs.container import Container, Program, check_program
 from kube_actors.node.runtimes.programs.http import HttpClient, Resolver, Response
 from kube_actors.node.runtimes.programs.runtime import ProgramRuntime, Programs
+from kube_actors.node.runtimes.programs.sockets import open_listener
 
 __all__ = [
     "Container",
@@ -18,4 +19,5 @@ __all__ = [
     "Resolver",
     "Response",
     "check_program",
+    "open_listener",
 ]

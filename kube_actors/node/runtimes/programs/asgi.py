@@ -1,25 +1,30 @@
-"""Calls an ASGI app: its lifespan, and one HTTP request at a time."""
+"""Runs an ASGI app for a coroutine container: its lifespan, and the requests of its connections."""
 
+import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable, MutableMapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import Any, Final
-from urllib.parse import unquote
 
 import anyio
+from anyio.abc import TaskGroup
 
-from kube_actors.actor import Blob
+from kube_actors._callbacks import USER_ERRORS
 from kube_actors.actor.loop import unwrap_single
-from kube_actors.node.runtimes.programs.http import BODY_BYTES_MAX, Request, Response
+from kube_actors.machine.network import READABLE, Stream
+from kube_actors.node.runtimes.programs.requests import AS_HTTPS
 
 Event = MutableMapping[str, Any]
-AsgiApp = Callable[
-    [Any, Callable[[], Awaitable[Any]], Callable[[Any], Awaitable[None]]], Awaitable[None]
-]
+Receive = Callable[[], Awaitable[Any]]
+Send = Callable[[Any], Awaitable[None]]
+AsgiApp = Callable[[Any, Receive, Send], Awaitable[None]]
+HttpServer = Callable[[AsgiApp, Stream, Callable[[Callable[[], None]], None]], Awaitable[None]]
+"""Serves an app on one connection. It first passes its last argument a function that closes the
+connection once it is idle."""
 
 _ASGI: Final = {"version": "3.0", "spec_version": "2.3"}
-SERVER_ERROR: Final = Response(
-    500, (("content-type", "text/plain; charset=utf-8"),), Blob(b"Internal Server Error")
-)
+_TEXT: Final = ((b"content-type", b"text/plain; charset=utf-8"),)
+_INTERNAL_ERROR, _SERVICE_RESTART = 1011, 1012
 
 
 @asynccontextmanager
@@ -64,62 +69,165 @@ async def lifespan(app: AsgiApp, state: dict[str, Any]) -> AsyncIterator[None]:
             raise unwrap_single(group) from None
 
 
-async def respond(
-    app: AsgiApp,
-    request: Request,
-    ip: str,
-    state: dict[str, Any],
-    reply: Callable[[Response], None],
-) -> None:
-    """Pass a request to the app, and call ``reply`` when its response is complete.
+class _Request:
+    """An HTTP request's ``receive`` and ``send``, which outlive its use of the connection."""
 
-    The app may go on afterwards, with background tasks. Raises what the app raises, and
-    RuntimeError if it returns without a response.
-    """
-    path, _, query = request.target.partition("?")
-    scope = {
-        "type": "http",
-        "asgi": _ASGI,
-        "http_version": "1.1",
-        "method": request.method,
-        "scheme": request.scheme,
-        "path": unquote(path),
-        "raw_path": path.encode(),
-        "query_string": query.encode(),
-        "root_path": "",
-        "headers": [(name.encode(), value.encode()) for name, value in request.headers],
-        "client": (request.client_ip or "127.0.0.1", 0),
-        "server": (ip, request.port),
-        "state": dict(state),
-    }
-    unread: list[Event] = [{"type": "http.request", "body": request.body, "more_body": False}]
-    start: Event = {}
-    body, complete = bytearray(), anyio.Event()
+    def __init__(self, stream: Stream, receive: Receive, send: Send) -> None:
+        self._socket, self._receive, self._send = stream.socket, receive, send
+        self._has_body = False
+        self._start: Event | None = None
+        self._receiving: list[anyio.CancelScope] = []
+        self._reading = anyio.Lock()
+        self.has_sent = self.is_complete = self.is_disconnected = False
+        self.released = anyio.Event()
 
-    async def receive() -> Event:
-        if unread:
-            return unread.pop()
-        await complete.wait()
-        return {"type": "http.disconnect"}
+    async def receive(self) -> Event:
+        event: Event = {"type": "http.disconnect"}
+        if self.released.is_set():
+            await anyio.lowlevel.checkpoint()
+            return event
+        # No checkpoint before what is known: Starlette polls for a disconnect in a cancelled scope.
+        if not (self._has_body and self._has_client_left()):
+            with anyio.CancelScope() as scope:
+                self._receiving.append(scope)
+                try:
+                    event = await self._read()
+                finally:
+                    self._receiving.remove(scope)
+        self._has_body = not event.get("more_body")
+        self.is_disconnected = event["type"] == "http.disconnect" and not self.is_complete
+        return event
 
-    async def send(event: Event) -> None:
-        await anyio.lowlevel.checkpoint()
+    async def _read(self) -> Any:
+        try:
+            self._reading.acquire_nowait()
+        except anyio.WouldBlock:
+            await self._reading.acquire()
+        try:
+            return await self._receive()
+        finally:
+            self._reading.release()
+
+    def _has_client_left(self) -> bool:
+        socket = self._socket
+        if not socket.is_connected:
+            return True
+        return bool(socket.events() & READABLE) and not socket.recv(1, peek=True)
+
+    async def send(self, event: Event) -> None:
         if event["type"] == "http.response.start":
-            start.update(event)
-        elif event["type"] == "http.response.body" and not complete.is_set():
-            body.extend(event.get("body", b""))
-            if len(body) > BODY_BYTES_MAX:
-                raise RuntimeError("the response exceeds 32 MiB; responses are not streamed")
+            fields = [f for f in event.get("headers", ()) if f[0].lower() != b"transfer-encoding"]
+            self._start = {**event, "headers": fields}
+        elif event["type"] == "http.response.body" and not self.is_complete:
+            if self._start is None:
+                raise RuntimeError("the ASGI app sent a body before http.response.start")
+            try:
+                if not self.has_sent:
+                    self.has_sent = True
+                    await self._send(self._start)
+                await self._send(event)
+            except OSError:
+                self.is_disconnected = True
+                # Only a stream needs to be stopped; what follows a whole response still runs.
+                if event.get("more_body"):
+                    raise
             if not event.get("more_body"):
-                reply(_response(start, b"" if request.method == "HEAD" else bytes(body)))
-                complete.set()
+                self.is_complete = True
+                self.release()
 
-    await app(scope, receive, send)
-    if not complete.is_set():
-        raise RuntimeError("the ASGI app returned without completing its response")
+    def release(self) -> None:
+        """Give the connection back."""
+        self.released.set()
+        for scope in self._receiving:
+            scope.cancel()
 
 
-def _response(start: Event, body: bytes) -> Response:
-    fields = start.get("headers", ())
-    headers = tuple((name.decode().lower(), value.decode("latin-1")) for name, value in fields)
-    return Response(int(start["status"]), headers, Blob(body))
+class AsgiServer:
+    """Serves one app on many connections. What the app raises goes to ``log``."""
+
+    def __init__(
+        self,
+        app: AsgiApp,
+        state: dict[str, Any],
+        serve: HttpServer,
+        tasks: TaskGroup,
+        log: Callable[[str], None],
+    ) -> None:
+        self._app, self._state, self._serve, self._tasks, self._log = app, state, serve, tasks, log
+        self._closers: dict[Stream, Callable[[], None]] = {}
+        self._websockets: dict[Send, None] = {}
+        self._is_draining = False
+
+    async def serve(self, stream: Stream) -> None:
+        """Answer a connection's requests until it ends."""
+
+        def opened(close: Callable[[], None]) -> None:
+            self._closers[stream] = close
+            if self._is_draining:
+                close()
+
+        try:
+            await self._serve(partial(self._dispatch, stream), stream, opened)
+        finally:
+            self._closers.pop(stream, None)
+
+    def drain(self) -> None:
+        """Close idle connections and WebSockets now, and the others after their responses."""
+        self._is_draining = True
+        for close in self._closers.values():
+            close()
+        for send in self._websockets:
+            self._tasks.start_soon(_close_websocket, send, _SERVICE_RESTART)
+
+    async def _dispatch(self, stream: Stream, scope: Event, receive: Receive, send: Send) -> None:
+        scope["state"], headers = dict(self._state), scope["headers"]
+        if scope["type"] == "websocket":
+            await self._run_websocket(scope, receive, send)
+            return
+        if AS_HTTPS in headers:
+            headers.remove(AS_HTTPS)
+            scope["scheme"] = "https"
+        request = _Request(stream, receive, send)
+        # The connection goes on while the app runs what follows its response.
+        self._tasks.start_soon(self._respond, scope, request)
+        await request.released.wait()
+        if not request.is_complete:
+            raise ConnectionAbortedError
+
+    async def _respond(self, scope: Event, request: _Request) -> None:
+        try:
+            await self._app(scope, request.receive, request.send)
+            if not (request.is_complete or request.is_disconnected):
+                raise RuntimeError("the ASGI app returned without completing its response")
+        except USER_ERRORS as error:
+            if not (request.is_disconnected and _is_disconnect(error)):
+                self._log(traceback.format_exc())
+            if not request.has_sent:
+                await request.send({"type": "http.response.start", "status": 500, "headers": _TEXT})
+                await request.send({"type": "http.response.body", "body": b"Internal Server Error"})
+        finally:
+            request.release()
+
+    async def _run_websocket(self, scope: Event, receive: Receive, send: Send) -> None:
+        async def noting_send(event: Event) -> None:
+            await send(event)
+            if event["type"] == "websocket.accept":
+                self._websockets[send] = None
+
+        try:
+            await self._app(scope, receive, noting_send)
+        except USER_ERRORS:
+            self._log(traceback.format_exc())
+            if send in self._websockets:
+                await _close_websocket(send, _INTERNAL_ERROR)
+        finally:
+            self._websockets.pop(send, None)
+
+
+def _is_disconnect(error: BaseException) -> bool:
+    return isinstance(error, OSError) or isinstance(error.__context__, OSError)
+
+
+async def _close_websocket(send: Send, code: int) -> None:
+    with suppress(OSError):
+        await send({"type": "websocket.close", "code": code})

@@ -2,24 +2,26 @@
 
 import inspect
 import traceback
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from contextlib import suppress
 from random import Random
 from typing import Any, Final
 
 import anyio
+from anyio.abc import ByteStream, TaskGroup
 from attrs import Factory, define, field
 
 from kube_actors._callbacks import USER_ERRORS, check_function, takes
-from kube_actors.actor import ActorError, Delivery
 from kube_actors.client import Client
-from kube_actors.node.runtimes.programs.asgi import SERVER_ERROR, AsgiApp, lifespan, respond
+from kube_actors.machine import network
+from kube_actors.node.runtimes.programs.asgi import AsgiApp, AsgiServer, HttpServer, lifespan
 from kube_actors.node.runtimes.programs.files import Files
-from kube_actors.node.runtimes.programs.http import ConnectionFailed, HttpClient, Request, Response
+from kube_actors.node.runtimes.programs.freezer import Freezer
+from kube_actors.node.runtimes.programs.http import HttpClient
+from kube_actors.node.runtimes.programs.sockets import Sockets, UdpSocket, check_port, open_listener
 
 Program = Callable[["Container"], Awaitable[int | None]] | AsgiApp
 """An ``async def program(container)``, or an ASGI app."""
-Reply = Callable[[Response | ActorError], None]
-Listener = Callable[[Request, Reply], None]
 
 ANY_PORT: Final = 0
 TERMINATED: Final = 143
@@ -54,7 +56,7 @@ class Container:
         client: A Kubernetes client with the rights of the pod's service account.
         random: A random generator that follows from the cluster's seed.
         on_exec: If set, it runs the command of each exec probe and hook, and returns the exit
-            code. Otherwise they succeed.
+            code. Otherwise ``sleep`` sleeps, and any other command succeeds.
     """
 
     name: str
@@ -69,7 +71,11 @@ class Container:
     random: Random = field(repr=False)
     on_exec: Callable[[Sequence[str]], Awaitable[int]] | None = None
     _write_log: Callable[[str], None] = field(repr=False)
-    _listeners: dict[int, Listener] = field(repr=False)
+    _listeners: dict[int, network.Listener] = field(repr=False, factory=dict)
+    _sockets: Sockets | None = field(repr=False, default=None)
+    _http_server: HttpServer | None = field(repr=False, default=None)
+    _freezer: Freezer = field(init=False, repr=False, default=Factory(Freezer))
+    _is_killed: bool = field(init=False, repr=False, default=False)
     _stopping: anyio.Event = field(init=False, repr=False, default=Factory(anyio.Event))
     _scope: anyio.CancelScope = field(init=False, repr=False, default=Factory(anyio.CancelScope))
     _handles_stop: bool = field(init=False, repr=False, default=False)
@@ -100,40 +106,106 @@ class Container:
             TypeError: ``app`` is not an ASGI app, or ``port`` is not an integer.
         """
         check_function("an ASGI app", app, "scope", "receive", "send")
-        if not isinstance(port, int):
-            raise TypeError(f"a port is an integer, not {port!r}")
+        check_port(port)
         state: dict[str, Any] = {"container": self}
-        async with lifespan(app, state), anyio.create_task_group() as requests:
-            if port in self._listeners:
-                raise OSError(f"port {port or 'any'} of pod {self.pod} is in use: choose another")
+        async with lifespan(app, state), anyio.create_task_group() as tasks:
+            listener = self._listen(port, plaintext=True)
+            assert self._http_server is not None
+            server = AsgiServer(app, state, self._http_server, tasks, self.log)
+            await self._accept_until_stop(port, listener, server.serve, tasks)
+            server.drain()
 
-            def accept(request: Request, reply: Reply) -> None:
-                requests.start_soon(self._respond, app, state, request, reply)
-
-            self._listeners[port] = accept
-            try:
-                await self.wait_for_stop()
-            finally:
-                del self._listeners[port]
-
-    async def _respond(
-        self,
-        app: AsgiApp,
-        state: dict[str, Any],
-        request: Request,
-        reply: Reply,
+    async def serve_tcp(
+        self, handler: Callable[[ByteStream], Awaitable[object]], port: int
     ) -> None:
-        """Answer one request; only the first call of ``reply`` counts."""
+        """Accept TCP connections until SIGTERM, then wait for their handlers and return.
+
+        Args:
+            handler: An ``async def handler(stream)``, which runs in a task for each connection.
+                The stream is closed when it returns. What it raises is logged.
+            port: The port to listen on; 0 for every port on which nothing else listens.
+
+        Raises:
+            OSError: Another container of the pod listens on that port.
+        """
+        check_function("a connection handler", handler, "stream")
+        check_port(port)
+
+        async def handle(stream: network.Stream) -> None:
+            try:
+                await handler(stream)
+            except USER_ERRORS:
+                self.log(traceback.format_exc())
+            finally:
+                stream.close()
+
+        listener = self._listen(port, plaintext=False)
+        async with anyio.create_task_group() as tasks:
+            await self._accept_until_stop(port, listener, handle, tasks)
+
+    async def connect_tcp(self, host: str, port: int) -> ByteStream:
+        """Connect to a Service or pod, by name or IP address, and return an anyio byte stream.
+
+        Raises:
+            OSError: The name is unknown, the connection is refused, or nothing answers for 127 s.
+        """
+        check_port(port)
+        return await self._network().connect(host, port)
+
+    def udp_socket(self, port: int = 0) -> UdpSocket:
+        """Open a UDP socket on a port, by default on a free one. Raises OSError if it is in use."""
+        check_port(port)
+        return UdpSocket(self._network(), port)
+
+    def resolve(self, host: str) -> list[str]:
+        """Return a name's IP addresses, such as a headless Service's. Raises OSError."""
+        return self._network().host.resolve(host)
+
+    def _network(self) -> Sockets:
+        if self._sockets is None:
+            raise OSError("this container is not part of a cluster, so it has no network")
+        return self._sockets
+
+    def _listen(self, port: int, *, plaintext: bool) -> network.Listener:
+        sockets = self._network()
         try:
-            await respond(app, request, self.ip, state, reply)
-        except USER_ERRORS:
-            self.log(traceback.format_exc())
-            reply(SERVER_ERROR)
+            listener = open_listener(sockets.host, port or network.ANY_PORT, plaintext=plaintext)
+        except OSError as error:
+            text = f"port {port or 'any'} of pod {self.pod} is in use: choose another"
+            raise OSError(error.errno, text) from None
+        sockets.add(listener.socket)
+        self._listeners[port] = listener
+        return listener
+
+    async def _accept_until_stop(
+        self,
+        port: int,
+        listener: network.Listener,
+        handle: Callable[[network.Stream], Coroutine[Any, Any, None]],
+        tasks: TaskGroup,
+    ) -> None:
+        async def accept() -> None:
+            with suppress(anyio.ClosedResourceError):
+                while True:
+                    stream = await listener.accept()
+                    self._network().add(stream.socket)
+                    tasks.start_soon(handle, stream)
+
+        tasks.start_soon(accept)
+        try:
+            await self.wait_for_stop()
         finally:
-            reply(ConnectionFailed(reset=True))
+            self._listeners.pop(port).close()
 
     async def run(self, program: Any) -> int:
         """Run the container's program, and return its exit code. The runtime calls this."""
+        try:
+            return await self._freezer.run(self._run(program))
+        finally:
+            if self._sockets is not None:
+                self._sockets.close(reset=False)
+
+    async def _run(self, program: Any) -> int:
         with self._scope:
             try:
                 running = program(self) if takes(program, 1) else self.serve(program)
@@ -156,22 +228,15 @@ class Container:
         self._stopping.set()
         if kill or not self._handles_stop:
             self._scope.cancel()
+        if kill:
+            self._is_killed = True
+            self._freezer.thaw()
+            if self._sockets is not None:
+                self._sockets.close(reset=True)
 
-
-def dispatch(listeners: Mapping[int, Listener], delivery: Delivery) -> None:
-    """Pass a request that reached a pod to the app that listens on its port."""
-    request = delivery.message
-    listener = None
-    if isinstance(request, Request):
-        listener = listeners.get(request.port) or listeners.get(ANY_PORT)
-    if listener is None:
-        delivery.fail(ConnectionFailed(reset=False))
-        return
-
-    def reply(outcome: Response | ActorError) -> None:
-        if isinstance(outcome, ActorError):
-            delivery.fail(outcome)
+    def pause(self, paused: bool) -> None:
+        """Stop all tasks of the program, or let them continue. The runtime calls this."""
+        if paused and not self._is_killed:
+            self._freezer.freeze()
         else:
-            delivery.reply(outcome)
-
-    listener(request, reply)
+            self._freezer.thaw()

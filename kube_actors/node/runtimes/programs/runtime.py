@@ -1,9 +1,11 @@
 """A simulated runtime in which chosen images run as coroutines, under one actor per pod."""
 
+import errno
+import re
 import traceback
 from collections import deque
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
-from contextlib import aclosing, suppress
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import aclosing
 from functools import partial
 from random import Random
 from typing import Final
@@ -13,19 +15,16 @@ from attrs import Factory, define, evolve, field
 
 from kube_actors._frozen import frozen
 from kube_actors.actor import Actor, Address, Child, Supervisor
-from kube_actors.api import Object, containers_of, with_port
+from kube_actors.api import Object, containers_of
 from kube_actors.client import Client
+from kube_actors.machine.network import Host, Stream, connect
 from kube_actors.node.env import expand, expand_all
 from kube_actors.node.images import split_name
-from kube_actors.node.runtimes.programs.container import (
-    ANY_PORT,
-    Container,
-    Listener,
-    Program,
-    dispatch,
-)
+from kube_actors.node.runtimes.programs.asgi import HttpServer
+from kube_actors.node.runtimes.programs.container import Container, Program
 from kube_actors.node.runtimes.programs.files import Files, MemoryMount
 from kube_actors.node.runtimes.programs.http import HttpClient
+from kube_actors.node.runtimes.programs.sockets import Sockets
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
     ContainerStatus,
@@ -42,6 +41,10 @@ from kube_actors.node.timestamps import format_log_timestamp
 LOG_LINES_MAX: Final = 10_000
 LINE_CHARACTERS_MAX: Final = 16_384
 _KILLED: Final = 137
+_SLEEP: Final = re.compile(
+    r"(?:\S*sh -\w*c +(?:exec +)?)?(?:\S*/)?sleep +(\d*\.?\d+)([smh]?)\s*(?:$|;|&&)"
+)
+_UNIT_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
 @frozen
@@ -50,13 +53,13 @@ class Programs:
 
     Attributes:
         by_image: The program of each image name, with or without a tag.
-        address_of: Returns the actor address of the pod that has an IP address. Raises OSError.
+        http_server: Serves an ASGI app on one connection.
         apiservers: The API servers' addresses.
         storage: The files of the volumes that outlive pods.
     """
 
     by_image: Mapping[str, Program]
-    address_of: Callable[[str], str]
+    http_server: HttpServer
     apiservers: tuple[Address, ...]
     storage: dict[str, dict[str, bytes]] = field(factory=dict, repr=False)
 
@@ -70,7 +73,8 @@ class _Sandbox:
     pod: Object
     volumes: dict[str, dict[str, bytes]] = field(factory=dict, repr=False)
     read_only: frozenset[str] = frozenset()
-    listeners: dict[int, Listener] = Factory(dict)
+    host: Host | None = None
+    paused: bool = False
     ip: str = ""
     address: str = ""
     actor: Actor | None = None
@@ -96,8 +100,8 @@ class _Run:
 class ProgramRuntime(SimulatedRuntime):
     """Runs the images in ``programs`` as coroutines, and simulates all others.
 
-    ``supervisor`` returns the node's supervisor. ``resolve`` maps a namespace, a client IP, a host
-    and a port to a pod's IP and port, by this node's view of the Services.
+    ``supervisor`` returns the node's supervisor. ``host`` is the node on the simulated network.
+    ``add_host`` puts a pod there, given its IP address and its actor's address.
     """
 
     def __init__(
@@ -108,10 +112,12 @@ class ProgramRuntime(SimulatedRuntime):
         *,
         programs: Programs,
         supervisor: Callable[[], Supervisor | None],
-        resolve: Callable[[str, str, str, int], Awaitable[tuple[str, int]]],
+        host: Host,
+        add_host: Callable[[Object, str, str], Host],
     ) -> None:
         super().__init__(rng, script, by_image)
-        self._programs, self._supervisor, self._resolve = programs, supervisor, resolve
+        self._programs, self._supervisor = programs, supervisor
+        self._host, self._add_host = host, add_host
         self._sandboxes: dict[str, _Sandbox] = {}
         self._runs: dict[str, _Run] = {}
 
@@ -139,26 +145,22 @@ class ProgramRuntime(SimulatedRuntime):
             volume.clear()
             volume.update(files)
 
-    async def get(
-        self,
-        container_id: str,
-        port: int,
-        target: str,
-        headers: Sequence[tuple[str, str]],
-        timeout_s: float,
-    ) -> int:
-        """Send an HTTP probe to a coroutine container, and return the response's status code.
-
-        ``target`` is the URL path. If it is empty, this only checks that the port is open.
-        """
+    async def connect(self, container_id: str, port: int) -> Stream:
+        """Connect from the node to a port of a container's pod. Raises OSError."""
         run = self._runs.get(container_id)
-        if run and not target and run.sandbox.listeners.keys() & {port, ANY_PORT}:
-            return 200
-        if not (run and run.container and target):
-            raise ConnectionRefusedError(f"port {port}: connection refused")
-        url = f"http://{with_port(run.sandbox.ip, port)}{target}"
-        sent = run.container.http.request("GET", url, headers=headers, timeout_s=timeout_s)
-        return (await sent).status
+        if run is None or run.sandbox.host is None:
+            raise ConnectionRefusedError(errno.ECONNREFUSED, "connection refused")
+        return await connect(self._host, run.sandbox.host.ip, port)
+
+    def pause_pod(self, address: str, paused: bool) -> None:
+        """Stop the code of the pod whose actor has this address, or let it continue."""
+        for sandbox in self._sandboxes.values():
+            if sandbox.address == address:
+                sandbox.paused = paused
+        for run in self._runs.values():
+            if run.sandbox.address == address and run.container is not None:
+                run.container.pause(paused)
+                run.notify()
 
     # Sandboxes and containers.
 
@@ -167,9 +169,13 @@ class ProgramRuntime(SimulatedRuntime):
         sandbox, supervisor = self._sandboxes.get(config.pod_uid), self._supervisor()
         if sandbox is not None and supervisor is not None:
             await self._stop_actor(sandbox)
-            sandbox.ip, sandbox.address = config.ip, f"sandbox/{config.node_name}/{config.pod_uid}"
-            with suppress(OSError):  # A pod on the host's network has no address of its own.
-                sandbox.address = self._programs.address_of(config.ip)
+            # Faults find the node and the pod in this address. Only the host's IP is ever shared.
+            unique = config.pod_uid if sandbox.pod["spec"].get("hostNetwork") else config.ip
+            sandbox.address = (
+                f"sandbox/{config.node_name}/{unique}/{config.namespace}/{config.name}"
+            )
+            sandbox.ip, sandbox.paused = config.ip, False
+            sandbox.host = self._add_host(sandbox.pod, config.ip, sandbox.address)
             supervisor.start(Child(sandbox.address, partial(self._run_pod, sandbox)))
         await super().run_sandbox(config, now)
 
@@ -189,6 +195,8 @@ class ProgramRuntime(SimulatedRuntime):
             address, sandbox.address = sandbox.address, ""
             with anyio.CancelScope(shield=True):
                 await supervisor.stop(address)
+            if sandbox.host is not None:
+                sandbox.host.remove()
 
     async def create_container(self, config: ContainerConfig, now: float) -> str:
         """Create a container; if its image maps to a coroutine, starting it will run that."""
@@ -231,17 +239,21 @@ class ProgramRuntime(SimulatedRuntime):
         try:
             while sandbox.waiting:
                 actor.spawn(self._run_container, actor, sandbox.waiting.pop(0))
-            while True:
-                dispatch(sandbox.listeners, await actor.receive())
+            await anyio.sleep_forever()
         finally:
             sandbox.actor = None
+            for run in self._runs.values():
+                if run.sandbox is sandbox and run.container is not None:
+                    run.container.signal(kill=True)
 
     async def _run_container(self, actor: Actor, run: _Run) -> None:
         code = _KILLED
         try:
             if not run.exited:
                 run.container = self._container(actor, run)
-                code = await run.container.run(self._programs.of(run.config.image))
+                run.container.pause(run.sandbox.paused)
+                result = await run.container.run(self._programs.of(run.config.image))
+                code = result if run.sandbox.actor is actor else _KILLED
         finally:
             run.container = None
             if not run.exited and run.id in self._containers:
@@ -262,13 +274,8 @@ class ProgramRuntime(SimulatedRuntime):
             for each in own
             for mount in each.get("volumeMounts") or ()
         ]
-
-        async def resolve(host: str, port: int) -> tuple[str, int]:
-            if host in ("localhost", "127.0.0.1", "::1", sandbox.ip):
-                return actor.address, port
-            ip, port = await self._resolve(namespace, sandbox.ip, host, port)
-            return self._programs.address_of(ip), port
-
+        assert sandbox.host is not None
+        sockets = Sockets(sandbox.host)
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
         return Container(
             name=config.name,
@@ -278,7 +285,7 @@ class ProgramRuntime(SimulatedRuntime):
             args=tuple(expand_all((*config.command, *config.args), env)),
             env=env,
             files=Files(mounts),
-            http=HttpClient(actor, resolve, sandbox.ip),
+            http=HttpClient.over(sockets.connect),
             client=Client(
                 actor,
                 self._programs.apiservers,
@@ -287,7 +294,8 @@ class ProgramRuntime(SimulatedRuntime):
             ),
             random=Random(actor.random.getrandbits(64)),
             write_log=partial(self._write_log, run),
-            listeners=sandbox.listeners,
+            sockets=sockets,
+            http_server=self._programs.http_server,
         )
 
     # Probes, commands and logs.
@@ -304,11 +312,16 @@ class ProgramRuntime(SimulatedRuntime):
         return super().scripted_probe(container_id, kind, now)
 
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
-        """Pass a command to the program's ``on_exec``; without one, succeed."""
-        run = self._runs.get(container_id)
-        if run is None or run.container is None or run.container.on_exec is None:
+        """Pass a command to the program's ``on_exec``; without one, run only ``sleep``."""
+        if (run := self._runs.get(container_id)) is None:
             return ExecResult(0)
         with anyio.move_on_after(timeout_s):
+            while run.sandbox.paused and not run.exited:
+                await run.changed.wait()
+            if run.container is None or run.container.on_exec is None:
+                if found := _SLEEP.match(" ".join(argv)):
+                    await anyio.sleep(float(found[1]) * _UNIT_S[found[2]])
+                return ExecResult(0)
             try:
                 return ExecResult(await run.container.on_exec(argv))
             except Exception:
