@@ -36,6 +36,7 @@ nav:
       - consensus.md
       - runtimes.md
       - simulated-pods.md
+      - python-pods.md
       - coroutine-pods.md
       - images.md
       - exec.md

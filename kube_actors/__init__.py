@@ -23,8 +23,10 @@ if TYPE_CHECKING:
         InvalidConfig,
         NodeSpec,
         NotReady,
+        PythonImage,
         Timings,
     )
+    from kube_actors.node.runtimes import PropertyViolation
     from kube_actors.simulation import run
     from kube_actors.testing import BlockingCluster
 
@@ -38,6 +40,8 @@ __all__ = [
     "InvalidConfig",
     "NodeSpec",
     "NotReady",
+    "PropertyViolation",
+    "PythonImage",
     "StatusError",
     "Timings",
     "run",
@@ -45,6 +49,7 @@ __all__ = [
 _PACKAGES = {
     "BlockingCluster": "testing",
     "Client": "client",
+    "PropertyViolation": "node.runtimes",
     "StatusError": "api",
     "connect": "client.remote",
     "run": "simulation",

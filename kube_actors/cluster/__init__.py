@@ -32,7 +32,7 @@ from kube_actors.cluster.readiness import NotReady
 from kube_actors.cluster.simulated import simulating
 from kube_actors.cluster.spawning import SpawnedActor
 from kube_actors.debug import FaultRule
-from kube_actors.node.images import Image
+from kube_actors.node.images import Image, PythonImage
 
 __all__ = [
     "FORKED",
@@ -52,6 +52,7 @@ __all__ = [
     "Isolation",
     "Mirror",
     "PodNetworkName",
+    "PythonImage",
     "RuntimeName",
     "NoFreeBlock",
     "NodeSpec",

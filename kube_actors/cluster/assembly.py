@@ -2,8 +2,8 @@
 
 import os
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
-from contextlib import asynccontextmanager, nullcontext
-from functools import partial
+from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
+from functools import cached_property, partial
 from pathlib import Path
 from random import Random
 from typing import TYPE_CHECKING, Any, Self
@@ -55,10 +55,12 @@ from kube_actors.cluster.readiness import (
 from kube_actors.cluster.shutdown import stopping_containers
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.node import HEARTBEAT_SLOTS
+from kube_actors.node.images import PythonImage
 from kube_actors.store import Store, StoreClient
 
 if TYPE_CHECKING:
     from kube_actors.cluster.programs import ProgramWiring
+    from kube_actors.node.runtimes import Properties
     from kube_actors.node.runtimes.programs import Program
 
 _REPORTING_MAX = 64
@@ -71,7 +73,7 @@ class Assembly(Lifecycle):
 
     # Set by the constructor of ``Cluster``, from its arguments.
     config: ClusterConfig
-    _by_image: "Mapping[str, Program]"
+    _by_image: "Mapping[str, Program | PythonImage]"
     _clock: Clock | None
     _disks: StoreDisks
     _engine: Engine | None
@@ -113,6 +115,7 @@ class Assembly(Lifecycle):
             self._loop.hosting(self),
             cluster_directory(self.config.data_dir) as self._files,
             serving(at_once),
+            self._following_processes(),
         ):
             if self._keeps_store:
                 record_master_count(
@@ -199,7 +202,27 @@ class Assembly(Lifecycle):
         self._has_run = True
         stopped = machines.values() if is_durable else ()
         async with stopping_containers(self.system, stopped, timings.shutdown_grace_s):
-            yield
+            try:
+                yield
+            finally:
+                if self._programs is not None:
+                    self._programs.programs.storage.is_closing = True
+
+    @cached_property
+    def properties(self) -> "Properties":
+        """The assertions and the history that the pods of a ``PythonImage`` have reported.
+
+        For example: ``cluster.properties.check()``. They can be read after the cluster's end too.
+        """
+        from kube_actors.node.runtimes import Properties
+
+        return Properties()
+
+    def _following_processes(self) -> AbstractContextManager[None]:
+        if not any(isinstance(image, PythonImage) for image in self.config.images.values()):
+            return nullcontext()
+        real = [spec.name for spec in self.config.nodes if spec.runtime != "simulated"]
+        return self.properties.following([self._files / "nodes" / name for name in real])
 
     def _programs_wiring(self) -> "ProgramWiring":
         """Return the cluster's simulated network, which is created on first use."""
@@ -215,6 +238,8 @@ class Assembly(Lifecycle):
                 faults=self.faults,
                 app=self.app,
                 tasks=self._tasks,
+                directory=self._files / "programs",
+                properties=self.properties,
             )
         return self._programs
 

@@ -21,9 +21,9 @@ from kube_actors.controllers import (
     CustomController,
     select_controllers,
 )
-from kube_actors.host import runs_processes
+from kube_actors.host import has_posix_processes, runs_processes
 from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
-from kube_actors.node.images import Image, resolve_user
+from kube_actors.node.images import Image, PythonImage, resolve_user
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
@@ -161,12 +161,15 @@ def split_images(images: Any, nodes: Sequence["NodeSpec"]) -> tuple[Any, dict[st
     """Split the ``images`` argument of ``Cluster`` into two mappings by image name.
 
     The first has the commands that run as processes. The second has the async functions and ASGI
-    apps that simulated nodes run as coroutines.
+    apps that simulated nodes run as coroutines. A ``PythonImage`` is in both.
     """
     pairs = images.items() if isinstance(images, Mapping) else ()
     programs = {name: each for name, each in pairs if callable(each)}
+    python = {name: image for name, image in pairs if isinstance(image, PythonImage)}
+    if python and not has_posix_processes():
+        raise InvalidConfig("a PythonImage needs fork(), which Windows lacks: use Linux or WSL")
     if not programs:
-        return images or {}, {}
+        return images or {}, python if any(spec.runtime == "simulated" for spec in nodes) else {}
     from kube_actors.node.runtimes.programs import check_program
 
     try:
@@ -179,7 +182,7 @@ def split_images(images: Any, nodes: Sequence["NodeSpec"]) -> tuple[Any, dict[st
             f"the image {next(iter(programs))!r} is a coroutine, which only simulated nodes run: "
             'pass runtime="simulated"'
         )
-    return {name: each for name, each in images.items() if name not in programs}, programs
+    return {name: each for name, each in images.items() if name not in programs}, programs | python
 
 
 def _tuple(value: Any) -> Any:

@@ -143,6 +143,8 @@ async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[
     async with system.client(address) as actor:
         with suppress(ActorError):
             await actor.call(f"kubelet/{plan.spec.name}", ShutDown(), timeout_s=_SHUTDOWN_S)
+    if plan.programs is not None:
+        plan.programs.programs.storage.power_off(plan.address, None)
     switch_off()
 
 

@@ -7,7 +7,8 @@ from random import Random
 import anyio
 
 from kube_actors.actor.loop import Timers, running_library, unwrap_single
-from kube_actors.machine.guest import GuestProcess, Hooks, Invocation, StaticFiles
+from kube_actors.machine.files import HostView
+from kube_actors.machine.guest import GuestProcess, Hooks, Invocation
 from kube_actors.machine.network import Fabric
 
 EPOCH_S = 1_767_225_600.0
@@ -62,5 +63,5 @@ class Guest:
         (path := directory / "main.py").write_text(text)
         # One search path for all, so that they share a template process.
         invocation = Invocation(sys.executable, str(path), False, arguments, "/nowhere")
-        self.exit = await self.process.run(invocation, {}, StaticFiles(directory, {}), directory)
+        self.exit = await self.process.run(invocation, {}, HostView(directory, {}), directory)
         return self.exit

@@ -14,10 +14,10 @@ from typing import Any
 import anyio
 import pytest
 
+from kube_actors.machine.files import HostView
 from kube_actors.machine.guest import (
     GuestProcess,
     Hooks,
-    StaticFiles,
     Unsupported,
     channel,
     parse_invocation,
@@ -67,7 +67,7 @@ def run(
         files = {"/no/such/folder/tls.key": b"key", "/var/run/no-such/token": b"token"}
         invocation = parse_invocation(folder / "o.py", python, more=["--flag"])
         env = {"PYTHONHASHSEED": hash_seed}
-        ending = await guest.run(invocation, env, StaticFiles(folder, files), folder)
+        ending = await guest.run(invocation, env, HostView(folder, files), folder)
         notes.append(ending.description)
 
     host_guests(main, seed)

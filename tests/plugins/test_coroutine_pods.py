@@ -13,7 +13,7 @@ from starlette.routing import Route
 import kube_actors
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import StatusError
-from kube_actors.node.runtimes.programs.files import Files, MemoryMount
+from kube_actors.machine.files import Files, FileSystem, Mount, Volume
 
 pytestmark = pytest.mark.anyio
 
@@ -298,13 +298,15 @@ def test_a_program_that_cannot_run_is_rejected(options, text):
         Cluster(1, 1, **options)
 
 
-def test_the_deepest_mount_has_a_path_and_sub_paths_narrow_it():
-    outer, inner = {"a": b"1", "in/hidden": b"2"}, {"x/b": b"3", "xy": b"4"}
-    mounts = [MemoryMount("/v/", outer), MemoryMount("/v/in", inner, "x")]
-    files = Files([*mounts, MemoryMount("/one", inner, "xy")])
+def test_the_deepest_mount_has_a_path_and_sub_paths_narrow_it(tmp_path):
+    outer, inner, scratch = (Volume(tmp_path / name) for name in "abc")
+    outer.project({"a": (b"1", 0o644), "in/hidden": (b"2", 0o644)}, 0)
+    inner.project({"x/b": (b"3", 0o644), "xy": (b"4", 0o644)}, 0)
+    mounts = [Mount("/v/", outer), Mount("/v/in", inner, "x"), Mount("/one", inner, "xy")]
+    files = Files(FileSystem(scratch, mounts, "node"), lambda: 1e9)
     files["/v/in/../in/c"] = files["/vv"] = b"5"
     assert files == {"/one": b"4", "/v/a": b"1", "/v/in/b": b"3", "/v/in/c": b"5", "/vv": b"5"}
-    assert inner["x/c"] == b"5"
+    assert (inner.directory / "x/c").read_bytes() == b"5"
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from ipaddress import ip_network
 from itertools import cycle
+from pathlib import Path
 from random import Random
 from typing import Final
 
@@ -22,7 +23,9 @@ from kube_actors.cluster.programs.fabric import API_PORT, ClusterFabric
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.objects import NetworkObjects
 from kube_actors.machine.network import Host, Listener, Network, Stream, connect
-from kube_actors.node.runtimes.programs import HttpClient, Program, Programs, open_listener
+from kube_actors.node.images import PythonImage
+from kube_actors.node.runtimes import Properties
+from kube_actors.node.runtimes.programs import HttpClient, Program, Programs, Storage, open_listener
 from kube_actors.proxy import ServiceResolver
 
 _MASTERS, _CLIENT = "10.2.0.", "10.2.1.1"
@@ -51,7 +54,7 @@ class ProgramWiring:
 
     def __init__(
         self,
-        by_image: Mapping[str, Program],
+        by_image: Mapping[str, Program | PythonImage],
         config: ClusterConfig,
         addresses: PodNetwork,
         *,
@@ -60,6 +63,8 @@ class ProgramWiring:
         faults: Faults,
         app: ApiLoadBalancer,
         tasks: TaskGroup,
+        directory: Path,
+        properties: Properties,
     ) -> None:
         assert isinstance(system.network, MemoryNetwork)
         # Loaded now, because on first use it would be loaded in a thread, and only once.
@@ -89,7 +94,13 @@ class ProgramWiring:
             self._lag_s,
         )
         self.http = HttpClient.of_embedder(self.client_host)
-        self.programs = Programs(by_image, self._serve_pod_connection, tuple(self._masters))
+        self.programs = Programs(
+            by_image,
+            self._serve_pod_connection,
+            tuple(self._masters),
+            Storage(directory),
+            properties,
+        )
         real = {spec.name for spec in config.nodes if spec.runtime != "simulated"}
         faults.connect_programs(
             lambda pod: self.serves(pod) and pod["spec"].get("nodeName") not in real

@@ -5,9 +5,8 @@ randomness and sockets come from the simulation, so one seed gives one run.
 """
 
 from kube_actors.machine.guest.channel import Unsupported
-from kube_actors.machine.guest.launcher import Invocation, parse_invocation
+from kube_actors.machine.guest.launcher import Invocation, find_interpreter, parse_invocation
 from kube_actors.machine.guest.process import Exit, GuestFiles, GuestProcess, Hooks
-from kube_actors.machine.guest.static_files import StaticFiles
 
 __all__ = [
     "Exit",
@@ -16,6 +15,6 @@ __all__ = [
     "Hooks",
     "Invocation",
     "parse_invocation",
-    "StaticFiles",
+    "find_interpreter",
     "Unsupported",
 ]

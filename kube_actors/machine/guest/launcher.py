@@ -1,5 +1,6 @@
 """Starts guests: parses a Python command line, and keeps the template processes that fork them."""
 
+import _socket
 import atexit
 import os
 import re
@@ -10,8 +11,9 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
+from typing import Any
 
 from attrs import evolve, frozen
 
@@ -64,7 +66,7 @@ def parse_invocation(
         interpreter = named if os.sep in named else interpreter or named
         while words[:1] in (["-u"], ["-B"], ["-O"]):
             del words[0]
-    python = _find_interpreter(str(interpreter or sys.executable))
+    python = find_interpreter(str(interpreter or sys.executable))
     if len(words) > 1 and words[0] == "-m":
         return Invocation(python, words[1], True, tuple(words[2:]), os.getcwd())
     name, *arguments = words or [""]
@@ -90,7 +92,8 @@ def parse_invocation(
     return Invocation(python, str(path), False, tuple(arguments), str(root))
 
 
-def _find_interpreter(name: str) -> str:
+def find_interpreter(name: str) -> str:
+    """Return the path of a Python, or of a virtual environment's. Raises ValueError."""
     # Not resolved: the path of the symbolic link selects the virtual environment.
     found = shutil.which(os.path.join(name, "bin", "python") if os.path.isdir(name) else name)
     if not found:
@@ -108,12 +111,17 @@ def _script_interpreter(name: str, source: bytes) -> str | None:
     return None
 
 
+def _socket_pair() -> Any:
+    # Not through ``socket.socket``, which a simulated run replaces.
+    return _socket.socketpair()
+
+
 class _Template:
     def __init__(self, invocation: Invocation, env: Mapping[str, str]) -> None:
-        self.control, theirs = socket.socketpair()
+        self.control, theirs = _socket_pair()
         script = [str(_SHIM_MAIN), str(theirs.fileno()), invocation.search_path]
         self.errors = tempfile.TemporaryFile()  # noqa: SIM115
-        with theirs:
+        with closing(theirs):
             self.process = subprocess.Popen(
                 [invocation.interpreter, "-u", *script],
                 env=env,
@@ -162,9 +170,9 @@ def fork_guest(
     _templates[key] = template
     if len(_templates) > _TEMPLATES_MAX:
         _templates.pop(next(iter(_templates))).close()
-    ours, theirs = socket.socketpair()
+    ours, theirs = _socket_pair()
     # If the template is dead, the caller finds the channel closed.
-    with theirs, suppress(BrokenPipeError, ConnectionResetError):
+    with closing(theirs), suppress(BrokenPipeError, ConnectionResetError):
         socket.send_fds(template.control, [b"f"], [theirs.fileno()])
     return ours, template.last_error
 

@@ -24,6 +24,7 @@ from kube_actors.node.images.interpreter import (
 )
 from kube_actors.node.images.logins import logins_for
 from kube_actors.node.images.platforms import ARCHITECTURE
+from kube_actors.node.images.python_image import PythonImage
 
 if TYPE_CHECKING:
     from kube_actors.node.images.entries import parse_images
@@ -43,6 +44,7 @@ __all__ = [
     "Image",
     "ImageStore",
     "PYTHON",
+    "PythonImage",
     "StoredImage",
     "load",
     "logins_for",

@@ -10,6 +10,7 @@ import re
 import signal
 from collections.abc import Mapping
 from contextlib import suppress
+from copy import copy
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
@@ -104,7 +105,10 @@ class Catalogue:
         if key is None:
             return None
         if image := self.images.get(key):
-            return evolve(image, env={"VERSION": split_name(name)[1], **image.env})
+            # Not ``evolve``: the constructor of a PythonImage does not take every field.
+            tagged = copy(image)
+            object.__setattr__(tagged, "env", {"VERSION": split_name(name)[1], **image.env})
+            return tagged
         return evolve(STOCK_IMAGES[key], env=python_environment() if key == "python" else {})
 
     def key_for(self, name: str, *, stock: bool = True) -> str | None:

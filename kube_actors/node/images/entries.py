@@ -9,6 +9,7 @@ from typing import Any
 from attrs import field, frozen
 
 from kube_actors.node.images.catalogue import Image, resolve_user
+from kube_actors.node.images.python_image import PythonImage
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
 
@@ -21,6 +22,8 @@ class _Entry:
     directories: Mapping[str, str] = field(factory=dict)
     stop_signal: int | str = "SIGTERM"
     user: int | str | None = None
+    python: str | None = None
+    interpreter: str | None = None
 
 
 _ENTRIES = StrictConverter(camel=True)
@@ -43,11 +46,36 @@ def parse_images(value: Any, base: Path) -> dict[str, Image]:
     return {name: _image(name, entry, base) for name, entry in entries.items()}
 
 
+def _python_image(name: str, entry: _Entry, base: Path, stop_signal: int) -> PythonImage:
+    if entry.directories or entry.user is not None:
+        other = "directories" if entry.directories else "user"
+        raise Malformed(f"{name}.{other}", "cannot be combined with `python`")
+    interpreter = entry.interpreter and os.path.expanduser(entry.interpreter)
+    if interpreter and ("/" in interpreter or os.path.exists(base / interpreter)):
+        interpreter = str((base / interpreter).absolute())
+    try:
+        return PythonImage(
+            base / os.path.expanduser(entry.python or ""),
+            interpreter,
+            entrypoint=entry.entrypoint,
+            arguments=entry.arguments,
+            env=entry.env,
+            working_dir=entry.working_dir,
+            stop_signal=stop_signal,
+        )
+    except ValueError as error:
+        raise Malformed(name, str(error)) from None
+
+
 def _image(name: str, entry: _Entry, base: Path) -> Image:
     signals = {key: known for known in signal.Signals for key in (known.name, known.value)}
     if entry.stop_signal not in signals:
         problem = f"expected a signal such as SIGTERM or 15, got {shown(entry.stop_signal)}"
         raise Malformed(f"{name}.stopSignal", problem)
+    if entry.python is not None:
+        return _python_image(name, entry, base, signals[entry.stop_signal])
+    if entry.interpreter is not None:
+        raise Malformed(f"{name}.interpreter", "needs `python`, the directory of the program")
     directories = {inside: (base / ours).absolute() for inside, ours in entry.directories.items()}
     for inside, ours in directories.items():
         if not os.path.exists(ours):

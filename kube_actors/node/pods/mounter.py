@@ -57,7 +57,7 @@ def _not_set_up(volume: str, why: object) -> VolumeProblem:
 
 
 class VolumeMounter:
-    """Sets up, refreshes and removes pods' volumes: on disk, or in memory for coroutine pods."""
+    """Sets up, refreshes and removes pods' volumes: itself, or through a simulated runtime."""
 
     def __init__(self, config: KubeletConfig, referenced: ReferencedObjects) -> None:
         self._config = config
@@ -120,7 +120,7 @@ class VolumeMounter:
             await anyio.to_thread.run_sync(_write, wanted, empty, group, self._for_owner)
 
     async def _provide(self, programs: RunsPrograms, entry: PodEntry, pod: Object) -> None:
-        files: dict[str, dict[str, bytes]] = {}
+        files: dict[str, dict[str, tuple[bytes, int]]] = {}
         shared: dict[str, str] = {}
         for volume in pod["spec"].get("volumes") or ():
             name = volume["name"]
@@ -134,7 +134,7 @@ class VolumeMounter:
                 shared[name] = f"node/{self._config.node_name}/{volume['hostPath']['path']}"
             elif has_files(volume):
                 made = await self._contents(entry, pod, volume)
-                files[name] = {path: file.data for path, file in made.items()}
+                files[name] = {path: (file.data, file.mode) for path, file in made.items()}
             elif "emptyDir" not in volume:
                 raise _not_set_up(name, "coroutine pods do not support this kind of volume")
         programs.provide(pod, files, shared)

@@ -42,6 +42,7 @@ from kube_actors.node.runtimes.simulated import (
 
 if TYPE_CHECKING:
     from kube_actors.node.runtimes.process import ProcessRuntime, namespaces_unavailable
+    from kube_actors.node.runtimes.properties import Properties, Property, PropertyViolation
 else:
     __getattr__ = lazy_exports(__name__)
 
@@ -67,6 +68,9 @@ __all__ = [
     "PortForwarder",
     "ProbeKind",
     "ProcessRuntime",
+    "Properties",
+    "Property",
+    "PropertyViolation",
     "RunsPrograms",
     "RuntimeRefused",
     "SandboxConfig",

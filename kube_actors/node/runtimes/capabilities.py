@@ -63,12 +63,15 @@ class RunsPrograms(Protocol):
         """Check whether this image runs as a Python coroutine instead of being only simulated."""
 
     def provide(
-        self, pod: Object, contents: Mapping[str, Mapping[str, bytes]], shared: Mapping[str, str]
+        self,
+        pod: Object,
+        contents: Mapping[str, Mapping[str, tuple[bytes, int]]],
+        shared: Mapping[str, str],
     ) -> None:
         """Create or refresh a pod's volumes, before its sandbox runs.
 
-        ``contents`` has the files of the read-only volumes. ``shared`` has a storage key for each
-        volume that outlives the pod. All other volumes start empty.
+        ``contents`` has the contents and modes of the read-only volumes' files. ``shared`` has a
+        storage key for each volume that outlives the pod. All other volumes start empty.
         """
 
     async def connect(self, container_id: str, port: int) -> ByteStream:

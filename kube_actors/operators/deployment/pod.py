@@ -9,6 +9,7 @@ from attrs import evolve
 from kube_actors.actor import ActorError
 from kube_actors.api import Object, StatusError
 from kube_actors.apiserver.webhooks import Hook, Route
+from kube_actors.machine.files import PLACEHOLDER
 from kube_actors.node import DEFAULT_CAPACITY
 from kube_actors.node import volumes as volume_sources
 from kube_actors.node.env import MissingReference, Sources, environment, expand_all, references
@@ -18,8 +19,6 @@ from kube_actors.operators.deployment.webhooks import selects
 from kube_actors.operators.runners import Command, Life, Operator, Resumable, Stage
 
 _LOOPBACK = "127.0.0.1"
-_PLACEHOLDER = "..data"
-"""A file that makes an empty volume's directory exist. Programs skip the kubelet's ``..`` names."""
 _SYNC_S, _SYNC_VIRTUAL_S = 0.5, 10.0
 _RETRY_S = 60.0
 
@@ -162,5 +161,5 @@ def volume_files(pod: Object, sources: Sources) -> dict[str, bytes]:
             if PurePosixPath(path).is_relative_to(part)
         }
         # An empty volume at /tmp must not replace the machine's, where the operator may be.
-        files |= inside or ({} if str(at) == "/tmp" else {str(at / _PLACEHOLDER): b""})
+        files |= inside or ({} if str(at) == "/tmp" else {str(at / PLACEHOLDER): b""})
     return files

@@ -16,11 +16,11 @@ from anyio.abc import ByteStream
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import serve_connection
 from kube_actors.host import has_posix_processes
+from kube_actors.machine.files import HostView
 from kube_actors.machine.guest import (
     GuestProcess,
     Hooks,
     Invocation,
-    StaticFiles,
     Unsupported,
     parse_invocation,
 )
@@ -171,12 +171,13 @@ class _ProcessLife:
             is_operator=True,
         )
         self._run = partial(self._process.run, invocation, env)
-        self._stage, self._contents, self._files = stage, contents, dict(stage.files)
+        self._stage, self._files = stage, dict(stage.files)
+        self._view = partial(HostView, files=contents, now_s=epoch_s, for_c_code=bool(stage.files))
 
     async def run(self) -> str:
         directory = self._stage.directory
         with self._stage.ports.served_by(self._network.dial):
-            return (await self._run(StaticFiles(directory, self._contents), directory)).description
+            return (await self._run(self._view(directory), directory)).description
 
     def kill(self) -> None:
         self._process.kill()
@@ -189,7 +190,7 @@ class _ProcessLife:
         return self._process.suspend() and self._stage.files == self._files
 
     def resume(self, directory: Path) -> bool:
-        return self._process.resume(StaticFiles(directory, self._contents), directory)
+        return self._process.resume(self._view(directory), directory)
 
 
 def _coverage() -> Any:

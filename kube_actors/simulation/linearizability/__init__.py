@@ -5,6 +5,7 @@
 value. The package imports nothing of Kubernetes and can be used alone.
 """
 
+from kube_actors.simulation.linearizability.assertion import assert_linearizable
 from kube_actors.simulation.linearizability.checker import (
     Judgement,
     Verdict,
@@ -47,6 +48,7 @@ __all__ = [
     "RevisionRead",
     "RevisionWrite",
     "Verdict",
+    "assert_linearizable",
     "check",
     "check_operations",
     "explain",

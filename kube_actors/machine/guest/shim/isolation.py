@@ -76,6 +76,25 @@ def trap_sockets(ctypes: Any, libc: Any) -> None:
     _add_filter(ctypes, libc, program)
 
 
+def skip_syncs() -> None:
+    """Let ``fsync`` and ``fdatasync`` succeed at once: a simulated power cut needs no real disk."""
+    with suppress(ImportError, AttributeError, KeyError, OSError):
+        import ctypes
+
+        machine = os.uname().machine
+        fsync = {"x86_64": 74, "aarch64": 82}[machine]
+        program = [
+            (_LOAD, 0, 0, _ARCHITECTURE),
+            (_IF_EQUAL, 0, 4, _MACHINES[machine][0]),
+            (_LOAD, 0, 0, _NUMBER),
+            (_IF_EQUAL, 1, 0, fsync),
+            (_IF_EQUAL, 0, 1, fsync + 1),
+            (_RETURN, 0, 0, _FAIL),  # with the error number 0
+            (_RETURN, 0, 0, _ALLOW),
+        ]
+        _add_filter(ctypes, ctypes.CDLL(None), program)
+
+
 def _add_filter(ctypes: Any, libc: Any, program: list[tuple[int, int, int, int]]) -> None:
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in program))
     header = struct.pack("HP", len(program), ctypes.addressof(code))

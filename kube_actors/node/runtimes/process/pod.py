@@ -14,6 +14,7 @@ from kube_actors.node.images import (
     Catalogue,
     Image,
     ImageStore,
+    PythonImage,
     StoredImage,
     missing_names,
     resolve_user,
@@ -111,6 +112,8 @@ class ProcessPod:
             if missing_names() and not self.oci:
                 links = Mount(_LINKS, self._link_python(), True)
                 config = evolve(config, managed=(links, *config.managed))
+            if isinstance(image, PythonImage):
+                image, config = self._python(image, config, digest)
             place = self._place(config, image, stored)
             made = ProcessContainer(
                 config, self.config, image, place, self._env(), status, cgroup, clock
@@ -156,6 +159,18 @@ class ProcessPod:
         if stored is None or not (part := stored.find(str(mount.host_path))).exists():
             raise OSError(f'image "{mount.image}" has no "{mount.host_path}"')
         return Mount(mount.container_path, part, True, stored.root)
+
+    def _python(
+        self, image: PythonImage, config: ContainerConfig, digest: str
+    ) -> tuple[Image, ContainerConfig]:
+        from kube_actors.node.runtimes.process.python_images import prepare
+
+        pod = self.config
+        assert pod.directory is not None
+        own = pod.directory / "images" / config.name
+        name = f"{pod.namespace}_{pod.name[:100]}_{config.name}_{digest[:16]}"
+        reports = self.node_dir / "reports" / name
+        return prepare(image, config, own, reports, has_namespaces=self.namespaces is not None)
 
     def _place(
         self, config: ContainerConfig, image: Image, stored: StoredImage | None

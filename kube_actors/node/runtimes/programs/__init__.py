@@ -9,6 +9,7 @@ from kube_actors.node.runtimes.programs.container import Container, Program, che
 from kube_actors.node.runtimes.programs.http import HttpClient, Resolver, Response
 from kube_actors.node.runtimes.programs.runtime import ProgramRuntime, Programs
 from kube_actors.node.runtimes.programs.sockets import open_listener
+from kube_actors.node.runtimes.programs.storage import Storage
 
 __all__ = [
     "Container",
@@ -18,6 +19,7 @@ __all__ = [
     "Programs",
     "Resolver",
     "Response",
+    "Storage",
     "check_program",
     "open_listener",
 ]

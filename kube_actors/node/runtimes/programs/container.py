@@ -14,8 +14,8 @@ from attrs import Factory, define, field
 from kube_actors._callbacks import USER_ERRORS, check_function, takes
 from kube_actors.client import Client
 from kube_actors.machine import network
+from kube_actors.machine.files import Files
 from kube_actors.node.runtimes.programs.asgi import AsgiApp, AsgiServer, HttpServer, lifespan
-from kube_actors.node.runtimes.programs.files import Files
 from kube_actors.node.runtimes.programs.freezer import Freezer
 from kube_actors.node.runtimes.programs.http import HttpClient
 from kube_actors.node.runtimes.programs.sockets import Sockets, UdpSocket, check_port, open_listener

@@ -1,30 +1,33 @@
-"""A simulated runtime in which chosen images run as coroutines, under one actor per pod."""
+"""A simulated runtime in which chosen images run as programs, under one actor per pod."""
 
 import errno
+import logging
 import re
 import traceback
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, asynccontextmanager
 from functools import partial
 from random import Random
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import anyio
-from attrs import Factory, define, evolve, field
+from attrs import Factory, define, evolve
 
 from kube_actors._frozen import frozen
 from kube_actors.actor import Actor, Address, Child, Supervisor
-from kube_actors.api import Object, containers_of
+from kube_actors.api import Object
 from kube_actors.client import Client
+from kube_actors.machine.files import Files, FileSystem, Mount
 from kube_actors.machine.network import Host, Stream, connect
-from kube_actors.node.env import expand, expand_all
-from kube_actors.node.images import split_name
+from kube_actors.node.env import expand_all
+from kube_actors.node.images import Catalogue, Image, PythonImage, split_name
 from kube_actors.node.runtimes.programs.asgi import HttpServer
 from kube_actors.node.runtimes.programs.container import Container, Program
-from kube_actors.node.runtimes.programs.files import Files, MemoryMount
 from kube_actors.node.runtimes.programs.http import HttpClient
 from kube_actors.node.runtimes.programs.sockets import Sockets
+from kube_actors.node.runtimes.programs.storage import PodVolumes, Storage
+from kube_actors.node.runtimes.properties import REPORTS, Properties, report_env
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
     ContainerStatus,
@@ -35,11 +38,19 @@ from kube_actors.node.runtimes.protocol import (
     ScriptedProbe,
 )
 from kube_actors.node.runtimes.protocol import Listener as PodListener
-from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, Stage
+from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, SimulatedSession, Stage
 from kube_actors.node.timestamps import format_log_timestamp
+
+if TYPE_CHECKING:
+    from kube_actors.node.runtimes.programs.python import PythonContainer
+
+logger = logging.getLogger(__name__)
 
 LOG_LINES_MAX: Final = 10_000
 LINE_CHARACTERS_MAX: Final = 16_384
+_EXEC_BYTES_MAX: Final = 10_240
+_MESSAGE_LINES, _MESSAGE_CHARACTERS = 80, 2048
 _KILLED: Final = 137
 _SLEEP: Final = re.compile(
     r"(?:\S*sh -\w*c +(?:exec +)?)?(?:\S*/)?sleep +(\d*\.?\d+)([smh]?)\s*(?:$|;|&&)"
@@ -49,30 +60,37 @@ _UNIT_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 @frozen
 class Programs:
-    """Cluster-wide configuration and state for pods whose containers run as Python coroutines.
+    """Cluster-wide configuration and state for pods whose containers run on the simulated machine.
 
     Attributes:
-        by_image: The program of each image name, with or without a tag.
+        by_image: The program of each image name or glob, as in a ``Catalogue``.
         http_server: Serves an ASGI app on one connection.
         apiservers: The API servers' addresses.
-        storage: The files of the volumes that outlive pods.
+        storage: The pods' volumes.
+        properties: What the pods report.
+        notes: The remarks that have been logged, each once.
     """
 
-    by_image: Mapping[str, Program]
+    by_image: Mapping[str, Program | PythonImage]
     http_server: HttpServer
     apiservers: tuple[Address, ...]
-    storage: dict[str, dict[str, bytes]] = field(factory=dict, repr=False)
+    storage: Storage
+    properties: Properties
+    notes: set[str] = Factory(set)
+    _keys: dict[str, str] = Factory(dict)
 
-    def of(self, image: str) -> Program | None:
+    def of(self, image: str) -> Program | PythonImage | None:
         """Return an image's program, or None if the image is only simulated."""
-        return self.by_image.get(image, self.by_image.get(split_name(image)[0]))
+        if image not in self._keys:
+            catalogue = Catalogue(dict.fromkeys(self.by_image, Image()))
+            self._keys[image] = catalogue.key_for(image, stock=False) or ""
+        return self.by_image.get(self._keys[image])
 
 
 @define
 class _Sandbox:
     pod: Object
-    volumes: dict[str, dict[str, bytes]] = field(factory=dict, repr=False)
-    read_only: frozenset[str] = frozenset()
+    volumes: PodVolumes
     host: Host | None = None
     paused: bool = False
     ip: str = ""
@@ -86,7 +104,9 @@ class _Run:
     id: str
     config: ContainerConfig
     sandbox: _Sandbox
-    container: Container | None = None
+    mounts: list[Mount]
+    container: "Container | PythonContainer | None" = None
+    unfinished_line: bytes = b""
     exited: bool = False
     log: deque[tuple[float, str]] = Factory(lambda: deque(maxlen=LOG_LINES_MAX))
     lines: int = 0
@@ -98,7 +118,7 @@ class _Run:
 
 
 class ProgramRuntime(SimulatedRuntime):
-    """Runs the images in ``programs`` as coroutines, and simulates all others.
+    """Runs the images in ``programs`` as coroutines or guest processes, and simulates all others.
 
     ``supervisor`` returns the node's supervisor. ``host`` is the node on the simulated network.
     ``add_host`` puts a pod there, given its IP address and its actor's address.
@@ -126,24 +146,30 @@ class ProgramRuntime(SimulatedRuntime):
         super().attach(listener, now)
         self._clock = now
 
+    async def aclose(self) -> None:
+        """Drop all pods as in a power cut, which loses a part of what they have not synced."""
+        await super().aclose()
+        for sandbox in self._sandboxes.values():
+            sandbox.volumes.close()
+        self._programs.storage.power_off(self._host.ip, self._random)
+
     # The interface RunsPrograms.
 
     def runs(self, image: str) -> bool:
-        """Check whether an image runs as a coroutine."""
+        """Check whether an image runs as a program."""
         return self._programs.of(image) is not None
 
     def provide(
-        self, pod: Object, contents: Mapping[str, Mapping[str, bytes]], shared: Mapping[str, str]
+        self,
+        pod: Object,
+        contents: Mapping[str, Mapping[str, tuple[bytes, int]]],
+        shared: Mapping[str, str],
     ) -> None:
         """Create or refresh a pod's volumes; running containers see the new contents."""
-        sandbox = self._sandboxes.setdefault(pod["metadata"]["uid"], _Sandbox(pod))
-        sandbox.pod, sandbox.read_only = pod, frozenset(contents)
-        for name, key in shared.items():
-            sandbox.volumes[name] = self._programs.storage.setdefault(key, {})
-        for name, files in contents.items():
-            volume = sandbox.volumes.setdefault(name, {})
-            volume.clear()
-            volume.update(files)
+        new = _Sandbox(pod, PodVolumes(self._programs.storage))
+        sandbox = self._sandboxes.setdefault(pod["metadata"]["uid"], new)
+        sandbox.pod = pod
+        sandbox.volumes.provide(pod, contents, shared, self._clock())
 
     async def connect(self, container_id: str, port: int) -> Stream:
         """Connect from the node to a port of a container's pod. Raises OSError."""
@@ -187,7 +213,10 @@ class ProgramRuntime(SimulatedRuntime):
     async def remove_sandbox(self, pod_uid: str) -> None:
         """Remove the pod with its actor, logs and volumes."""
         await super().remove_sandbox(pod_uid)
-        await self._stop_actor(self._sandboxes.pop(pod_uid, None))
+        await self._stop_actor(sandbox := self._sandboxes.pop(pod_uid, None))
+        if sandbox is not None:
+            sandbox.volumes.close()
+        self._programs.storage.remove_pod(pod_uid)
 
     async def _stop_actor(self, sandbox: _Sandbox | None) -> None:
         supervisor = self._supervisor()
@@ -199,11 +228,13 @@ class ProgramRuntime(SimulatedRuntime):
                 sandbox.host.remove()
 
     async def create_container(self, config: ContainerConfig, now: float) -> str:
-        """Create a container; if its image maps to a coroutine, starting it will run that."""
-        container_id = await super().create_container(config, now)
+        """Create a container; if its image maps to a program, starting it will run that."""
         # A pod that began without a program has no actor, so its ephemeral containers run none.
-        if self.runs(config.image) and (sandbox := self._sandboxes.get(config.pod_uid)):
-            self._runs[container_id] = _Run(container_id, config, sandbox)
+        if not (self.runs(config.image) and (sandbox := self._sandboxes.get(config.pod_uid))):
+            return await super().create_container(config, now)
+        mounts = sandbox.volumes.mounts(sandbox.pod, config, now)
+        container_id = await super().create_container(config, now)
+        self._runs[container_id] = _Run(container_id, config, sandbox, mounts)
         return container_id
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
@@ -227,6 +258,7 @@ class ProgramRuntime(SimulatedRuntime):
     def _on_end(self, container_id: str) -> None:
         super()._on_end(container_id)
         if run := self._runs.get(container_id):
+            self._end_line(run)
             run.exited = True
             run.notify()
             if run.container is not None:
@@ -247,33 +279,71 @@ class ProgramRuntime(SimulatedRuntime):
                     run.container.signal(kill=True)
 
     async def _run_container(self, actor: Actor, run: _Run) -> None:
-        code = _KILLED
+        code, reason, message = _KILLED, "", ""
+        program, storage = self._programs.of(run.config.image), self._programs.storage
+        read_only = run.config.security.read_only_root and isinstance(program, PythonImage)
+        files = FileSystem(storage.scratch(), run.mounts, self._host.ip, read_only=read_only)
         try:
-            if not run.exited:
-                run.container = self._container(actor, run)
-                run.container.pause(run.sandbox.paused)
-                result = await run.container.run(self._programs.of(run.config.image))
-                code = result if run.sandbox.actor is actor else _KILLED
+            if run.exited:
+                return
+            if isinstance(program, PythonImage):
+                run.container = python = self._python(actor, run, program, files)
+                python.pause(run.sandbox.paused)
+                run.notify()
+                output = partial(self._write_output, run)
+                result, reason, message = await python.run(output, storage.directory.parent)
+            else:
+                run.container = coroutine = self._coroutine(actor, run, files)
+                coroutine.pause(run.sandbox.paused)
+                result = await coroutine.run(program)
+            code = result if run.sandbox.actor is actor else _KILLED
         finally:
             run.container = None
+            files.scratch.remove()
             if not run.exited and run.id in self._containers:
-                self.crash_container(run.id, self._clock(), code)
+                self._end_line(run)
+                if code and not message and run.config.message_from_log:
+                    tail = list(run.log)[-_MESSAGE_LINES:]
+                    message = "".join(f"{text}\n" for _, text in tail)[-_MESSAGE_CHARACTERS:]
+                self._exit(self._containers[run.id], code, self._clock(), reason, message)
 
-    def _container(self, actor: Actor, run: _Run) -> Container:
+    def _python(
+        self, actor: Actor, run: _Run, image: PythonImage, files: FileSystem
+    ) -> "PythonContainer":
+        from kube_actors.node.runtimes.programs.python import PythonContainer
+
+        config, pod, host = run.config, run.sandbox.pod, run.sandbox.host
+        assert host is not None
+        namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+        reader = self._programs.properties.reader(namespace, name, config.name, self._clock)
+        files.add(Mount(REPORTS, files.scratch, "reports", on_write=reader))
+        env = {
+            "HOSTNAME": host.name,
+            "NODE_NAME": pod["spec"]["nodeName"],
+            "POD_IP": run.sandbox.ip,
+            "POD_NAME": name,
+            "POD_NAMESPACE": namespace,
+            "VERSION": split_name(config.image)[1],
+            **image.env,
+            **dict(config.env),
+            **report_env(),
+        }
+
+        def note(text: str) -> None:
+            self._write_log(run, f"kube-actors: {text}")
+            if text not in self._programs.notes:
+                self._programs.notes.add(text)
+                logger.warning("pod %s/%s: %s", namespace, name, text)
+
+        seed = str(actor.random.getrandbits(64))
+        return PythonContainer(
+            image, config, files, host, env=env, now=self._clock, seed=seed, note=note
+        )
+
+    def _coroutine(self, actor: Actor, run: _Run, files: FileSystem) -> Container:
         config, sandbox = run.config, run.sandbox
         metadata, spec, env = sandbox.pod["metadata"], sandbox.pod["spec"], dict(config.env)
         namespace, account = metadata["namespace"], spec.get("serviceAccountName") or "default"
-        own = [each for each in containers_of(spec) if each["name"] == config.name]
-        mounts = [
-            MemoryMount(
-                mount["mountPath"],
-                sandbox.volumes.setdefault(mount["name"], {}),
-                mount.get("subPath") or expand(mount.get("subPathExpr") or "", env),
-                bool(mount.get("readOnly")) or mount["name"] in sandbox.read_only,
-            )
-            for each in own
-            for mount in each.get("volumeMounts") or ()
-        ]
         assert sandbox.host is not None
         sockets = Sockets(sandbox.host)
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
@@ -284,7 +354,7 @@ class ProgramRuntime(SimulatedRuntime):
             ip=sandbox.ip,
             args=tuple(expand_all((*config.command, *config.args), env)),
             env=env,
-            files=Files(mounts),
+            files=Files(files, self._clock),
             http=HttpClient.over(sockets.connect),
             client=Client(
                 actor,
@@ -312,13 +382,16 @@ class ProgramRuntime(SimulatedRuntime):
         return super().scripted_probe(container_id, kind, now)
 
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
-        """Pass a command to the program's ``on_exec``; without one, run only ``sleep``."""
+        """Run a command. A coroutine gets it in ``on_exec``; without that, only ``sleep`` runs."""
         if (run := self._runs.get(container_id)) is None:
             return ExecResult(0)
         with anyio.move_on_after(timeout_s):
             while run.sandbox.paused and not run.exited:
                 await run.changed.wait()
-            if run.container is None or run.container.on_exec is None:
+            if isinstance(self._programs.of(run.config.image), PythonImage):
+                code, output = await self._exec_python(run, argv)
+                return ExecResult(code, output[:_EXEC_BYTES_MAX].decode(errors="replace"))
+            if not isinstance(run.container, Container) or run.container.on_exec is None:
                 if found := _SLEEP.match(" ".join(argv)):
                     await anyio.sleep(float(found[1]) * _UNIT_S[found[2]])
                 return ExecResult(0)
@@ -328,6 +401,44 @@ class ProgramRuntime(SimulatedRuntime):
                 self._write_log(run, traceback.format_exc())
                 return ExecResult(1, "on_exec raised: see the container's log")
         return ExecResult(-1, timed_out=True)
+
+    async def _exec_python(self, run: _Run, argv: Sequence[str]) -> tuple[int, bytes]:
+        while run.container is None and not run.exited:  # A postStart hook may come first.
+            await run.changed.wait()
+        if run.container is None or isinstance(run.container, Container):
+            return _KILLED, b"container is not running"
+        output = bytearray()
+        return await run.container.exec(argv, output.extend), bytes(output)
+
+    @asynccontextmanager
+    async def open_session(
+        self, container_id: str, config: SessionConfig
+    ) -> AsyncGenerator[Session, None]:
+        """Open a session. A Python container's command gets no input, and answers when it ends."""
+        run = self._runs.get(container_id)
+        if not (run and config.command) or isinstance(run.container, Container | None):
+            async with super().open_session(container_id, config) as simulated:
+                yield simulated
+            return
+
+        async def execute() -> AsyncGenerator[bytes, None]:
+            session.exit_code, output = await self._exec_python(run, config.command)
+            if output:
+                yield output
+
+        async with aclosing(execute()) as chunks:
+            session = SimulatedSession(chunks, 0)
+            yield session
+
+    def _write_output(self, run: _Run, data: bytes) -> None:
+        lines, newline, rest = (run.unfinished_line + data).rpartition(b"\n")
+        run.unfinished_line = rest[:LINE_CHARACTERS_MAX]
+        if newline:
+            self._write_log(run, (lines + newline).decode(errors="replace"))
+
+    def _end_line(self, run: _Run) -> None:
+        if run.unfinished_line:
+            self._write_output(run, b"\n")
 
     def _write_log(self, run: _Run, text: str) -> None:
         for line in () if run.exited else text.removesuffix("\n").split("\n"):

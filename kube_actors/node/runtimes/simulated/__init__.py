@@ -7,12 +7,14 @@ from kube_actors.node.runtimes.simulated.script import (
     Stage,
     runs_to_completion,
 )
+from kube_actors.node.runtimes.simulated.session import SimulatedSession
 from kube_actors.node.runtimes.simulated.usage import simulated_usage
 
 __all__ = [
     "ANNOTATION_PREFIX",
     "Script",
     "SimulatedRuntime",
+    "SimulatedSession",
     "Stage",
     "runs_to_completion",
     "simulated_usage",

@@ -1,0 +1,13 @@
+"""The files of a simulated machine: volumes, their mounts, and what a power cut leaves of them.
+
+A volume is a real directory, so the kernel decides how file functions behave. Its journal can undo
+what a guest's Python code has not synced. Whatever else writes to it is durable at once.
+"""
+
+from kube_actors.machine.files.file_system import FileSystem, Mount
+from kube_actors.machine.files.host_view import PLACEHOLDER, HostView
+from kube_actors.machine.files.mapping import Files
+from kube_actors.machine.files.sources import copy_sources
+from kube_actors.machine.files.volume import Volume
+
+__all__ = ["FileSystem", "Files", "HostView", "Mount", "PLACEHOLDER", "Volume", "copy_sources"]

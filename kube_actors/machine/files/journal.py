@@ -1,0 +1,199 @@
+"""The undo log of a volume: the changes that a power cut may lose.
+
+The model is a journaling file system with delayed allocation. Changes of names reach the disk in
+order, and so do the writes to one file, but neither waits for the other. Syncing a file commits its
+data and its name; syncing a directory commits the names in it.
+"""
+
+import os
+import stat
+from collections import deque
+from contextlib import suppress
+from pathlib import Path
+from random import Random
+from typing import Final
+
+from attrs import Factory, define
+
+SECTOR_BYTES: Final = 512
+DIRTY_BYTES_MAX: Final = 64 << 20
+"""The size of the log at which everything is written back. An entry counts as one sector more."""
+
+Backup = tuple[int, int, bytes | None]
+"""A removed file's mode, mtime in nanoseconds, and content (None if it was not kept)."""
+
+
+@define
+class _Write:
+    """``length`` bytes replaced ``old`` in a file of ``size`` bytes; a truncation has length 0."""
+
+    offset: int
+    length: int
+    old: bytes
+    size: int
+
+    @property
+    def cost(self) -> int:
+        return SECTOR_BYTES + len(self.old)
+
+
+@define
+class _NameChange:
+    """``path`` was created, removed or renamed from ``source``; ``old`` is what it was before."""
+
+    path: str
+    source: str = ""
+    old: Backup | None = None
+    old_writes: list[_Write] = Factory(list)
+
+    @property
+    def cost(self) -> int:
+        return SECTOR_BYTES + len((self.old and self.old[2]) or b"")
+
+
+class Journal:
+    """Records unsynced changes by path. A path starts with a slash, and the root's is ""."""
+
+    def __init__(self) -> None:
+        self._names: deque[_NameChange] = deque()
+        self._writes: dict[str, list[_Write]] = {}
+        self._cost = 0
+
+    def __bool__(self) -> bool:
+        """Return whether anything is unsynced."""
+        return bool(self._names or self._writes)
+
+    def write(self, path: str, offset: int, length: int, old: bytes | None, size: int) -> None:
+        """Record a write or truncation. Without the ``old`` bytes, it is durable at once."""
+        if old is None:
+            self.sync(path)
+        else:
+            self._writes.setdefault(path, []).append(write := _Write(offset, length, old, size))
+            self._grow(write.cost)
+
+    def create(self, path: str) -> None:
+        """Record a new file, directory or link."""
+        self.rename(path, "", None)
+
+    def remove(self, path: str, old: Backup) -> None:
+        """Record the removal of a file, directory or link."""
+        self.rename(path, "", old)
+
+    def rename(self, path: str, source: str, old: Backup | None) -> None:
+        """Record that ``source`` became ``path``, in place of ``old``."""
+        self._names.append(change := _NameChange(path, source, old, self._writes.pop(path, [])))
+        if source:
+            self._move_writes(source, path)
+        if old and old[2] is None:
+            self._commit(len(self._names))
+        self._grow(change.cost)
+
+    def sync(self, path: str) -> None:
+        """Make a file or directory durable."""
+        self._cost -= sum(write.cost for write in self._writes.pop(path, ()))
+        for later, change in enumerate(reversed(self._names)):
+            parents = (name.rpartition("/")[0] for name in (change.path, change.source) if name)
+            if _is_below(path, change.path) or path == change.source != "" or path in parents:
+                self._commit(len(self._names) - later)
+                break
+
+    def sync_all(self, path: str = "") -> None:
+        """Make everything durable."""
+        self._names, self._writes, self._cost = deque(), {}, 0
+
+    def power_cut(self, root: Path, random: Random) -> None:
+        """Undo a random part of the unsynced changes to the directory ``root``."""
+        top = os.path.realpath(root)
+        for folder, _, names in os.walk(top):
+            for name in names:
+                status = os.lstat(path := f"{folder}/{name}")
+                # The kernel has set this mtime, so C code wrote last, and it may have synced.
+                if status.st_mtime_ns == status.st_ctime_ns:
+                    self.sync(path.removeprefix(top))
+        self._commit(_survivors(len(self._names), random))
+        # An undo fails if C code has built on the change, which makes the earlier ones durable too.
+        with suppress(OSError):
+            while self._names:
+                self._undo(top, self._names.pop())
+        for path, writes in self._writes.items():
+            with suppress(OSError):
+                _lose_writes(_inside(top, path), writes, random)
+        self.sync_all()
+
+    def _grow(self, cost: int) -> None:
+        self._cost += cost
+        if self._cost > DIRTY_BYTES_MAX:
+            self.sync_all()
+
+    def _commit(self, count: int) -> None:
+        for _ in range(count):
+            change = self._names.popleft()
+            self._cost -= change.cost + sum(write.cost for write in change.old_writes)
+
+    def _move_writes(self, source: str, target: str) -> None:
+        for path in [path for path in self._writes if _is_below(path, source)]:
+            self._writes[target + path.removeprefix(source)] = self._writes.pop(path)
+
+    def _undo(self, top: str, change: _NameChange) -> None:
+        path = _inside(top, change.path)
+        if change.source:
+            path.rename(_inside(top, change.source))
+            self._move_writes(change.path, change.source)
+        elif change.old is None:
+            (os.rmdir if stat.S_ISDIR(path.lstat().st_mode) else os.unlink)(path)
+            self._writes.pop(change.path, None)
+        if change.old:
+            _restore(path, *change.old)
+            if change.old_writes:
+                self._writes[change.path] = change.old_writes
+
+
+def _is_below(path: str, directory: str) -> bool:
+    return f"{path}/".startswith(f"{directory}/")
+
+
+def _inside(top: str, name: str) -> Path:
+    path = Path(top + name)
+    if path.parent.resolve() != path.parent:
+        raise NotADirectoryError(name)
+    return path
+
+
+def _survivors(count: int, random: Random) -> int:
+    """Choose how many of ``count`` changes reached the disk: often none, sometimes all."""
+    some = random.randrange(count) if count else 0
+    return random.choice((0, some, some, count))
+
+
+def _restore(path: Path, mode: int, mtime_ns: int, content: bytes | None) -> None:
+    if stat.S_ISLNK(mode):
+        path.symlink_to(os.fsdecode(content or b""))
+    elif stat.S_ISDIR(mode):
+        path.mkdir(stat.S_IMODE(mode))
+    else:
+        with path.open("xb") as file:
+            file.write(content or b"")
+        path.chmod(stat.S_IMODE(mode))
+    os.utime(path, ns=(mtime_ns, mtime_ns), follow_symlinks=False)
+
+
+def _lose_writes(path: Path, writes: list[_Write], random: Random) -> None:
+    lost, status = writes[_survivors(len(writes), random) :], path.lstat()
+    if not lost or not stat.S_ISREG(status.st_mode):
+        return
+    if lost[0].length and random.random() < 0.5:
+        lost[0] = _tear(lost[0], random.randrange(lost[0].length))
+    with path.open("r+b") as file:
+        for write in reversed(lost):
+            file.seek(write.offset)
+            file.write(write.old)
+            file.truncate(write.size)
+    os.utime(path, ns=(status.st_mtime_ns,) * 2)
+
+
+def _tear(write: _Write, kept: int) -> _Write:
+    """Return the rest of a write of which about ``kept`` bytes survive."""
+    if kept < len(write.old):  # A disk overwrites whole sectors.
+        kept = max(0, kept - (write.offset + kept) % SECTOR_BYTES)
+    end = write.offset + kept
+    return _Write(end, write.length - kept, write.old[kept:], max(write.size, end))

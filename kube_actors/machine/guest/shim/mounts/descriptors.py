@@ -1,0 +1,170 @@
+"""Replacements for the functions that open, write and sync files."""
+
+from __future__ import annotations
+
+import _io
+import abc
+import fcntl
+import io
+import mmap
+import os
+import posix
+import stat
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from ..kernel import kernel
+from ..origins import location
+from . import changes
+from .paths import call, simulated, truncate
+from .table import Place, file_type, table
+
+_OUTPUTS = ("/dev/stdout", "/dev/stderr", "/proc/1/fd/", "/proc/self/fd/")
+_WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
+
+
+def _regular(descriptor: int) -> Place | None:
+    try:
+        is_regular = stat.S_ISREG(posix.fstat(descriptor).st_mode)
+    except (OSError, TypeError):
+        return None
+    return simulated(table.find(descriptor)) if is_regular else None
+
+
+def _open(real: Any, path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = None) -> Any:
+    name = str(path)
+    if name.startswith(_OUTPUTS):  # In a real container these are pipes, which nothing truncates.
+        flags = flags & ~os.O_TRUNC | os.O_APPEND
+    elif name in ("/dev/random", "/dev/urandom"):
+        kernel.note(f"{kernel.subject} reads {name}{location()}: the seed does not decide that")
+    place = table.find(path, dir_fd, not flags & (os.O_NOFOLLOW | os.O_EXCL))
+    action = partial(call, real, path, place, bool(flags & _WRITING), flags, mode, dir_fd=dir_fd)
+    if not (place and simulated(place)):
+        return action()
+    if flags & os.O_TRUNC or (flags & os.O_CREAT and not file_type(table.real(place))):
+        return changes.resize(place, 0, action)
+    return action()
+
+
+def _opener(path: Any, flags: int) -> int:
+    return os.open(path, flags, 0o666)
+
+
+def _writing(descriptor: int, offset: int | None, length: int, action: Callable[[], int]) -> int:
+    place = _regular(descriptor)
+    if place is None:
+        return action()
+    flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+    if offset is None:
+        offset = posix.lseek(descriptor, 0, os.SEEK_CUR)
+    written = changes.write(place, None if flags & os.O_APPEND else offset, length, action)
+    if flags & (os.O_SYNC | os.O_DSYNC):
+        changes.report("sync", place)
+    return written
+
+
+def _write(real: Any, descriptor: int, data: Any, *more: int) -> int:
+    parts = data if isinstance(data, (list, tuple)) else [data]
+    length = sum(memoryview(part).nbytes for part in parts)
+    action = partial(real, descriptor, data, *more)
+    return _writing(descriptor, more[0] if more else None, length, action)
+
+
+def _sendfile(real: Any, out_fd: int, in_fd: int, offset: Any, count: int, *more: Any) -> int:
+    return _writing(out_fd, None, count, partial(real, out_fd, in_fd, offset, count, *more))
+
+
+def _copy_range(
+    real: Any, src: int, dst: int, count: int, offset_src: Any = None, offset_dst: Any = None
+) -> int:
+    return _writing(dst, offset_dst, count, partial(real, src, dst, count, offset_src, offset_dst))
+
+
+def _fsync(real: Any, fd: Any) -> None:
+    if place := simulated(table.find(fd if isinstance(fd, int) else fd.fileno())):
+        changes.report("sync", place)
+    else:
+        real(fd)
+
+
+def _sync(_: Any) -> None:
+    for mount in table.mounts.values():
+        changes.report("sync_all", Place(mount, ""))
+
+
+FUNCTIONS: dict[str, Callable[..., Any]] = {
+    "open": _open,
+    "write writev pwrite pwritev": _write,
+    "sendfile": _sendfile,
+    "copy_file_range": _copy_range,
+    "fsync fdatasync": _fsync,
+    "sync": _sync,
+}
+
+
+class FileIO(_io.FileIO, metaclass=abc.ABCMeta):
+    """An ``io.FileIO`` whose writes the host follows."""
+
+    def __init__(
+        self, file: Any, mode: str = "r", closefd: bool = True, opener: Any = None
+    ) -> None:
+        super().__init__(file, mode, closefd, opener or _opener)
+
+    @classmethod
+    def __subclasshook__(cls, other: type) -> Any:
+        """Count the real class as this one, whose name it has lost."""
+        return issubclass(other, _io.FileIO) if cls is FileIO else NotImplemented
+
+    def write(self, data: Any) -> int:
+        """Write ``data``, and return the number of bytes written."""
+        return _writing(self.fileno(), None, memoryview(data).nbytes, partial(super().write, data))
+
+    def truncate(self, size: int | None = None) -> int:
+        """Set the file's size, by default to the current position."""
+        real, size = super().truncate, self.tell() if size is None else size
+        return int(truncate(lambda _, size: real(size), self.fileno(), size))
+
+
+def open_file(
+    real: Any,
+    file: Any,
+    mode: str = "r",
+    buffering: int = -1,
+    encoding: Any = None,
+    errors: Any = None,
+    newline: Any = None,
+    closefd: bool = True,
+    opener: Any = None,
+) -> Any:
+    """Open a file as the built-in ``open`` does."""
+    opened = real(file, mode, buffering, encoding, errors, newline, closefd, opener or _opener)
+    place = _regular(opened.fileno()) if opened.writable() else None
+    if place is None:
+        return opened
+    buffer = getattr(opened, "buffer", opened)
+    # The layers are built anew, on a raw file that reports its writes.
+    with opened:
+        descriptor = posix.dup(opened.fileno()) if closefd else opened.fileno()
+        number, name = opened.fileno(), opened.name
+    if closefd:
+        posix.dup2(descriptor, number, inheritable=False)
+        posix.close(descriptor)
+    stream: Any = FileIO(number, mode.replace("t", ""), closefd)
+    stream.name = name
+    at_once = place.mount.kind == "stream"
+    if buffering and not at_once:
+        stream = type(buffer)(stream, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
+    if "b" not in mode:
+        stream = io.TextIOWrapper(stream, opened.encoding, errors, newline, buffering == 1, at_once)
+        stream.mode = mode
+    return stream
+
+
+class Mapping(mmap.mmap):
+    """An ``mmap``. Writes through it are invisible, so a writable one syncs its file."""
+
+    def __init__(self, fileno: int, *_: Any, **__: Any) -> None:
+        with memoryview(self) as view:
+            if not view.readonly and (place := _regular(fileno)):
+                changes.report("sync", place)
