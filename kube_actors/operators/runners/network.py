@@ -39,7 +39,13 @@ class OperatorNetwork(Fabric):
         listener.on_change = lambda: serve(Stream(listener.accept()))
 
     async def dial(self, port: int) -> ByteStream:
-        """Connect from the API server to a port of the operator. Raises OSError."""
+        """Connect from the API server to a port of the operator. Raises OSError.
+
+        A server that listens only on loopback is reached too, as when an operator runs locally.
+        """
+        for ip in ("127.0.0.1", "::1"):
+            if self.host.bound("TCP", (ip, port)) and not self.host.bound("TCP", (_OPERATOR_IP, port)):
+                return await connect(self.host, ip, port)
         return await connect(self._api, _OPERATOR_IP, port)
 
     def resolve(self, source: Host, name: str) -> list[str]:
