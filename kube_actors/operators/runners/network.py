@@ -44,7 +44,9 @@ class OperatorNetwork(Fabric):
         A server that listens only on loopback is reached too, as when an operator runs locally.
         """
         for ip in ("127.0.0.1", "::1"):
-            if self.host.bound("TCP", (ip, port)) and not self.host.bound("TCP", (_OPERATOR_IP, port)):
+            if self.host.bound("TCP", (ip, port)) and not self.host.bound(
+                "TCP", (_OPERATOR_IP, port)
+            ):
                 return await connect(self.host, ip, port)
         return await connect(self._api, _OPERATOR_IP, port)
 

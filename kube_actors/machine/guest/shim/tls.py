@@ -173,4 +173,4 @@ def install() -> None:
     _Context._wrap_bio = _start_session
     _Context.load_verify_locations = _load_authorities
     # A preloaded library makes its context before the guest has volumes.
-    _Context.set_default_verify_paths = lambda context: vars(context).update(_trusts_defaults=True)
+    _Context.set_default_verify_paths = lambda context: setattr(context, "_trusts_defaults", True)

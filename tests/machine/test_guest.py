@@ -1,0 +1,113 @@
+"""A guest process as a container: signals, exit codes, pauses, and what cannot run."""
+
+import signal
+import sys
+
+import anyio
+import pytest
+
+from kube_actors.machine.guest import Unsupported, process
+from kube_actors.machine.network import Network, connect
+from tests.machine.harness import Guest, running_timers
+
+pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="seccomp")]
+IMPORTS = "import asyncio, os, signal, socket, sqlite3, sys, threading, time\n"
+
+
+@pytest.fixture
+async def host():
+    async with running_timers() as timers:
+        yield Network(timers).add_host("10.0.0.5", "pod")
+
+
+@pytest.mark.parametrize(
+    ("text", "code", "last_line"),
+    [
+        ("sys.exit(259)", 3, []),
+        ("sys.exit('why')", 1, ["why"]),
+        ("raise KeyError(5)", 1, ["KeyError: 5"]),
+        ("os._exit(27)", 27, []),
+        ("import ctypes; ctypes.string_at(0)", 139, []),
+        ("signal.raise_signal(15); print(socket.getfqdn(), os.uname()[1])", 0, ["pod pod"]),
+    ],
+)
+async def test_exit_codes(host, tmp_path, text, code, last_line):
+    guest = Guest(host, tmp_path)
+    assert ((await guest.run(IMPORTS + text)).code, guest.lines[-1:]) == (code, last_line)
+
+
+HANDLE = "signal.signal({}, lambda *_: sys.exit(7)); "
+IN_ASYNCIO = "loop = asyncio.new_event_loop(); loop.add_signal_handler(15, loop.stop); "
+
+
+@pytest.mark.parametrize(
+    ("text", "is_init", "code", "end_s"),
+    [
+        ("time.sleep(60)", True, 0, 60),
+        ("time.sleep(60)", False, 143, 10),
+        (HANDLE.format(15) + "threading.Event().wait(60)", True, 7, 10),
+        (HANDLE.format(14) + "signal.alarm(20); time.sleep(60)", True, 7, 20),
+        ("signal.signal(15, print); time.sleep(60)", True, 0, 60),
+        ("signal.signal(15, print); signal.pause()", True, 0, 10),
+        (IN_ASYNCIO + "loop.run_forever()", True, 0, 10),
+    ],
+)
+async def test_sigterm_after_ten_seconds(host, tmp_path, text, is_init, code, end_s):
+    guest = Guest(host, tmp_path, is_init=is_init)
+    host.timers.after(10, lambda: guest.process.signal(signal.SIGTERM))
+    with anyio.fail_after(99):
+        assert ((await guest.run(IMPORTS + text)).code, anyio.current_time()) == (code, end_s)
+
+
+async def test_a_paused_server_takes_connections_and_a_killed_one_resets_them(host, tmp_path):
+    text = "peer = socket.create_server(('', 80)).accept()[0]; print(peer.recv(1)); time.sleep(99)"
+    guest = Guest(host, tmp_path)
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(guest.run, IMPORTS + text)
+        await anyio.sleep(1)
+        guest.process.pause()
+        stream = await connect(host.network.add_host("10.0.0.6"), "pod", 80)
+        await stream.send(b"ab")
+        await anyio.sleep(60)
+        assert guest.lines == []
+        guest.process.unpause()
+        await anyio.sleep(1)
+        assert guest.lines == ["b'a'"]
+        guest.process.kill()
+        with anyio.fail_after(1), pytest.raises(anyio.BrokenResourceError):
+            await stream.receive()
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("import _socket; _socket.socket().connect(('127.0.0.1', 1))", "socket in C code"),
+        ("import _socket; _socket.socket().bind(('127.0.0.1', 0))", "socket in C code"),
+        ("os.fork()", "forks"),
+        ("while True: pass", "loops without waiting"),
+    ],
+)
+async def test_what_cannot_run_is_named_with_its_line(host, tmp_path, monkeypatch, text, said):
+    monkeypatch.setattr(process, "CPU_S", 0.2 if "while" in text else 20)
+    with pytest.raises(Unsupported, match=f"{said}.* at .*main.py:2$"):
+        await Guest(host, tmp_path).run("import os\n" + text)
+
+
+SQLITE = """
+import tempfile
+path = tempfile.mkdtemp() + "/db"
+holder = sqlite3.connect(path, check_same_thread=False)
+holder.execute("BEGIN EXCLUSIVE")
+threading.Timer(3, holder.commit).start()
+waiter = sqlite3.connect(path)
+waiter.execute("BEGIN EXCLUSIVE")
+print(*waiter.execute("SELECT current_timestamp, random()").fetchone(), sep="\\n")
+"""
+
+
+async def test_sqlite_follows_the_clock_and_the_seed(host, tmp_path):
+    guests = [Guest(host, tmp_path / str(number), seed) for number, seed in enumerate("112")]
+    for guest in guests:
+        await guest.run(IMPORTS + SQLITE)
+    assert guests[0].lines[0] == "2026-01-01 00:00:03"
+    assert guests[0].lines[1] == guests[1].lines[1] != guests[2].lines[1]
