@@ -237,6 +237,10 @@ class Timings:
     shutdown_grace_s: float = 10.0
     endpoint_lag_s: float = 0.5
 
+    def __attrs_post_init__(self) -> None:
+        lag_s = self.endpoint_lag_s
+        check_argument(0 <= lag_s <= 3600, "endpoint_lag_s", "from 0 to 3600 seconds", lag_s)
+
     @property
     def election(self) -> ElectionTimes:
         """Leader election timings of the controllers and schedulers."""

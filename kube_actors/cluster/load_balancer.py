@@ -37,8 +37,8 @@ DebugHandler = Callable[[str, object], Awaitable[dict[str, Any] | AsyncIterator[
 
 DEBUG_PREFIX = "/debug/kube-actors/"
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
-PREFERRED_MASTER = "kube_actors.preferred_master"
-"""An ASGI extension: the master with its ``number`` answers the request, if it is running."""
+PINNED_MASTER = "kube_actors.pinned_master"
+"""An ASGI extension: only the master with its ``number`` may answer the request."""
 
 
 class _Master:
@@ -130,8 +130,10 @@ class ApiLoadBalancer:
             else:
                 await send_error(send, self._refusal(what, scope))
             return
-        preferred = (scope.get("extensions") or {}).get(PREFERRED_MASTER, {}).get("number")
-        for number in [preferred] if preferred in self._masters else self.masters()[:1]:
+        pinned = (scope.get("extensions") or {}).get(PINNED_MASTER, {}).get("number")
+        if pinned and pinned not in self._masters:
+            raise ConnectionAbortedError("the master at the other end of this connection has died")
+        for number in [pinned] if pinned else self.masters()[:1]:
             if scope.get("asgi") is not ASGI and _is_endless(scope, path):
                 await self._forward_endless(self._masters[number], scope, receive, send)
             else:

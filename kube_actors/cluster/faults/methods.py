@@ -168,8 +168,15 @@ class Faults(Injector):
         """Inject a fault in place of the last one set on the same targets; 0 only removes that."""
         handle = self.inject(fault)
         key = (fault.name, handle.targets)
-        if key in self._settings:
-            self._settings[key].heal()
+        for (name, _), earlier in self._settings.items():
+            # A fault on pods gains their successors, so its targets alone do not identify it.
+            is_same = earlier.targets == handle.targets or (
+                handle.targets[0].startswith("pod/")
+                and getattr(earlier.fault, "targets", ()) == fault.targets
+                and set(handle.targets) <= set(earlier.targets)
+            )
+            if name == fault.name and is_same:
+                earlier.heal()
         self._settings[key] = handle
         if not amount:
             handle.heal()

@@ -94,7 +94,7 @@ class ClusterFabric(Fabric):
         if isinstance(node := hosts.get(to[0]), NodeHost):
             to = node.forward(protocol, to[1])
         if not isinstance(target := hosts.get(to[0]), ClusterHost):
-            return self._route_to_absent(source, to)
+            return self._route_to_absent(source, protocol, to)
         return to if self._is_allowed(source, target, protocol, to[1]) else None
 
     def _primary(self, ip: str) -> str:
@@ -125,12 +125,14 @@ class ClusterFabric(Fabric):
                 return master.ip, API_PORT
         return None
 
-    def _route_to_absent(self, source: Host, to: Endpoint) -> Endpoint:
+    def _route_to_absent(self, source: Host, protocol: str, to: Endpoint) -> Endpoint:
         """Route to an address that no host has: a node refuses for its pods, unless it is down."""
         ip = ip_address(to[0])
         for node, block in self._blocks.items():
             if ip in block or node == to[0]:
-                return (node, _CLOSED_PORT) if node in source.network.hosts else to
+                # A UDP flow would keep its route to the node, and never find a new pod.
+                refuses = protocol == "TCP" and node in source.network.hosts
+                return (node, _CLOSED_PORT) if refuses else to
         if ip in self._services:
             text = f"no Service has the address and port {with_port(*to)}"
             raise ConnectionRefusedError(errno.ECONNREFUSED, text)

@@ -18,7 +18,7 @@ from kube_actors.apiserver import http
 from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.config import ClusterConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
-from kube_actors.cluster.load_balancer import PREFERRED_MASTER, ApiLoadBalancer
+from kube_actors.cluster.load_balancer import PINNED_MASTER, ApiLoadBalancer
 from kube_actors.cluster.programs.fabric import API_PORT, ClusterFabric
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.objects import NetworkObjects
@@ -129,7 +129,7 @@ class ProgramWiring:
                 scheme="https",
                 client=peer,
                 server=stream.socket.local,
-                extensions={} if is_embedder else {PREFERRED_MASTER: {"number": number}},
+                extensions={} if is_embedder else {PINNED_MASTER: {"number": number}},
             )
             serve = partial(http.serve_connection, self._app, stream, endpoint=endpoint)
             self._tasks.start_soon(serve)

@@ -115,6 +115,8 @@ class _Request:
         return bool(socket.events() & READABLE) and not socket.recv(1, peek=True)
 
     async def send(self, event: Event) -> None:
+        if event.get("more_body"):
+            await anyio.lowlevel.checkpoint()  # An endless response to HEAD writes nothing.
         if event["type"] == "http.response.start":
             fields = [f for f in event.get("headers", ()) if f[0].lower() != b"transfer-encoding"]
             self._start = {**event, "headers": fields}

@@ -75,7 +75,6 @@ class Container:
     _sockets: Sockets | None = field(repr=False, default=None)
     _http_server: HttpServer | None = field(repr=False, default=None)
     _freezer: Freezer = field(init=False, repr=False, default=Factory(Freezer))
-    _is_killed: bool = field(init=False, repr=False, default=False)
     _stopping: anyio.Event = field(init=False, repr=False, default=Factory(anyio.Event))
     _scope: anyio.CancelScope = field(init=False, repr=False, default=Factory(anyio.CancelScope))
     _handles_stop: bool = field(init=False, repr=False, default=False)
@@ -229,14 +228,13 @@ class Container:
         if kill or not self._handles_stop:
             self._scope.cancel()
         if kill:
-            self._is_killed = True
-            self._freezer.thaw()
+            self._freezer.end()
             if self._sockets is not None:
                 self._sockets.close(reset=True)
 
     def pause(self, paused: bool) -> None:
         """Stop all tasks of the program, or let them continue. The runtime calls this."""
-        if paused and not self._is_killed:
+        if paused:
             self._freezer.freeze()
         else:
             self._freezer.thaw()

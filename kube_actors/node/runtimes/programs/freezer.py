@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 import anyio
 import sniffio
-from anyio.lowlevel import RunVar
+from anyio.lowlevel import RunVar, checkpoint_if_cancelled
 
 T = TypeVar("T")
 _Body = Coroutine[Any, Any, T]
@@ -77,10 +77,12 @@ class Freezer:
 
     def __init__(self) -> None:
         self._thawed: anyio.Event | None = None
+        self._is_ending = False
 
     def freeze(self) -> None:
         """Stop the tasks where they are waiting."""
-        self._thawed = self._thawed or anyio.Event()
+        if not self._is_ending:
+            self._thawed = self._thawed or anyio.Event()
 
     def thaw(self) -> None:
         """Let the tasks continue."""
@@ -88,10 +90,18 @@ class Freezer:
             self._thawed.set()
             self._thawed = None
 
+    def end(self) -> None:
+        """Thaw the tasks for good, because they have been cancelled."""
+        self._is_ending = True
+        self.thaw()
+
     async def _hold(self) -> None:
         with anyio.CancelScope(shield=True):
             while self._thawed is not None:
                 await self._thawed.wait()
+        # Only asyncio allows a wait that has already ended to be cancelled after all.
+        if self._is_ending and sniffio.current_async_library() == "asyncio":
+            await checkpoint_if_cancelled()
 
     async def run(self, body: _Body[T]) -> T:
         """Await a coroutine. It and the tasks that it starts belong to this freezer."""
