@@ -41,6 +41,7 @@ nav:
       - images.md
       - exec.md
       - networking.md
+      - simulated-network.md
       - scheduling.md
       - processes.md
       - backup.md

@@ -219,6 +219,8 @@ class Timings:
 
     Use ``quick`` for demos and tests in real time: failures are detected in a second or two instead
     of a minute. On virtual time the defaults cost nothing.
+
+    ``endpoint_lag_s`` is the longest that a simulated node takes to route by changed endpoints.
     """
 
     lease_duration_s: float = 15.0

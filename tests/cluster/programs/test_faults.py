@@ -7,6 +7,7 @@ import anyio
 import pytest
 import sniffio
 
+from kube_actors import PythonImage, run
 from kube_actors.faults import Corrupt, Delay, Loss, Partition, Pause, UnsupportedFault
 from tests.cluster.programs.harness import TCP, fetch, ping, pod, running, service
 
@@ -55,6 +56,42 @@ async def test_each_fault_cuts_exactly_its_paths_until_it_is_healed():
             with cluster.faults.inject(fault):
                 assert await unreachable_from(pods["a"]) == expected, fault
             assert await unreachable_from(pods["a"]) == "", fault
+
+
+PROBER = """
+import time, urllib.request
+
+while True:
+    failed = []
+    for url in ("http://near", "http://far", "http://kubernetes:443/version"):
+        try:
+            urllib.request.urlopen(url, timeout=0.5).read()
+        except OSError:
+            failed.append(url[7:].replace("kubernetes:443/version", "api"))
+    print(*failed, flush=True)
+    time.sleep(1)
+"""
+
+
+def test_a_python_image_sees_the_same_faults(tmp_path):
+    async def main():
+        prober = pod("a", image="python", container={"command": ["python", "-c", PROBER]})
+        objects = prober, pod("near"), pod("far", 2), service("near"), service("far")
+        async with running(*objects, images={"python": PythonImage(tmp_path)}) as (cluster, _):
+
+            async def unreachable():
+                await anyio.sleep(4.2)
+                return set((await cluster.logs("default", "a", tail_lines=1)).split())
+
+            assert not await unreachable()
+            for fault, expected in EFFECTS:
+                if fault == Partition("node/node-1"):
+                    continue  # It would also cut off the log.
+                with cluster.faults.inject(fault):
+                    assert await unreachable() == set(expected.split()) - {"udp", "client"}, fault
+                assert not await unreachable(), fault
+
+    run(main, virtual_time=True, seed=1)
 
 
 async def test_a_pod_uses_a_master_on_its_side_of_a_partition():
