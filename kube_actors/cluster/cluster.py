@@ -87,7 +87,7 @@ class Cluster(Assembly, PodStreaming, Checks):
         listen: HTTPS address of the API as HOST:PORT, or None for no socket.
         timings: Timeouts and intervals; Kubernetes' defaults if omitted.
         images: Maps image names to commands, for the process runtime, or to async functions and
-            ASGI apps, which simulated nodes run as coroutines.
+            ASGI apps, which simulated nodes run as coroutines. Both run a ``PythonImage``.
         seed: Seed for all randomness; random by default.
         network: The in-memory network between the actors.
         clock: Source of wall time; the host's clock by default.

@@ -8,6 +8,15 @@ from kube_actors.machine.files.file_system import FileSystem, Mount
 from kube_actors.machine.files.host_view import PLACEHOLDER, HostView
 from kube_actors.machine.files.mapping import Files
 from kube_actors.machine.files.sources import copy_sources
-from kube_actors.machine.files.volume import Volume
+from kube_actors.machine.files.volume import Volume, set_mtime
 
-__all__ = ["FileSystem", "Files", "HostView", "Mount", "PLACEHOLDER", "Volume", "copy_sources"]
+__all__ = [
+    "FileSystem",
+    "Files",
+    "HostView",
+    "Mount",
+    "PLACEHOLDER",
+    "Volume",
+    "copy_sources",
+    "set_mtime",
+]

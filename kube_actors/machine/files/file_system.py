@@ -12,7 +12,7 @@ from attrs import field, frozen
 
 from kube_actors.machine.files.volume import Volume
 
-_PRIVATE: Final = ("app", "data", "dev", "lost+found", "run", "tmp", "var")
+_PRIVATE: Final = ("app", "data", "dev", "lost+found", "run", "srv", "tmp", "var")
 """The top-level directories that a container does not share with the machine."""
 _DEVICES: Final = ("/dev/full", "/dev/null", "/dev/random", "/dev/urandom", "/dev/zero")
 _LINKS: Final = {
@@ -23,7 +23,7 @@ _LINKS: Final = {
     "var/run": "../run",
 }
 _LINKS_MAX: Final = 40
-_EMPTY: Final = ("run", "tmp", "dev", "var/cache", "var/lib", "var/log", "var/tmp")
+_EMPTY: Final = ("dev", "run", "srv", "tmp", "var/cache", "var/lib", "var/log", "var/tmp")
 
 
 def absolute(path: str) -> str:
@@ -72,6 +72,8 @@ class FileSystem:
         """Add a mount, for the guests that start from now on. It hides one at the same path."""
         self.mounts.append(mount)
         self._by_path[mount.path] = mount
+        if mount.path.startswith("/var/run/"):
+            self._by_path[mount.path.removeprefix("/var")] = mount
         mount.volume.journal(self._machine)
 
     def make_directory(self, path: str) -> None:
@@ -116,12 +118,10 @@ class FileSystem:
     def find(self, path: str) -> Path:
         """Return the machine's path of a file as a guest sees it, to read it."""
         mount, rest = self._follow(path)
-        top = rest[1:].partition("/")[0]
-        is_shared = not mount.path and top not in ("", *_PRIVATE) and os.path.exists(f"/{top}")
-        return Path(rest) if is_shared else mount.source(rest)
+        return Path(rest) if not mount.path and _is_shared(rest) else mount.source(rest)
 
     def prepare(self) -> None:
-        """Create the directories that every image has, and those of the mounts."""
+        """Create the directories that every image has, and those of the mounts. Raises OSError."""
         root = self.mounts[0].source()
         if not (root / "var/run").is_symlink():
             for name in (*_EMPTY, "../stage"):
@@ -131,6 +131,14 @@ class FileSystem:
         for mount in self.mounts:
             if not mount.source().exists():
                 mount.source().mkdir(parents=True)
+        for mount in self.mounts[1:]:
+            parent, _, name = mount.path.rpartition("/")
+            if not name:
+                raise OSError("a volume cannot be mounted at /")
+            point, is_directory = self.find(parent) / name, mount.source().is_dir()
+            if point.parent.is_file() or (point.exists() and point.is_dir() != is_directory):
+                kinds = ("directory", "file") if is_directory else ("file", "directory")
+                raise OSError(f"cannot mount a {kinds[0]} onto a {kinds[1]} at {mount.path}")
 
     def spec(self) -> dict[str, Any]:
         """Describe the file system to a guest, which also sees the machine's files, read-only."""
@@ -170,6 +178,11 @@ class FileSystem:
             with mount.source(rest).open("rb") as file:
                 file.seek(details[0])
                 mount.on_write(rest, file.read(details[1]))
+
+
+def _is_shared(path: str) -> bool:
+    top = path[1:].partition("/")[0]
+    return path == os.devnull or (top not in ("", *_PRIVATE) and os.path.exists(f"/{top}"))
 
 
 def _kind(mount: Mount) -> str:

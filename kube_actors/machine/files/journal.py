@@ -18,6 +18,8 @@ from attrs import Factory, define
 SECTOR_BYTES: Final = 512
 DIRTY_BYTES_MAX: Final = 64 << 20
 """The size of the log at which everything is written back. An entry counts as one sector more."""
+DIRTY_PATHS_MAX: Final = 1024
+"""Beyond this many unsynced files, or changes of names, the oldest is written back."""
 
 Backup = tuple[int, int, bytes | None]
 """A removed file's mode, mtime in nanoseconds, and content (None if it was not kept)."""
@@ -124,6 +126,9 @@ class Journal:
         self._cost += cost
         if self._cost > DIRTY_BYTES_MAX:
             self.sync_all()
+        self._commit(len(self._names) - DIRTY_PATHS_MAX)
+        if len(self._writes) > DIRTY_PATHS_MAX:
+            self.sync(next(iter(self._writes)))
 
     def _commit(self, count: int) -> None:
         for _ in range(count):

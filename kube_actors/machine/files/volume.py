@@ -44,6 +44,8 @@ class Volume:
                 write_file(self._directory / name, content, now_s)
                 if os.name == "posix":
                     (self._directory / name).chmod(mode | 0o400)
+        if files != previous:
+            set_mtime(self._directory, now_s)
 
     def journal(self, machine: str) -> Journal:
         """Return the journal for a machine's changes. Those of any other are written back first."""
@@ -70,4 +72,9 @@ def write_file(path: Path, content: bytes, now_s: float) -> None:
     """Write a file with the mtime ``now_s``, creating its parent directories."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(content)
+    set_mtime(path, now_s)
+
+
+def set_mtime(path: Path, now_s: float) -> None:
+    """Set a file's mtime in whole microseconds, by which a guest tells it from the kernel's."""
     os.utime(path, ns=(int(now_s * 1e6) * 1000,) * 2)

@@ -54,7 +54,7 @@ class PythonImage(Image):
             raise ValueError(f"env is a dict of strings, not {type(env).__name__}")
         directory = os.path.realpath(directory)
         python = PYTHON if interpreter is None else _find_interpreter(str(interpreter))
-        self.__attrs_init__(  # type: ignore[attr-defined]
+        self.__attrs_init__(
             entrypoint=_words("entrypoint", entrypoint),
             arguments=_words("arguments", arguments),
             env={**(python_environment() if python == PYTHON else {}), **(env or {})},

@@ -136,7 +136,7 @@ class VolumeMounter:
                 made = await self._contents(entry, pod, volume)
                 files[name] = {path: (file.data, file.mode) for path, file in made.items()}
             elif "emptyDir" not in volume:
-                raise _not_set_up(name, "coroutine pods do not support this kind of volume")
+                raise _not_set_up(name, "a simulated node cannot mount this kind of volume")
         programs.provide(pod, files, shared)
 
     async def find_claimed(self, entry: PodEntry, pod: Object) -> None:

@@ -54,13 +54,13 @@ class ImageLister(Protocol):
 
 @runtime_checkable
 class RunsPrograms(Protocol):
-    """The interface of a simulated runtime that can run Python coroutines as containers.
+    """The interface of a simulated runtime that can run Python programs as containers.
 
-    Such a container's files and ports exist only in memory.
+    Such a container's files and ports are those of the simulated machine.
     """
 
     def runs(self, image: str) -> bool:
-        """Check whether this image runs as a Python coroutine instead of being only simulated."""
+        """Check whether this image runs as a Python program instead of being only simulated."""
 
     def provide(
         self,

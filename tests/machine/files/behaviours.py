@@ -11,6 +11,7 @@ import gzip
 import io
 import mmap
 import os
+import pickle
 import shutil
 import sqlite3
 import subprocess
@@ -95,6 +96,8 @@ def trees(top):
     assert [entry.path for entry in os.scandir(bytes(top / "c"))] == [bytes(top / "c/b")]
     assert error_of(os.rmdir, top / "c") == ("ENOTEMPTY", str(top / "c"))
     assert shutil.disk_usage(top).total
+    assert {isinstance(entry, os.DirEntry) for entry in os.scandir(top)} == {True}
+    assert pickle.loads(pickle.dumps([open, os.remove])) == [open, os.remove]
 
 
 @behaviour
@@ -152,6 +155,16 @@ def locks(top):
     with open(top / "f", "w") as first, open(top / "f", "w") as second:
         fcntl.flock(first, fcntl.LOCK_EX)
         assert error_of(fcntl.flock, second, fcntl.LOCK_EX | fcntl.LOCK_NB) == ("EAGAIN", None)
+
+
+@behaviour
+def record_lock_outlasts_writes(top):
+    number = os.open(top / "f", os.O_RDWR | os.O_CREAT)
+    fcntl.lockf(number, fcntl.LOCK_EX)
+    with os.fdopen(number, "r+b", 0) as file:
+        file.write(b"1")
+        file.truncate(0)
+        assert "POSIX" in Path(f"/proc/self/fdinfo/{number}").read_text()
 
 
 @behaviour

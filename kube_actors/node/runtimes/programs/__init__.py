@@ -1,8 +1,8 @@
-"""Containers that are Python coroutines or ASGI apps, on a simulated node.
+"""Containers that are coroutines, ASGI apps or Python images, on a simulated node.
 
 ``ProgramRuntime`` runs them as tasks of one actor per pod. Each pod is a host on the simulated
-network, so network faults apply and a seed decides the run. Nothing here opens a real socket or
-file.
+network, so network faults apply and a seed decides the run. Nothing here opens a real port, and
+volumes stay in the cluster's directory.
 """
 
 from kube_actors.node.runtimes.programs.container import Container, Program, check_program

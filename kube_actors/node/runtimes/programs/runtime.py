@@ -12,7 +12,7 @@ from random import Random
 from typing import TYPE_CHECKING, Final
 
 import anyio
-from attrs import Factory, define, evolve
+from attrs import Factory, define, evolve, field
 
 from kube_actors._frozen import frozen
 from kube_actors.actor import Actor, Address, Child, Supervisor
@@ -106,7 +106,7 @@ class _Run:
     sandbox: _Sandbox
     mounts: list[Mount]
     container: "Container | PythonContainer | None" = None
-    unfinished_line: bytes = b""
+    unfinished_line: bytes = field(default=b"", repr=False)
     exited: bool = False
     log: deque[tuple[float, str]] = Factory(lambda: deque(maxlen=LOG_LINES_MAX))
     lines: int = 0

@@ -53,6 +53,7 @@ FILE_MOUNTS = [
     {"name": "config", "mountPath": "/etc/table/config"},
 ]
 IDENTITY = """print(socket.gethostname(), open('/etc/hostname').read().strip(), os.getpid())
+assert 'me' in open('/etc/hosts').read().split()
 print(*map(os.environ.get, ('HOSTNAME', 'VERSION', 'PYTEST_CURRENT_TEST')), os.getcwd())
 print(open('/run/secrets/kubernetes.io/serviceaccount/namespace').read(), end='')"""
 PRIVATE = "for name in ('state', '/tmp/state', '/state', '/var/lib/state'): open(name, 'x')"
@@ -87,6 +88,7 @@ TABLE = [
     (pod("defaults", None), 0, ["default red"]),
     (pod("args", None, args=["$(COLOR)"], env=BLUE), 0, ["blue blue"]),
     (pod("module", ["python3", "-um", "show", "-c"]), 0, ["-c red"]),
+    (pod("env", ["env", "COLOR=gray", "python", "show.py"]), 0, ["gray"]),
     (pod("console-script", ["pygmentize", "-N", "a.py"]), 0, ["python"]),
     (pod("entry-point", ["./entry.sh", "python", "show.py", "a  b"]), 0, ["a  b green"]),
     (pod("shell", sh(SCRIPT, "name", "one")), 4, PRINTED),

@@ -153,6 +153,7 @@ FAILURES = [
     (["sh", "loop.sh"], "Unsupported", "more than 32 shells"),
     (["python"], "Unsupported", "expected a file, -m MODULE or -c CODE"),
     (["uvicron"], "StartError", '"uvicron": executable file not found in $PATH'),
+    (["cat", "a\0"], "StartError", "null"),
     (None, "StartError", "no command specified"),
     (["python", "/code/a.py"], "Error", "the image's files are in /app"),
 ]
@@ -175,6 +176,26 @@ def test_what_cannot_run_is_named_in_the_status(tmp_path, caplog):
 
     simulate(main)
     assert "pod default/p0: the program cannot run in the simulation: it forks" in caplog.text
+
+
+@pytest.mark.parametrize("path", ["/", "/etc/passwd", "/etc/passwd/below"])
+def test_impossible_mount_is_a_start_error(tmp_path, path):
+    async def main():
+        manifest = pod("p", ["true"], mounts=[{"name": "data", "mountPath": path}])
+        async with running(tmp_path, manifest) as cluster:
+            assert (await termination(cluster, "p"))["message"].endswith(f" at {path}")
+
+    simulate(main)
+
+
+def test_sigterm_ends_a_program_below_tini(tmp_path):
+    async def main():
+        probe = {"exec": {"command": ["false"]}}
+        manifest = pod("p", ["tini", "--", *python("time.sleep(1e6)")], livenessProbe=probe)
+        async with running(tmp_path, manifest) as cluster:
+            assert (await termination(cluster, "p"))["exitCode"] == 143
+
+    simulate(main)
 
 
 def test_cluster_file_names_a_python_image_by_glob(tmp_path):

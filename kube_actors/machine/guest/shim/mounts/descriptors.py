@@ -138,25 +138,24 @@ def open_file(
     opener: Any = None,
 ) -> Any:
     """Open a file as the built-in ``open`` does."""
-    opened = real(file, mode, buffering, encoding, errors, newline, closefd, opener or _opener)
-    place = _regular(opened.fileno()) if opened.writable() else None
-    if place is None:
-        return opened
-    buffer = getattr(opened, "buffer", opened)
-    # The layers are built anew, on a raw file that reports its writes.
-    with opened:
-        descriptor = posix.dup(opened.fileno()) if closefd else opened.fileno()
-        number, name = opened.fileno(), opened.name
-    if closefd:
-        posix.dup2(descriptor, number, inheritable=False)
-        posix.close(descriptor)
-    stream: Any = FileIO(number, mode.replace("t", ""), closefd)
-    stream.name = name
-    at_once = place.mount.kind == "stream"
+    is_writing = isinstance(mode, str) and not set(mode).isdisjoint("wax+")
+    place = simulated(table.find(file)) if is_writing else None
+    if not (place or (is_writing and opener)):
+        return real(file, mode, buffering, encoding, errors, newline, closefd, opener or _opener)
+    name = file if isinstance(file, int) else os.fspath(file)
+    stream: Any = FileIO(name, mode.replace("t", "", 1), closefd, opener)
+    try:
+        # The real function checks the arguments and chooses the layers, which are then rebuilt.
+        with real(stream.fileno(), mode, buffering, encoding, errors, newline, False) as model:
+            buffered = type(getattr(model, "buffer", model))
+    except BaseException:
+        stream.close()
+        raise
+    at_once = place is not None and place.mount.kind == "stream"
     if buffering and not at_once:
-        stream = type(buffer)(stream, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
+        stream = buffered(stream, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
     if "b" not in mode:
-        stream = io.TextIOWrapper(stream, opened.encoding, errors, newline, buffering == 1, at_once)
+        stream = io.TextIOWrapper(stream, model.encoding, errors, newline, buffering == 1, at_once)
         stream.mode = mode
     return stream
 

@@ -147,6 +147,8 @@ def _listdir(real: Any, path: Any = None) -> Any:
 class _Entry:
     """An ``os.DirEntry`` that uses the replaced functions."""
 
+    __class__: Any = os.DirEntry  # for isinstance
+
     def __init__(self, directory: Any, name: Any) -> None:
         self._dir_fd = directory if isinstance(directory, int) else None
         self.name = name

@@ -27,13 +27,24 @@ _HOLDERS = (("pathlib", "_NormalAccessor"), ("glob", "_StringGlobber"))
 """Classes that keep references of their own to file functions, in some versions of Python."""
 
 
+class _Function(Builtin):
+    """A replaced function that is pickled by name, as the real one is."""
+
+    def __init__(self, function: Any, module: str, name: str) -> None:
+        super().__init__(function, name)
+        self.__module__ = module
+
+    def __reduce__(self) -> Any:
+        return self.__name__
+
+
 def install() -> None:
     """Replace the file functions, also where the standard library has copied them."""
-    replaced = {id(open): Builtin(partial(descriptors.open_file, open), "open")}
+    replaced = {id(open): _Function(partial(descriptors.open_file, open), "io", "open")}
     for names, function in {**paths.FUNCTIONS, **descriptors.FUNCTIONS}.items():
         for name in vars(os).keys() & names.split():
             real = getattr(os, name)
-            replaced[id(real)] = Builtin(partial(function, real), name)
+            replaced[id(real)] = _Function(partial(function, real), "os", name)
             for capability in _CAPABILITIES:
                 if real in (supported := getattr(os, "supports_" + capability)):
                     supported.add(replaced[id(real)])

@@ -1,11 +1,11 @@
 """One run of a ``PythonImage``: its main command, and those of its probes and hooks."""
 
-import itertools
 import posixpath
 import re
 import signal
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from itertools import count, dropwhile
 from pathlib import Path
 from typing import Final
 
@@ -38,6 +38,10 @@ _SIGNALS: Final = {
     for number in signal.Signals
     for name in (number.name, number.name.removeprefix("SIG"), number.value)
 }
+
+
+def _is_option(word: str) -> bool:
+    return word.startswith("-")
 
 
 class PythonContainer:
@@ -76,8 +80,8 @@ class PythonContainer:
         self._scopes: list[anyio.CancelScope] = []
         self._init: GuestProcess | None = None
         self._unpaused: anyio.Event | None = None
-        self._numbers = itertools.count()
-        self._shells, self._is_killed = 0, False
+        self._numbers = count()
+        self._shells, self._is_killed, self._has_init_wrapper = 0, False, False
 
     async def run(self, output: Callable[[bytes], object], without: Path) -> tuple[int, str, str]:
         """Run the main command; return its exit code, and its termination's reason and message.
@@ -97,7 +101,7 @@ class PythonContainer:
         except Unsupported as error:
             self._note(f"the program cannot run in the simulation: {error}")
             return _START_ERROR, "Unsupported", str(error)
-        except OSError as error:
+        except (OSError, ValueError) as error:
             return _START_ERROR, "StartError", str(error)
         finally:
             self.signal(kill=True)
@@ -109,10 +113,12 @@ class PythonContainer:
         """Create the container's own files, and return the one for its termination message."""
         files, scratch = self._process.files, self._process.files.scratch.directory
         copy_sources(Path(self._image.directory), scratch / "image", without)
-        (scratch / "hostname").write_text(f"{self._host.name}\n", "utf-8")
+        hosts = f"127.0.0.1\tlocalhost\n::1\tlocalhost\n{self._host.ip}\t{self._host.name}"
+        for name, text in (("hostname", self._host.name), ("hosts", hosts)):
+            (scratch / name).write_text(f"{text}\n", "utf-8")
         (scratch / "message").touch()
         own = dict.fromkeys(self._image.mount_paths, "image")
-        own |= {"/etc/hostname": "hostname", "/dev/shm": "shm"}
+        own |= {"/etc/hostname": "hostname", "/etc/hosts": "hosts", "/dev/shm": "shm"}
         own[self._config.termination_message_path] = "message"
         for path, name in own.items():
             if files.locate(path)[1]:  # A volume at the same path wins.
@@ -128,7 +134,7 @@ class PythonContainer:
         process = evolve(self._process, write=output)
         try:
             return await self._until_killed(argv, process)
-        except (Unsupported, OSError) as error:
+        except (Unsupported, OSError, ValueError) as error:
             if isinstance(error, Unsupported):
                 self._note(f"an exec command cannot run in the simulation: {error}")
             process.print(str(error))
@@ -198,6 +204,15 @@ class PythonContainer:
             case "sleep", *arguments:
                 process.print(f"sleep: invalid time interval {' '.join(arguments)!r}")
                 code = 1
+            case "env", setting, *rest if "=" in setting:
+                name, _, value = setting.partition("=")
+                child = evolve(process, env=process.env | {name: value})
+                code = await self._execute(["env", *rest], child)
+            case "env", name, *rest if not name.startswith("-"):
+                code = await self._execute_in_shell([name, *rest], process)
+            case "tini" | "dumb-init", *rest if command := list(dropwhile(_is_option, rest)):
+                self._has_init_wrapper |= process.is_init
+                code = await self._execute_in_shell(command, process)
             case ["hostname"]:
                 process.print(self._host.name)
             case "kill", *options, "1" if set(options) <= _SIGNALS.keys():
@@ -253,7 +268,7 @@ class PythonContainer:
             Hooks(process.write, self._note),
             seed=f"{self._seed}/{number}",
             wall_clock=process.now,
-            is_init=process.is_init,
+            is_init=process.is_init and not self._has_init_wrapper,
         )
         if process.is_init:
             self._init = guest

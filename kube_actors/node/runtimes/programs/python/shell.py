@@ -200,6 +200,8 @@ def _redirect(process: Process, operator: str, name: str) -> None:
         process.write = len
         return
     path = process.files.source(process.path(name), writing=True)
+    if path.is_fifo():  # Opening it would block the whole simulation.
+        raise unsupported(f"{operator} {name}")
     path.open("ab" if operator.endswith(">>") else "wb").close()
     process.write = partial(_append, path)
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
+from kube_actors.machine.files import set_mtime
 from kube_actors.node.runtimes.programs.python.process import Process
 from kube_actors.node.runtimes.programs.python.syntax import unsupported
 
@@ -75,7 +76,7 @@ def _on_files(name: str, arguments: Sequence[str], process: Process) -> int:
             elif name in ("cat", "ls"):
                 _show(name, file, process)
             else:
-                _change(name, process.files.source(process.path(file), writing=True), options)
+                _change(name, file, options, process)
         except OSError as error:
             process.print(f"{name}: {file}: {error.strerror or 'failed'}")
             code = 2 if name == "ls" else 1
@@ -96,9 +97,11 @@ def _show(name: str, file: str, process: Process) -> None:
                 process.print(entry)
 
 
-def _change(name: str, path: Path, options: set[str]) -> None:
+def _change(name: str, file: str, options: set[str], process: Process) -> None:
+    path = process.files.source(process.path(file), writing=True)
     if name == "touch":
         path.touch()
+        set_mtime(path, process.now())
     elif name == "mkdir":
         path.mkdir(parents="p" in options, exist_ok="p" in options)
     elif options & {"r", "R"} and path.is_dir() and not path.is_symlink():
