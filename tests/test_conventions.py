@@ -59,8 +59,6 @@ ALLOWED = {
         "random.seed",
         "random.setstate",
     },
-    "kube_actors/simulation/guest/ambient.py": {"time.time", "time.time_ns", "time.monotonic"},
-    "kube_actors/simulation/guest/loop.py": {"random.random"},
     "kube_actors/operators/runners/program.py": {"random.random"},
     # The shim replaces them in the operator's process.
     "kube_actors/machine/guest/shim/clocks.py": {
@@ -122,6 +120,9 @@ SLEEPS = {
 """Names that let time pass; on virtual time that is exact and costs nothing."""
 
 SLEEPING = {
+    # Inside ``kube_actors.run``, it takes virtual time.
+    "tests/simulation/ambient/test_sockets.py": {"time.sleep"},
+    "tests/simulation/ambient/test_threads.py": {"time.sleep"},
     # One of its tests checks whether the host's clock advances.
     "tests/simulation/test_virtual_time.py": {"anyio.sleep"},
 }

@@ -29,7 +29,7 @@ from kube_actors.cluster.lifecycle import AlreadyRunning, NotRunning
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.readiness import NotReady
-from kube_actors.cluster.simulated import simulating
+from kube_actors.cluster.simulated import EPOCH_S, simulating
 from kube_actors.cluster.spawning import SpawnedActor
 from kube_actors.debug import FaultRule
 from kube_actors.node.images import Image, PythonImage
@@ -70,6 +70,7 @@ __all__ = [
     "read_cluster_file",
     "record_master_count",
     "simulating",
+    "EPOCH_S",
     "sweep_scratch",
     "write_kubeconfig",
 ]

@@ -53,6 +53,7 @@ from kube_actors.cluster.readiness import (
     wait_ready,
 )
 from kube_actors.cluster.shutdown import stopping_containers
+from kube_actors.cluster.simulated import serving_embedder
 from kube_actors.cluster.spawning import SpawnedActors
 from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import PythonImage
@@ -123,7 +124,11 @@ class Assembly(Lifecycle):
                 )
             listener, host, port = await listen(self.config.listen)
             async with listener or nullcontext(), self._serving(listener, host, port):
-                yield self
+                with serving_embedder(
+                    self.app, lambda: self._programs_wiring().client_host, self._tasks
+                ) as url:
+                    self.url = url or self.url
+                    yield self
 
     @asynccontextmanager
     async def _serving(self, listener: Any, host: str, port: int) -> AsyncIterator[None]:

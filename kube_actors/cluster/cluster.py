@@ -304,7 +304,10 @@ class Cluster(Assembly, PodStreaming, Checks):
     @property
     def kubeconfig(self) -> dict[str, Any]:
         """The administrator's kubeconfig for ``url``, as a dict."""
-        return kubeconfig(self.url, self.keys.authority.certificate_pem, client=self.keys.admin)
+        authority = self.keys.authority.certificate_pem
+        if self.url.startswith("http:"):  # On virtual time.
+            return kubeconfig(self.url, authority, token=self.keys.admin_token)
+        return kubeconfig(self.url, authority, client=self.keys.admin)
 
     @property
     def disk_errors(self) -> list[str]:

@@ -1,20 +1,25 @@
-"""The defaults of a ``Cluster`` that is created on virtual time.
+"""The defaults and the API endpoint of a ``Cluster`` that is created on virtual time.
 
-A deterministic run has no sockets, processes, wall clock or entropy. In such a run, a cluster's
+A deterministic run has no real sockets, processes, wall clock or entropy. There, a cluster's
 default arguments avoid them, and its seed derives from the run's seed.
 """
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from itertools import count
 from random import Random
-from typing import Final, cast
+from typing import TYPE_CHECKING, Final, Protocol, cast
 
 import anyio
+from anyio.abc import TaskGroup
 
 from kube_actors.actor import Clock
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, RuntimeName
+
+if TYPE_CHECKING:
+    from kube_actors.apiserver.http import AsgiApp
+    from kube_actors.machine.network import Host
 
 EPOCH_S: Final = 1_767_225_600.0
 """The wall time at which a run begins: 2026-01-01T00:00:00Z."""
@@ -29,20 +34,64 @@ class _Default(str):
 DEFAULT_RUNTIME: Final = cast(RuntimeName, _Default("process"))
 DEFAULT_LISTEN: Final[str] = _Default("127.0.0.1:0")
 
-_RUN: Final[ContextVar[tuple[int, Iterator[int]] | None]] = ContextVar("run", default=None)
+
+class Embedder(Protocol):
+    """The simulated machine of a run's own code: its localhost, and its host in each cluster."""
+
+    loopback: "Host"
+    hosts: "list[Callable[[], Host]]"
+
+
+_RUN: Final[ContextVar[tuple[int, Iterator[int], Embedder | None] | None]] = ContextVar(
+    "run", default=None
+)
 
 
 @contextmanager
-def simulating(seed: int) -> Iterator[None]:
+def simulating(seed: int, embedder: Embedder | None = None) -> Iterator[None]:
     """Make clusters that are created inside this block default to deterministic simulation.
 
     This applies to the current task and its children. The clusters' seeds derive from ``seed``.
     """
-    token = _RUN.set((seed, count()))
+    token = _RUN.set((seed, count(), embedder))
     try:
         yield
     finally:
         _RUN.reset(token)
+
+
+@contextmanager
+def serving_embedder(app: "AsgiApp", host: "Callable[[], Host]", tasks: TaskGroup) -> Iterator[str]:
+    """Let the run's ordinary clients reach a cluster, and yield its API's URL; "" in real time.
+
+    The API speaks plain HTTP, because OpenSSL reads the machine's clock and entropy.
+    """
+    if (run := _RUN.get()) is None or (embedder := run[2]) is None:
+        yield ""
+        return
+    from kube_actors.apiserver import http
+    from kube_actors.machine.network import Stream, listen
+
+    listener = listen(embedder.loopback, 0, plaintext=True)
+
+    async def serve(stream: Stream) -> None:
+        socket = stream.socket
+        endpoint = http.Endpoint(scheme="https", client=socket.peer, server=socket.local)
+        await http.serve_connection(app, stream, endpoint=endpoint)
+
+    async def accept() -> None:
+        with suppress(anyio.ClosedResourceError):
+            while True:
+                tasks.start_soon(serve, await listener.accept())
+
+    assert listener.socket.local
+    tasks.start_soon(accept)
+    embedder.hosts.append(host)
+    try:
+        yield f"http://127.0.0.1:{listener.socket.local[1]}"
+    finally:
+        embedder.hosts.remove(host)
+        listener.close()
 
 
 def default_runtime() -> RuntimeName:
@@ -77,7 +126,7 @@ def resolve_defaults(
     if listen is not None and listen is not DEFAULT_LISTEN:
         raise InvalidConfig(
             f"a cluster on virtual time has no socket and cannot listen on {listen}: leave out "
-            "listen and use cluster.client, or run in real time"
+            "listen and use cluster.client or cluster.kubeconfig, or run in real time"
         )
     if seed is None:
         # Two clusters of one run must not have the same UIDs and keys.

@@ -3,8 +3,9 @@
 Both libraries wake tasks and deliver cancellation in the order of sets that hash by address, trio
 breaks ties between deadlines by address, and asyncio has only one task order. Inside ``run`` these
 are ordered, the task order comes from the seed, garbage is collected at fixed points, and any use
-of the machine's time, entropy, sockets or threads raises ``Nondeterminism``. ``private_hooks``
-lists the private names that this relies on; a canary test notices when a library changes them.
+of the machine's time, entropy, sockets or threads raises ``Nondeterminism``, unless an
+``Environment`` simulates them. ``private_hooks`` lists the private names that this relies on; a
+canary test notices when a library changes them.
 """
 
 import asyncio
@@ -18,10 +19,10 @@ import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from contextvars import copy_context
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 import anyio
 import anyio.to_thread
@@ -57,6 +58,20 @@ class Livelock(RuntimeError):
     """A simulated run keeps executing without virtual time passing."""
 
 
+class Environment(Protocol):
+    """Simulates the clocks, entropy, threads and sockets that a run may otherwise not use."""
+
+    @property
+    def loop_class(self) -> "type[ShuffledLoop]":
+        """The class of the run's loop on asyncio."""
+
+    def install(self, backend: str) -> AbstractContextManager[object]:
+        """Begin, inside the event loop. The result is exited when the loop has closed."""
+
+    def turned(self) -> None:
+        """Do what is due before an iteration of the loop."""
+
+
 class _Turns:
     """Counts loop iterations at one instant, and aborts the run if there are too many."""
 
@@ -64,11 +79,14 @@ class _Turns:
         self._turns_max = turns_max
         self._collect_turns = self._until_collection = collect_turns
         self.scope: anyio.CancelScope | None = None
+        self.environment: Environment | None = None
         self.stuck_at_s = -1.0
         self._now_s = -1.0
         self._count = 0
 
     def turned(self, now_s: float) -> None:
+        if self.environment:
+            self.environment.turned()
         self._until_collection -= 1
         if not self._until_collection:
             self._until_collection = self._collect_turns
@@ -140,8 +158,7 @@ class ShuffledLoop(VirtualTimeLoop):
     _timer_cancelled_count: int
 
     def threads_at_work(self) -> bool:
-        """Return False, because a deterministic run may not use threads."""
-        # None can start in a run.
+        """Return False, because no thread of a deterministic run works while its loop does."""
         return False
 
     def __init__(self, seed: int, turns: _Turns) -> None:
@@ -185,8 +202,7 @@ class ShuffledLoop(VirtualTimeLoop):
         if self._timer_cancelled_count * 2 > len(self._timers) > CANCELLED_MIN:
             self._sweep()
         if not ready and not self._stopping and not self._wait_timer():
-            # Nothing will ever happen again but a signal.
-            super()._run_once()  # type: ignore[misc]
+            self._wait_for_signal()
             return
         timers = self._timers
         while timers and timers[0][0] <= self._virtual_s:
@@ -201,6 +217,10 @@ class ShuffledLoop(VirtualTimeLoop):
                 except BaseException as error:
                     said = f"exception in {handle!r}"
                     self.call_exception_handler({"message": said, "exception": error})
+
+    def _wait_for_signal(self) -> None:
+        """Block, because nothing else will ever happen again."""
+        super()._run_once()  # type: ignore[misc]
 
     def _next_timer(self) -> Any:
         timer = heapq.heappop(self._timers)[2]
@@ -244,6 +264,7 @@ def run(
     tidy: bool = False,
     turns_max: int | None = None,
     collect_turns: int = 0,
+    environment: Environment | None = None,
 ) -> T:
     """Run ``main`` on virtual time so that one seed gives one run; return what it returns.
 
@@ -253,8 +274,8 @@ def run(
     ``collect_turns`` iterations; with 0, never.
 
     Raises ValueError for an unknown backend, Nondeterminism if the run uses the machine's time,
-    entropy, sockets or threads, Livelock if virtual time stops advancing, and whatever ``main``
-    raises.
+    entropy, sockets or threads without an ``environment``, Livelock if virtual time stops
+    advancing, and whatever ``main`` raises.
     """
     if backend not in BACKENDS:
         raise ValueError(f"unknown backend {backend!r}: use one of {', '.join(BACKENDS)}")
@@ -265,7 +286,10 @@ def run(
 
     async def guarded() -> T:
         # The loop's own sockets exist by now.
-        with _guards(), anyio.CancelScope() as turns.scope:
+        if environment:
+            stack.enter_context(environment.install(backend))
+            turns.environment = environment
+        with nullcontext() if environment else _guards(), anyio.CancelScope() as turns.scope:
             return await main()
         raise Livelock(f"more than {turns_max} turns of the loop at {turns.stuck_at_s:.6f} s")
 
@@ -278,7 +302,8 @@ def run(
             options = {"clock": trio_clock(seed), "instruments": [_TrioTurns(turns)]}
         else:
             stack.enter_context(_ordered_asyncio())
-            options = {"loop_factory": lambda: ShuffledLoop(seed, turns)}
+            loop_class = environment.loop_class if environment else ShuffledLoop
+            options = {"loop_factory": lambda: loop_class(seed, turns)}
         return anyio.run(guarded, backend=backend, backend_options=options)
 
 
@@ -293,7 +318,7 @@ def collect() -> None:
 
 
 @contextmanager
-def _replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
+def replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
     """Put ``value`` in the place of a module's or class's name, which may be a builtin's."""
     missing = object()
     before = vars(owner).get(name, missing)
@@ -352,10 +377,10 @@ def _ordered_trio() -> Iterator[None]:
     enter = _run.CancelStatus.__attrs_post_init__
     ties = itertools.count()
     with ExitStack() as stack:
-        stack.enter_context(_replaced(_run.Task, "__hash__", number))
-        stack.enter_context(_replaced(_run.CancelStatus, "__attrs_post_init__", ordered))
+        stack.enter_context(replaced(_run.Task, "__hash__", number))
+        stack.enter_context(replaced(_run.CancelStatus, "__attrs_post_init__", ordered))
         # Breaks the ties of the heap of deadlines: first come, first served.
-        stack.enter_context(_replaced(_run, "id", lambda _: next(ties)))
+        stack.enter_context(replaced(_run, "id", lambda _: next(ties)))
         yield
 
 
@@ -365,7 +390,7 @@ def _ordered_asyncio() -> Iterator[None]:
 
     with ExitStack() as stack:
         for module in (_asyncio, asyncio.taskgroups, asyncio.tasks):
-            stack.enter_context(_replaced(module, "set", OrderedSet))
+            stack.enter_context(replaced(module, "set", OrderedSet))
         yield
 
 
@@ -375,16 +400,16 @@ def _guards() -> Iterator[None]:
     clocks = ("time", "time_ns", "monotonic", "monotonic_ns", "sleep")
     with ExitStack() as stack:
         for name in clocks:
-            stack.enter_context(_replaced(time, name, _forbidden("time", getattr(time, name))))
-        stack.enter_context(_replaced(os, "urandom", _forbidden("os", os.urandom)))
+            stack.enter_context(replaced(time, name, _forbidden("time", getattr(time, name))))
+        stack.enter_context(replaced(os, "urandom", _forbidden("os", os.urandom)))
         stack.enter_context(
-            _replaced(threading.Thread, "start", _forbidden("Thread", threading.Thread.start))
+            replaced(threading.Thread, "start", _forbidden("Thread", threading.Thread.start))
         )
         stack.enter_context(
-            _replaced(socket.socket, "__init__", _forbidden("socket", socket.socket.__init__))
+            replaced(socket.socket, "__init__", _forbidden("socket", socket.socket.__init__))
         )
         inline = partial(_run_inline, threading.get_ident(), anyio.to_thread.run_sync)
-        stack.enter_context(_replaced(anyio.to_thread, "run_sync", inline))
+        stack.enter_context(replaced(anyio.to_thread, "run_sync", inline))
         yield
 
 

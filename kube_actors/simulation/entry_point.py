@@ -2,13 +2,17 @@
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 from inspect import iscoroutine
-from typing import Final, TypeVar, TypeVarTuple
+from typing import TYPE_CHECKING, Final, TypeVar, TypeVarTuple
 
 import anyio
 import sniffio
 
-from kube_actors.cluster import simulating
+from kube_actors.cluster import EPOCH_S, simulating
+
+if TYPE_CHECKING:
+    from kube_actors.simulation.ambient import Trace
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
@@ -24,12 +28,14 @@ def run(
     virtual_time: bool = False,
     seed: int | None = None,
     backend: str = "asyncio",
+    check: bool = False,
 ) -> T:
     """Run ``main(*args)`` in a new event loop and return its result.
 
     On virtual time the clock jumps to the next timer whenever every task waits, and the seed
-    decides the whole run: the order of tasks, the ``random`` module, names and UIDs. A ``Cluster``
-    that is created inside has simulated nodes and no socket, and its clock starts on 2026-01-01.
+    decides the whole run. The standard library's clocks, randomness, threads and sockets follow it,
+    and the wall clock starts on 2026-01-01. A ``Cluster`` that is created inside has simulated
+    nodes, and ordinary clients reach it through its kubeconfig.
 
     Args:
         main: An async function.
@@ -37,14 +43,15 @@ def run(
         virtual_time: False runs on the machine's clock, as ``anyio.run`` does.
         seed: The seed of a run on virtual time; 0 by default.
         backend: "asyncio" or "trio". One seed gives a different run on each.
+        check: Run the seed twice, and raise Nondeterminism with the first difference.
 
     Raises:
-        Nondeterminism: On virtual time, the program read the machine's clock or entropy, opened
-            a socket or started a thread. It is a RuntimeError.
+        Nondeterminism: On virtual time, the program did what cannot follow the run, such as
+            starting a process. It is a RuntimeError.
         Livelock: On virtual time, the program keeps running without ever waiting for a timer.
         RuntimeError: An event loop is running in this thread, as in a notebook.
         TypeError: ``main`` is not a function, or ``seed`` is not an integer.
-        ValueError: The backend is unknown, or there is a seed without virtual time.
+        ValueError: The backend is unknown, or there is a seed or a check without virtual time.
     """
     if not callable(main):
         if iscoroutine(main):  # type: ignore[unreachable]
@@ -62,17 +69,47 @@ def run(
     if not virtual_time:
         if seed is not None:
             raise ValueError("a seed cannot decide a run in real time: add virtual_time=True")
+        if check:
+            raise ValueError("runs in real time always differ: add virtual_time=True")
         return anyio.run(main, *args, backend=backend)
-    from kube_actors.simulation import determinism
+    once = partial(_simulate, lambda: main(*args), seed or 0, backend)
+    return _run_twice(once, seed or 0) if check else once(None)
+
+
+def _simulate(
+    main: Callable[[], Awaitable[T]], seed: int, backend: str, trace: "Trace | None"
+) -> T:
+    from kube_actors.simulation.ambient import Ambient
+
+    ambient = Ambient(seed, EPOCH_S, trace=trace)
 
     async def simulated() -> T:
-        with simulating(seed or 0):
-            return await main(*args)
+        with simulating(seed, ambient.state):
+            return await main()
 
-    return determinism.run(
-        simulated,
-        backend=backend,
-        seed=seed or 0,
-        turns_max=_TURNS_MAX,
-        collect_turns=_COLLECT_TURNS,
+    return ambient.run(
+        simulated, backend=backend, turns_max=_TURNS_MAX, collect_turns=_COLLECT_TURNS
     )
+
+
+def _run_twice(once: "Callable[[Trace], T]", seed: int) -> T:
+    from kube_actors.simulation.ambient import Trace
+    from kube_actors.simulation.determinism import Nondeterminism
+
+    def traced(trace: Trace) -> T:
+        try:
+            result = once(trace)
+        except Exception as error:
+            trace.finish("raises", error)
+            raise
+        else:
+            trace.finish("returns", result)
+            return result
+        finally:
+            if trace.difference:
+                raise Nondeterminism(f"two runs of seed {seed} differ:\n{trace.difference}")
+
+    first = Trace()
+    with suppress(Exception):
+        traced(first)
+    return traced(Trace(first))

@@ -20,6 +20,9 @@ HOOKS: Final = {
         "trio._core._run:CancelStatus._tasks",
         "trio._core._run:CancelStatus._children",
         "trio._core._run:Deadlines.add",
+        "trio._core._run:TheIOManager.wait_readable",
+        "trio._socket:_SocketType._nonblocking_helper",
+        "trio._threads:start_thread_soon",
         "trio.testing:MockClock._autojump",
     ),
     "asyncio": (

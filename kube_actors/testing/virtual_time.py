@@ -8,7 +8,9 @@ import pytest
 
 PARAMETER: Final = "_virtual_run"
 _BACKENDS: Final = ("asyncio", "trio")
-_USAGE: Final = "virtual_time takes seed=N or seeds=COUNT or a list, and backend=NAME or a list"
+_USAGE: Final = (
+    "virtual_time takes seed=N or seeds=COUNT or a list, backend=NAME or a list, and check=True"
+)
 
 
 def parametrize(metafunc: pytest.Metafunc, marker: pytest.Mark) -> None:
@@ -18,7 +20,7 @@ def parametrize(metafunc: pytest.Metafunc, marker: pytest.Mark) -> None:
     options = dict(marker.kwargs)
     if (
         marker.args
-        or set(options) - {"seed", "seeds", "backend"}
+        or set(options) - {"seed", "seeds", "backend", "check"}
         or {"seed", "seeds"} <= {*options}
     ):
         pytest.fail(f"{metafunc.definition.nodeid}: {_USAGE}", pytrace=False)
@@ -58,4 +60,6 @@ def call(item: pytest.Function, test: Callable[..., Any], /, **fixtures: Any) ->
     backend, seed = parameter
     inherited: Any = backend or item.funcargs["anyio_backend"]
     name = inherited if isinstance(inherited, str) else inherited[0]
-    return run(lambda: test(**fixtures), virtual_time=True, seed=seed, backend=name)
+    marker = item.get_closest_marker("virtual_time")
+    check = bool(marker and marker.kwargs.get("check"))
+    return run(lambda: test(**fixtures), virtual_time=True, seed=seed, backend=name, check=check)

@@ -49,7 +49,7 @@ def run(
     (folder / "o.py").write_text(text)
     output, notes = bytearray(), list[str]()
 
-    async def main(_: object) -> None:
+    async def main() -> None:
         async with running_timers() as timers, anyio.create_task_group() as tasks:
             network = OperatorNetwork(timers, Random(seed), lambda stream: None)
             guest = GuestProcess(

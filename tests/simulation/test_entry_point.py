@@ -70,8 +70,7 @@ def test_the_machines_clock_is_available_in_real_time_only() -> None:
         return time.time() + offset_s
 
     assert kube_actors.run(main, -1e12, backend="trio") < 0
-    with pytest.raises(determinism.Nondeterminism):
-        kube_actors.run(main, 0, virtual_time=True)
+    assert kube_actors.run(main, 0, virtual_time=True) == 1_767_225_600
 
 
 def test_a_busy_instant_is_not_taken_for_a_livelock() -> None:

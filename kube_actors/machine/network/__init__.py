@@ -17,8 +17,9 @@ from kube_actors.machine.network.endpoints import (
     OutsideAddress,
     OutsideName,
     Socket,
+    is_loopback,
 )
-from kube_actors.machine.network.hosts import Fabric, Host, Network
+from kube_actors.machine.network.hosts import SOCKET_OWNER, Fabric, Host, Network
 from kube_actors.machine.network.streams import Listener, Stream, connect, listen
 from kube_actors.machine.network.tcp import StreamSocket
 
@@ -26,12 +27,14 @@ __all__ = [
     "ANY_PORT",
     "Cancellable",
     "connect",
+    "SOCKET_OWNER",
     "DatagramSocket",
     "Endpoint",
     "ERROR",
     "Fabric",
     "HANG_UP",
     "Host",
+    "is_loopback",
     "listen",
     "Listener",
     "Network",

@@ -3,8 +3,9 @@
 import errno
 import socket
 from contextlib import suppress
+from contextvars import ContextVar
 from ipaddress import ip_address
-from typing import Final, cast
+from typing import Any, Final, Protocol, cast
 
 from kube_actors.machine.network.datagram import DatagramSocket
 from kube_actors.machine.network.endpoints import (
@@ -117,3 +118,16 @@ class Host(Interface):
         if target is self:
             return LOOPBACK_S
         return self.network.fabric.delay_s(self, cast(Host, target))
+
+
+class SocketOwner(Protocol):
+    """A program that runs in this process, and whose sockets are closed when it ends."""
+
+    host: Host
+
+    def add(self, socket: Any, /) -> object:
+        """Remember a new socket of the program."""
+
+
+SOCKET_OWNER: Final[ContextVar[SocketOwner | None]] = ContextVar("socket owner", default=None)
+"""The program of the current task. On virtual time, its standard sockets are on its host."""

@@ -1,7 +1,6 @@
 """An async function as the operator: it runs in this process, in an event loop of its own."""
 
 import asyncio
-import contextvars
 import io
 import logging
 import os
@@ -11,10 +10,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from unittest import mock
 
-from anyio.abc import ByteStream
-
-from kube_actors.apiserver.http import serve_connection
-from kube_actors.operators.runners.network import API_HOST
+from kube_actors.operators.runners.network import API_HOST, OperatorNetwork
 from kube_actors.operators.runners.protocol import Output, Stage
 from kube_actors.simulation.guest import GuestLoop
 from kube_actors.simulation.harness import describe_exception
@@ -29,25 +25,23 @@ class FunctionLife:
     """
 
     def __init__(
-        self, main: Main, env: dict[str, str], stage: Stage, before_turn: Callable[[], None]
+        self, main: Main, env: dict[str, str], stage: Stage, network: OperatorNetwork
     ) -> None:
         self._main, self._env, self._stage = main, env, stage
-        self._dialled: asyncio.Queue[ByteStream | None] = asyncio.Queue()
-        self._loop = GuestLoop((API_HOST, 80), self._dialled.put_nowait, before_turn, stage.note)
+        self._ended = asyncio.Event()
+        self._loop = GuestLoop(network.host, stage.note)
         self._how = "it has exited"
 
     async def run(self) -> str:
         """Run the function, and return how it ended."""
         config = self._stage.kubeconfig(f"http://{API_HOST}")
-        # The address exists in the guest's loop only, so no proxy of the machine leads to it.
+        # The address exists in the simulation only, so no proxy of the machine leads to it.
         env = {"KUBECONFIG": config, "NO_PROXY": API_HOST, "no_proxy": API_HOST}
         with _as_a_process({**self._env, **self._stage.env, **env}, self._stage.output):
-            task = self._loop.create_task(self._live(), context=contextvars.Context())
-            task.add_done_callback(lambda _: self._dialled.put_nowait(None))
+            task = self._loop.start(self._live())
+            task.add_done_callback(lambda _: self._ended.set())
             try:
-                while stream := await self._dialled.get():
-                    # What the server has begun goes on when its client is dead.
-                    self._stage.tasks.start_soon(serve_connection, self._stage.cluster.app, stream)
+                await self._ended.wait()
             finally:
                 self._stage.output.deaf = True
                 await self._loop.end()
@@ -65,7 +59,7 @@ class FunctionLife:
     def kill(self) -> None:
         """Cut its connections and end its loop."""
         self._loop.cut()
-        self._dialled.put_nowait(None)
+        self._ended.set()
 
     def busy(self) -> bool:
         """Return False: computing takes no virtual time."""

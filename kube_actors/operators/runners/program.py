@@ -7,7 +7,6 @@ import warnings
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -60,8 +59,7 @@ class Program:
         files: Contents that the operator finds at these absolute paths.
 
     Raises:
-        ValueError: The program does not exist or cannot run on this platform, or
-            ``kube-actors[operators]`` is not installed.
+        ValueError: The program does not exist or cannot run on this platform.
     """
 
     quiet_s, settle_s, linger_s, pace = 2.0, 150.0, 65.0, 1.0
@@ -82,8 +80,6 @@ class Program:
                 "testing a Python file or module needs fork(), which Windows lacks: "
                 "use Linux, for example in WSL"
             )
-        if find_spec("time_machine") is None:
-            raise ValueError("operators on virtual time need the extra kube-actors[operators]")
         if callable(source) and (args or interpreter or files):
             raise ValueError("args, interpreter and files need a file or module, not a function")
         if relative := [path for path in files or () if not str(path).startswith("/")]:
@@ -103,13 +99,9 @@ class Program:
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on virtual time. Raises Nondeterminism if the operator cannot run there."""
-
-        async def hosting(before_turn: Callable[[], None]) -> None:
-            self._before_turn, self._epoch_s = before_turn, epoch_of(seed)
-            await main()
-
+        self._epoch_s = epoch_of(seed)
         try:
-            host_guests(hosting, seed)
+            host_guests(main, seed)
         except ExceptionGroup as group:
             error: BaseException | None = group.subgroup(Unsupported)
             while isinstance(error, ExceptionGroup):
@@ -125,7 +117,9 @@ class Program:
     def life(self, stage: Stage) -> Life:
         """Return a new instance of the operator."""
         if not isinstance(self._source, Invocation):
-            return FunctionLife(self._source, self._env, stage, self._before_turn)
+            return FunctionLife(
+                self._source, self._env, stage, _network(stage, str(random.random()))
+            )
 
         hooks = Hooks(stage.output.write, stage.note, _coverage() and self._lines.add)
         invocation = self._source.with_arguments(stage.args)
@@ -156,13 +150,8 @@ class _ProcessLife:
         contents: Mapping[str, bytes],
         epoch_s: float,
     ) -> None:
-        def serve(stream: ByteStream) -> None:
-            # A connection may still arrive after the run's tasks have ended.
-            with suppress(RuntimeError):
-                stage.tasks.start_soon(serve_connection, stage.cluster.app, stream)
-
         seed, timers = str(random.random()), stage.cluster.system.timers
-        self._network = OperatorNetwork(timers, random.Random(seed), serve)
+        self._network = _network(stage, seed)
         self._process = GuestProcess(
             self._network.host,
             hooks,
@@ -191,6 +180,15 @@ class _ProcessLife:
 
     def resume(self, directory: Path) -> bool:
         return self._process.resume(self._view(directory), directory)
+
+
+def _network(stage: Stage, seed: str) -> OperatorNetwork:
+    def serve(stream: ByteStream) -> None:
+        # A connection may still arrive after the run's tasks have ended.
+        with suppress(RuntimeError):
+            stage.tasks.start_soon(serve_connection, stage.cluster.app, stream)
+
+    return OperatorNetwork(stage.cluster.system.timers, random.Random(seed), serve)
 
 
 def _coverage() -> Any:

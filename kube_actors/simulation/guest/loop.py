@@ -1,80 +1,71 @@
 """A nested event loop with its own tasks, driven by the host loop's time and iterations."""
 
 import asyncio
-import errno
-import itertools
-import random
-import socket
+import selectors
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
+from contextvars import Context
 from typing import Any
 
 import anyio
-from anyio.abc import ByteStream
 
-from kube_actors.simulation.determinism import Nondeterminism
-from kube_actors.simulation.guest.pipe import LATENCY_S, Pipe
+from kube_actors.machine.network import SOCKET_OWNER, Host, Socket
+from kube_actors.simulation.ambient import Numbered, SocketLoop, Task, current_run
 
 _LAST_TURNS = 200
 
 
-class _Numbered:
-    """A mix-in that hashes tasks and futures by creation order, so sets of them iterate alike."""
-
-    def __init__(self, *args: Any, loop: "GuestLoop", **options: Any) -> None:
-        self._number = next(loop.numbers)
-        super().__init__(*args, loop=loop, **options)  # type: ignore[call-arg]
-
-    def __hash__(self) -> int:
-        return self._number
-
-
-class _Task(_Numbered, asyncio.Task[Any]):
+class _Future(Numbered, asyncio.Future[Any]):
     pass
 
 
-class _Future(_Numbered, asyncio.Future[Any]):
-    pass
+class _Sockets:
+    def __init__(self, host: Host) -> None:
+        self.host = host
+        self._open: list[Socket] = []
+
+    def add(self, socket: Socket) -> None:
+        self._open = [*(known for known in self._open if not known.is_closed), socket]
+
+    def close(self) -> None:
+        for socket in self._open:
+            if not socket.is_closed:
+                socket.close()
 
 
-class GuestLoop(asyncio.BaseEventLoop):
+class GuestLoop(SocketLoop):
     """An event loop for a simulated program (the guest), nested in the simulation's (host) loop.
 
-    Create it while the host loop is running. The guest can connect only to ``address``, and
-    ``accept`` gets the server's end of each connection. ``before_turn`` is called before each loop
-    iteration. ``note`` is called with each way in which this loop differs from a real one.
+    Create it inside ``host_guests``. The guest's sockets are on ``machine``. ``note`` is called
+    with each way in which this loop differs from a real one.
     """
 
     _over = True
     _ready: Any
     _asyncgen_firstiter_hook: Any
 
-    def __init__(
-        self,
-        address: tuple[str, int],
-        accept: Callable[[ByteStream], None],
-        before_turn: Callable[[], None],
-        note: Callable[[str], None],
-    ) -> None:
-        super().__init__()
+    def __init__(self, machine: Host, note: Callable[[str], None]) -> None:
+        super().__init__(selectors.SelectSelector())
         self._host = asyncio.get_running_loop()
-        self._address, self._accept, self._before_turn, self._note = (
-            address,
-            accept,
-            before_turn,
-            note,
-        )
-        self._dice = random.Random(random.random())
-        self._pipes: list[Pipe] = []
+        self._sockets, self._note = _Sockets(machine), note
         self._due = self.cut_off = self._over = self._threaded = False
-        self.numbers = itertools.count()
-        self.set_task_factory(lambda _, coro, **options: _Task(coro, loop=self, **options))
+        self.set_task_factory(lambda _, coro, **options: Task(coro, loop=self, **options))
+
+    def _make_self_pipe(self) -> None:
+        """Do nothing: the host loop wakes this one."""
+
+    _close_self_pipe = _make_self_pipe
+
+    def start(self, main: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Start the guest's first task, with none of the host's context variables."""
+        context = Context()
+        context.run(SOCKET_OWNER.set, self._sockets)
+        return self.create_task(main, context=context)
 
     def cut(self) -> None:
-        """Abort the guest's connections and allow no new ones, as if its process were killed."""
+        """Close the guest's connections and allow no new ones, as if its process were killed."""
         self.cut_off = True
-        for pipe in self._pipes:
-            pipe.abort()
+        self._sockets.close()
 
     async def end(self) -> None:
         """Disconnect the guest and cancel its tasks, so none runs during garbage collection."""
@@ -130,7 +121,6 @@ class GuestLoop(asyncio.BaseEventLoop):
 
     def _turn(self) -> None:
         self._due, hooks = False, sys.get_asyncgen_hooks()
-        self._before_turn()
         asyncio._set_running_loop(self)
         sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._finalize)
         try:
@@ -171,41 +161,12 @@ class GuestLoop(asyncio.BaseEventLoop):
         """Return False: signal handlers are never installed."""
         return False
 
-    async def getaddrinfo(self, host: Any, port: Any, **_: Any) -> Any:
-        """Resolve the host of the loop's ``address``; raise ``socket.gaierror`` for any other."""
-        if host not in (self._address[0], self._address[0].encode()):
-            raise socket.gaierror(socket.EAI_NONAME, f"{host!r} is not in the simulated world")
-        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (self._address[0], port))]
-
     async def sock_connect(self, sock: Any, address: Any) -> None:
-        """Raise ConnectionRefusedError except for the loop's ``address``; ``sock`` is not used."""
-        if tuple(address[:2]) != self._address:
-            text = f"{address[0]}:{address[1]} is not in the simulated world"
-            raise ConnectionRefusedError(errno.ECONNREFUSED, text)
-
-    async def create_connection(
-        self,
-        protocol_factory: Any,
-        host: Any = None,
-        port: Any = None,
-        *,
-        sock: Any = None,
-        **_: Any,
-    ) -> Any:
-        """Open an in-memory connection to the loop's ``address``."""
-        if sock is None:
-            await self.sock_connect(None, (host, port))
-        else:
-            sock.close()
+        """Connect a socket, unless the guest has been killed."""
         if self.cut_off:
             raise asyncio.CancelledError
-        protocol = protocol_factory()
-        pipe = Pipe(self, self._host, protocol, self._dice.uniform(*LATENCY_S))
-        self._pipes = [*(each for each in self._pipes if not each.is_closing()), pipe]
-        self._accept(pipe.far)
-        protocol.connection_made(pipe)
-        return pipe, protocol
+        await super().sock_connect(sock, address)
 
     async def create_server(self, *_: Any, **__: Any) -> Any:
         """Raise Nondeterminism: a guest in this loop cannot listen on a port."""
-        raise Nondeterminism("it listens on a port")
+        current_run().refuse("it listens on a port", "run it as a process")

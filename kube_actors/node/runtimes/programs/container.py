@@ -198,6 +198,7 @@ class Container:
 
     async def run(self, program: Any) -> int:
         """Run the container's program, and return its exit code. The runtime calls this."""
+        network.SOCKET_OWNER.set(self._sockets)
         try:
             return await self._freezer.run(self._run(program))
         finally:

@@ -1,0 +1,158 @@
+"""The clocks of ``time`` and ``datetime`` on virtual time."""
+
+import datetime
+import gc
+import sys
+import time
+from contextlib import suppress
+from functools import cache, lru_cache, partial
+from importlib import import_module
+from types import BuiltinFunctionType
+from typing import Any, Final
+
+from kube_actors.host import real_monotonic
+from kube_actors.simulation.ambient.interception import (
+    SIMULATOR,
+    TOOLS,
+    Function,
+    Interceptions,
+    dispatcher,
+)
+from kube_actors.simulation.ambient.scheduler import never
+from kube_actors.simulation.ambient.state import Run
+from kube_actors.simulation.determinism import Livelock
+
+READS_MAX = 1_000_000
+"""The number of clock reads, without any wait between them, that counts as a busy loop."""
+_SKIPPED_SLEEPS_MAX: Final = 10_000
+_YIELD_S: Final = 0.001
+"""What ``sleep(0)`` takes in a thread, so that a loop that polls with it lets time pass."""
+_FROZEN_AT_START_MAX: Final = 1000
+_REALTIME_COARSE: Final = 5 if sys.platform == "linux" else 0
+_WALL_CLOCKS: Final = {0, _REALTIME_COARSE, vars(time).get("CLOCK_TAI")}
+# freezegun may have put subclasses in their place.
+_DATETIME, _DATE = (kind for kind in datetime.datetime.__mro__ if kind.__module__ == "datetime")
+_bound: Final[dict[int, BuiltinFunctionType]] = {}
+
+
+def _monotonic(run: Run, _: object = None) -> float:
+    now_s = run.scheduler.now()
+    run.clock_reads, run.read_s = run.clock_reads + 1 if now_s == run.read_s else 0, now_s
+    if run.clock_reads > READS_MAX:
+        run.clock_reads = 0
+        raise Livelock(f"a busy loop waits for the clock at {now_s:.6f} s: sleep inside it")
+    return now_s
+
+
+def _wall(run: Run, _: object = None) -> float:
+    return run.epoch_s + _monotonic(run)
+
+
+def _clock_gettime(run: Run, real: Function, clock: int) -> float:
+    real(clock)
+    return _wall(run) if clock in _WALL_CLOCKS else _monotonic(run)
+
+
+def _nanoseconds(clock: Function, *args: Any) -> int:
+    seconds, fraction = divmod(clock(*args), 1)
+    return int(seconds) * 10**9 + round(float(fraction) * 1e9)
+
+
+def _convert(run: Run, real: Function, seconds: float | None = None) -> Any:
+    return real(_wall(run) if seconds is None else seconds)
+
+
+def _asctime(_: Run, real: Function, *moment: Any) -> Any:
+    return real(*moment or [time.localtime()])
+
+
+def _strftime(_: Run, real: Function, form: str, *moment: Any) -> Any:
+    return real(form, *moment or [time.localtime()])
+
+
+def _sleep(run: Run, real: Function, seconds: float) -> None:
+    if not isinstance(seconds, int | float) or not seconds >= 0:
+        real(seconds)  # For its error.
+    elif run.has_threads:
+        run.scheduler.wait(never, seconds or (_YIELD_S if run.scheduler.current else 0))
+    else:
+        # A thread's work is done at once, and one that never ends would be all that ever happens.
+        run.skipped_sleeps += 1
+        if run.skipped_sleeps > _SKIPPED_SLEEPS_MAX:
+            run.refuse_blocking()
+
+
+def _now(run: Run, _: Function, kind: Any, tz: Any = None) -> Any:
+    return kind.fromtimestamp(_wall(run), tz)
+
+
+def _utcnow(run: Run, real: Function, kind: Any) -> Any:
+    return _now(run, real, kind, datetime.UTC).replace(tzinfo=None)
+
+
+def _today(run: Run, _: Function, kind: Any) -> Any:
+    return kind.fromtimestamp(_wall(run))
+
+
+_METHODS: Final[dict[str, Function]] = {"now": _now, "utcnow": _utcnow, "today": _today}
+
+
+def _call_bound(run: Run, real: Any, *args: Any, **kwargs: Any) -> Any:
+    return _METHODS[real.__name__](run, real, real.__self__, *args, **kwargs)
+
+
+def _find_bound_methods() -> None:
+    """Find references such as ``default_factory=datetime.now``: each is an object of its own."""
+    kinds = [_DATE]
+    for kind in kinds:
+        kinds.extend(kind.__subclasses__())
+    for referrer in gc.get_referrers(*kinds):
+        # The copy that a redirection calls has a module.
+        is_method = type(referrer) is BuiltinFunctionType and not referrer.__module__
+        if is_method and referrer.__name__ in _METHODS:
+            _bound[id(referrer)] = referrer
+
+
+@cache
+def _find_frozen_methods() -> None:
+    gc.unfreeze()
+    _find_bound_methods()
+    gc.freeze()
+
+
+@lru_cache(1)
+def _find_after_imports(_module_count: int) -> None:
+    if gc.get_freeze_count() > _FROZEN_AT_START_MAX:
+        _find_frozen_methods()
+    _find_bound_methods()
+
+
+def _travel(run: Run, *_: object) -> None:
+    run.refuse("time-machine sets the clock", "sleep instead, which takes no real time")
+
+
+def install(patches: Interceptions, *, search_heap: bool) -> None:
+    """Intercept the clocks. Without ``search_heap``, search it only after new imports."""
+    with suppress(ImportError):
+        # It would write into the same C functions.
+        patches.intercept(import_module("_time_machine"), "patch", _travel, ())
+    clocks: dict[str, Function] = {"time": _wall, "clock_gettime": _clock_gettime}
+    steady = ("monotonic", "perf_counter", "process_time", "thread_time")
+    for name, clock in (clocks | dict.fromkeys(steady, _monotonic)).items():
+        exempt = TOOLS if name == "time" else SIMULATOR
+        patches.intercept(time, name, clock, exempt)
+        patches.intercept(time, name + "_ns", partial(_nanoseconds, clock), exempt)
+    patches.redirect(real_monotonic, _monotonic, SIMULATOR)
+    patches.intercept(time, "sleep", _sleep)
+    for name in ("gmtime", "localtime", "ctime"):
+        patches.intercept(time, name, _convert, ())
+    patches.intercept(time, "asctime", _asctime, ())
+    patches.intercept(time, "strftime", _strftime, ())
+    if search_heap:
+        _find_after_imports.cache_clear()
+    _find_after_imports(len(sys.modules))
+    for method in _bound.values():
+        patches.redirect(method, _call_bound, ())
+    for name, simulated in _METHODS.items():
+        kind = _DATE if name == "today" else _DATETIME
+        patches.replace(kind, name, classmethod(dispatcher(simulated, (), vars(kind)[name])))

@@ -1,0 +1,64 @@
+"""The sources of randomness, drawn from the run's seed."""
+
+import _random
+import os
+import random
+import ssl
+import sys
+import uuid
+from importlib import import_module
+from threading import get_ident
+from typing import Any, Final
+
+from kube_actors.simulation.ambient.interception import (
+    RUNS,
+    TOOLS,
+    Function,
+    Interceptions,
+    importing,
+)
+from kube_actors.simulation.ambient.state import Run
+
+_NODE: Final = 0x020000000001
+# Python reseeds ``random`` after a fork, and the copy of a run must draw what the run would.
+_REAL_SEEDS: Final = (*TOOLS, "kube_actors.cluster.host_loop")
+
+
+def _urandom(run: Run, _: object, size: int, flags: int = 0) -> bytes:
+    # Only the first run of a process imports a module, which must not shift its other draws.
+    module = importing()
+    if module not in run.entropy:
+        run.entropy[module] = random.Random(f"{run.seed}/import/{module}")
+    return run.entropy[module].randbytes(size)
+
+
+def _seed(run: Run, real: Function, generator: Any, value: Any = None) -> None:
+    real(generator, int.from_bytes(_urandom(run, real, 32)) if value is None else value)
+
+
+def _draw(name: str) -> Function:
+    """Return a method of the module's generator for which other threads have a separate state."""
+    method, ours, theirs = getattr(_random.Random, name), vars(random)["_inst"], random.Random()
+    return lambda *args: method(theirs if RUNS and get_ident() not in RUNS else ours, *args)
+
+
+def install(patches: Interceptions, seed: int) -> None:
+    """Intercept what ``random``, ``secrets``, ``uuid`` and NumPy draw from."""
+    for owner, name in ((os, "urandom"), (os, "getrandom"), (ssl, "RAND_bytes")):
+        patches.intercept(owner, name, _urandom, TOOLS)
+    patches.intercept(_random.Random, "seed", _seed, _REAL_SEEDS)
+    for name in ("random", "getrandbits"):
+        draw = _draw(name)
+        patches.replace(vars(random)["_inst"], name, draw)
+        patches.rewrite(vars(random)[name], lambda _, draw=draw: draw)  # type: ignore[misc]
+    # Otherwise uuid1 reads the clock in C, and counts on from its last result.
+    for name in (
+        "_generate_time_safe",
+        *(n for n in vars(uuid) if n.startswith("_last_timestamp")),
+    ):
+        patches.replace(uuid, name, None)
+    patches.intercept(uuid, "getnode", lambda *_: _NODE, ())
+    if sys.modules.get("numpy"):
+        legacy = import_module("numpy.random")
+        patches.callback(legacy.set_state, legacy.get_state())
+        legacy.seed(seed % 2**32)

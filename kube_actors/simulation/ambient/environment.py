@@ -1,0 +1,174 @@
+"""Installs the simulated clocks, entropy, threads and sockets for the length of one run."""
+
+import asyncio
+import math
+import threading
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Any, Final, TypeVar, cast
+
+import anyio
+import trio
+
+from kube_actors.simulation import determinism
+from kube_actors.simulation.ambient import (
+    clocks,
+    entropy,
+    isolation,
+    loops,
+    polling,
+    sockets,
+    threads,
+)
+from kube_actors.simulation.ambient.interception import RUNS, Function, Interceptions
+from kube_actors.simulation.ambient.state import Run
+from kube_actors.simulation.ambient.trace import Trace
+from kube_actors.simulation.determinism import Nondeterminism, ShuffledLoop
+
+T = TypeVar("T")
+
+_ONE_RUN: Final = threading.RLock()
+"""The replacements are the process's, so runs in different threads take turns."""
+_FOREIGN: Final = (
+    "a thread that was started before the simulated run called into its event loop: "
+    "start the thread inside the run"
+)
+
+
+class _AsyncioClock:
+    def __init__(self) -> None:
+        self._loop: Any = asyncio.get_running_loop()
+
+    def now(self) -> float:
+        return float(self._loop.time())
+
+    def skip_to(self, when_s: float) -> None:
+        self._loop._virtual_s = when_s
+
+    def wake_at(self, when_s: float) -> None:
+        self._loop.call_at(when_s, bool)
+
+
+class _TrioClock:
+    def __init__(self) -> None:
+        self._clock = cast(Any, trio.lowlevel.current_clock())
+        # It reads ``perf_counter``, which is about to read it, and multiplies that by a rate of 0.
+        self._clock._real_clock = float
+        # Time need not stand still for threads: they all wait whenever the loop runs.
+        del self._clock._autojump
+
+    def now(self) -> float:
+        return float(self._clock.current_time())
+
+    def skip_to(self, when_s: float) -> None:
+        self._clock.jump(max(when_s - self.now(), math.ulp(when_s)))
+
+    def wake_at(self, when_s: float) -> None:
+        with suppress(RuntimeError):  # trio is shutting down.
+            trio.lowlevel.spawn_system_task(trio.sleep_until, when_s)
+
+
+class _TrioSteps(trio.abc.Instrument):
+    def __init__(self, trace: Trace) -> None:
+        self._trace = trace
+
+    def before_task_step(self, task: trio.lowlevel.Task) -> None:
+        self._trace.step(task.coro)
+
+
+class Ambient:
+    """The surroundings of one run of ordinary code.
+
+    Args:
+        seed: The run's seed.
+        epoch_s: The Unix time at which it begins.
+        hosting: The ordinary code runs in loops and processes of its own, and the run may be
+            forked. It then has no threads, and ``time.sleep`` returns at once.
+        trace: Observes the run.
+    """
+
+    state: Run
+    """It exists once ``main`` has started."""
+
+    def __init__(
+        self, seed: int, epoch_s: float, *, hosting: bool = False, trace: Trace | None = None
+    ) -> None:
+        self._seed, self._epoch_s, self._hosting, self._trace = seed, epoch_s, hosting, trace
+        self.loop_class = ShuffledLoop if hosting else loops.OrderedLoop
+        self._errors: list[BaseException] = []
+
+    def run(self, main: Callable[[], Awaitable[T]], **options: Any) -> T:
+        """Run ``main`` as ``determinism.run`` does with these options."""
+        if threading.get_ident() in RUNS:
+            raise RuntimeError("a run on virtual time cannot start another one")
+
+        async def abortable() -> Any:
+            with self._scope:
+                return await main()
+
+        with _ONE_RUN:
+            result: T = determinism.run(abortable, seed=self._seed, environment=self, **options)
+        if self._errors:
+            raise self._errors[0]
+        return result
+
+    def install(self, backend: str) -> Interceptions:
+        """Make the replacements from inside the event loop, and return what undoes them."""
+        clock = _TrioClock() if backend == "trio" else _AsyncioClock()
+        run = self.state = Run(
+            clock, self._seed, self._epoch_s, self._errors.append, has_threads=not self._hosting
+        )
+        self._scope = anyio.CancelScope()
+        with Interceptions() as patches:
+            clocks.install(patches, search_heap=not self._hosting)
+            entropy.install(patches, self._seed)
+            for module in (threads, isolation, sockets, polling, loops):
+                module.install(patches)
+            self._observe_loop(patches, backend)
+            RUNS[threading.get_ident()] = run
+            patches.callback(RUNS.pop, threading.get_ident())
+            patches.callback(self._stop)
+            return patches.pop_all()
+
+    def turned(self) -> None:
+        """Run the threads and timers that are due. It is called before each loop iteration."""
+        run = self.state
+        run.clock_reads = 0
+        if run.scheduler.workers or run.scheduler.timers:
+            try:
+                run.scheduler.turn()
+            except BaseException as error:  # trio would only log it.
+                run.abort(error)
+        if self._errors:
+            self._scope.cancel()
+
+    def _observe_loop(self, patches: Interceptions, backend: str) -> None:
+        if backend == "trio":
+            token = trio.lowlevel.current_trio_token()
+            self._reject_foreign_threads(patches, token, "run_sync_soon")
+        else:
+            self._reject_foreign_threads(
+                patches, asyncio.get_running_loop(), "call_soon_threadsafe"
+            )
+        if self._trace:
+            self._trace.install(patches, self.state)
+            if backend == "trio":
+                trio.lowlevel.add_instrument(_TrioSteps(self._trace))
+            else:
+                loops.observe_steps(asyncio.get_running_loop(), self._trace.step)
+
+    def _reject_foreign_threads(self, patches: Interceptions, entry: object, name: str) -> None:
+        real: Function = getattr(type(entry), name)
+        loop_thread = threading.get_ident()
+
+        def checked(target: object, *args: Any, **kwargs: Any) -> Any:
+            if target is entry and threading.get_ident() not in (loop_thread, *RUNS):
+                self._errors.append(Nondeterminism(_FOREIGN))
+            return real(target, *args, **kwargs)
+
+        patches.replace(type(entry), name, checked)
+
+    def _stop(self) -> None:
+        for sock in [*self.state.sockets.values()]:
+            sock.abandon()
+        threads.stop(self.state)

@@ -1,0 +1,145 @@
+"""Sends the calls of a run's threads to simulated functions, and all others to the real ones.
+
+A simulated function is called as ``simulated(run, real, *args, **kwargs)``. It finds its run by
+the calling thread, so a reference that outlives the run calls the real function again.
+"""
+
+import os
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from threading import get_ident
+from types import BuiltinFunctionType, FrameType
+from typing import Any, Final
+
+from kube_actors.simulation.ambient.redirection import Redirection, set_method
+from kube_actors.simulation.determinism import replaced
+
+Function = Callable[..., Any]
+
+RUNS: Final[dict[int, Any]] = {}
+"""The run of each thread that belongs to one."""
+
+TOOLS: Final = ("pytest_timeout", "coverage", "_pydev", "pydevd", "debugpy", "bdb", "tempfile")
+"""Callers that always get the real functions. Temporary names must differ between processes."""
+SIMULATOR: Final = (
+    *TOOLS,
+    "kube_actors.cluster.host_loop",
+    "kube_actors.host.",
+    "kube_actors.machine.",
+    "kube_actors.operators.",
+    "kube_actors.simulation.workers",
+)
+"""Callers that drive other processes in lockstep, with real sockets, locks and timeouts."""
+
+_PACKAGE: Final = __name__.rpartition(".")[0]
+_IMMUTABLE_TYPE: Final = 1 << 8
+_LIBRARIES: Final = sys.stdlib_module_names | {"anyio", "trio", "kube_actors"}
+_redirections: Final[dict[int, Redirection]] = {}
+
+
+def module_of(frame: FrameType) -> str:
+    """Return the name of the module whose code a frame runs."""
+    return frame.f_globals.get("__name__") or ""
+
+
+def frames() -> Iterator[FrameType]:
+    """Yield the frames of the current thread, innermost first, up to the start of the run."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame and module_of(frame) != "kube_actors.simulation.determinism":
+        yield frame
+        frame = frame.f_back
+
+
+def importing() -> str:
+    """Return the name of the module that the run is importing, or "" if there is none."""
+    inner = ""
+    for frame in frames():
+        if frame.f_code.co_name == "<module>":
+            inner = module_of(frame)
+        elif inner and frame.f_code.co_name == "exec_module":
+            return inner
+    return ""
+
+
+def location(stack: list[FrameType]) -> str:
+    """Return FILE:LINE of the innermost frame of the user's code, or else of a library."""
+
+    def distance(frame: FrameType) -> int:
+        package = module_of(frame).partition(".")[0]
+        if package in _LIBRARIES:
+            return 2 if package == "kube_actors" else 3
+        return "-packages" + os.sep in frame.f_code.co_filename
+
+    frame = min(stack, key=distance, default=None)
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}" if frame else "an unknown place"
+
+
+@contextmanager
+def outside() -> Iterator[None]:
+    """Give the current thread of a run the real functions."""
+    run = RUNS.pop(get_ident())
+    try:
+        yield
+    finally:
+        RUNS[get_ident()] = run
+
+
+def _is_called_by(frame: FrameType | None, callers: tuple[str, ...]) -> bool:
+    """Check whether one of ``callers`` made a call, directly or through the standard library."""
+    while frame:
+        module = module_of(frame)
+        if module.startswith(callers):
+            return True
+        is_ours = frame.f_code.co_name == "dispatch" and module.startswith(_PACKAGE)
+        if not is_ours and module.partition(".")[0] not in sys.stdlib_module_names:
+            return False
+        frame = frame.f_back
+    return False
+
+
+def dispatcher(simulated: Function, exempt: tuple[str, ...], real: Function) -> Function:
+    """Return a function that chooses between ``simulated`` and ``real`` at each call."""
+
+    def dispatch(*args: Any, **kwargs: Any) -> Any:
+        run = RUNS.get(get_ident())
+        if run is None or (exempt and _is_called_by(sys._getframe(1), exempt)):
+            return real(*args, **kwargs)
+        return simulated(run, real, *args, **kwargs)
+
+    return dispatch
+
+
+class Interceptions(ExitStack):
+    """The replacements of one run, which are undone when it exits."""
+
+    def intercept(
+        self, owner: Any, name: str, simulated: Function, exempt: tuple[str, ...] = SIMULATOR
+    ) -> None:
+        """Intercept a function or method, if this platform has it, except for some callers."""
+        real = getattr(owner, name, None)
+        if isinstance(real, BuiltinFunctionType):
+            self.redirect(real, simulated, exempt)
+        elif real is not None:
+            self.replace(owner, name, dispatcher(simulated, exempt, real))
+
+    def redirect(self, builtin: Any, simulated: Function, exempt: tuple[str, ...]) -> None:
+        """Intercept a built-in function in place. Every run must pass the same ``simulated``."""
+        self.rewrite(builtin, partial(dispatcher, simulated, exempt))
+
+    def rewrite(self, builtin: Any, wrap: Callable[[Function], Function]) -> None:
+        """Make a built-in function call ``wrap(real)`` in all threads; leave a mock as it is."""
+        if not isinstance(builtin, BuiltinFunctionType):
+            return
+        if id(builtin) not in _redirections:
+            _redirections[id(builtin)] = Redirection(builtin, wrap)
+        self.enter_context(_redirections[id(builtin)])
+
+    def replace(self, owner: Any, name: str, value: Any) -> None:
+        """Replace an attribute for all threads."""
+        if isinstance(owner, type) and owner.__flags__ & _IMMUTABLE_TYPE:
+            self.callback(set_method, owner, name, vars(owner)[name])
+            set_method(owner, name, value)
+        else:
+            self.enter_context(replaced(owner, name, value))

@@ -1,0 +1,129 @@
+"""``select``, ``poll`` and trio's waits, for simulated sockets."""
+
+import select
+import selectors
+import socket
+import sys
+from functools import partial
+from typing import Any
+
+import trio
+
+from kube_actors.machine.network import READABLE, WRITABLE
+from kube_actors.simulation.ambient.interception import Function, Interceptions, frames, module_of
+from kube_actors.simulation.ambient.sockets import SimulatedSocket
+from kube_actors.simulation.ambient.state import FIRST_DESCRIPTOR, Run
+
+
+def descriptor_of(file: Any) -> int:
+    """Return the number of a socket that is given as an object or as its number."""
+    return file if isinstance(file, int) else int(file.fileno())
+
+
+def socket_of(run: Run, file: Any) -> SimulatedSocket:
+    """Return the simulated socket of a descriptor. Raises Nondeterminism for a real one."""
+    descriptor = descriptor_of(file)
+    if 0 <= descriptor < FIRST_DESCRIPTOR:
+        run.refuse("it waits for a real file descriptor", "only TCP and UDP are simulated")
+    if descriptor not in run.sockets:
+        raise ValueError(f"invalid file descriptor: {descriptor}")
+    sock: SimulatedSocket = run.sockets[descriptor]
+    return sock
+
+
+def _wait(run: Run, ready: Function, timeout_s: float | None) -> None:
+    if timeout_s != 0 and not ready() and not run.scheduler.current:
+        run.refuse_blocking()
+    run.scheduler.wait(ready, timeout_s)
+
+
+def _select(run: Run, _: Function, reads: Any, writes: Any, __: Any, timeout_s: Any = None) -> Any:
+    wanted = [
+        [(file, socket_of(run, file), events) for file in files]
+        for files, events in ((reads, READABLE), (writes, WRITABLE), ((), 0))
+    ]
+
+    def ready() -> tuple[list[Any], ...]:
+        return tuple([file for file, sock, on in group if sock.is_ready(on)] for group in wanted)
+
+    _wait(run, lambda: any(ready()), timeout_s)
+    return ready()
+
+
+class _Poll:
+    def __init__(self, run: Run, _: Function) -> None:
+        self._run = run
+        self._wanted: dict[int, tuple[SimulatedSocket, int]] = {}
+
+    def register(self, file: Any, events: int = READABLE | WRITABLE) -> None:
+        self._wanted[descriptor_of(file)] = socket_of(self._run, file), events
+
+    modify = register
+
+    def unregister(self, file: Any) -> None:
+        del self._wanted[descriptor_of(file)]
+
+    def poll(self, timeout_ms: float | None = None) -> list[tuple[int, int]]:
+        timeout_s = None if timeout_ms is None or timeout_ms < 0 else timeout_ms / 1000
+        _wait(self._run, self._ready, timeout_s)
+        return self._ready()
+
+    def _ready(self) -> list[tuple[int, int]]:
+        return [
+            (descriptor, found)
+            for descriptor, (sock, events) in self._wanted.items()
+            if (
+                found := sum(on for on in (READABLE, WRITABLE) if events & on and sock.is_ready(on))
+            )
+        ]
+
+
+def _new_selector(_: Run, __: Function, selector: Any) -> None:
+    selector.__class__ = selectors.SelectSelector
+    selector.__init__()
+
+
+async def _trio_wait(events: int, run: Run, real: Function, manager: Any, file: Any) -> None:
+    if any(module_of(frame) == "trio._core._wakeup_socketpair" for frame in frames()):
+        await real(manager, file)
+        return
+    sock = socket_of(run, file)
+    if events in sock.watchers:
+        raise trio.BusyResourceError("another task is already waiting for this socket")
+    await trio.lowlevel.checkpoint()
+    while not sock.is_ready(events):
+        changed = trio.Event()
+        sock.watchers[events] = changed.set
+        try:
+            await changed.wait()
+        finally:
+            is_closing = sock.watchers.pop(events, None) is None
+        if is_closing:
+            raise trio.ClosedResourceError("another task closed this socket")
+
+
+def _trio_closing(run: Run, real: Function, manager: Any, file: Any) -> None:
+    if (sock := run.sockets.get(descriptor_of(file))) is None:
+        real(manager, file)
+    while sock and sock.watchers:
+        sock.watchers.popitem()[1]()
+
+
+def _trio_call(
+    _: Run, real: Function, sock: Any, wait: Any, method: Any, *args: Any, **kwargs: Any
+) -> Any:
+    """Look a method of the socket up again: trio took it from the class when it was imported."""
+    return real(sock, wait, getattr(socket.socket, method.__name__), *args, **kwargs)
+
+
+def install(patches: Interceptions) -> None:
+    """Intercept the waits for sockets, other than asyncio's."""
+    patches.intercept(select, "select", _select)
+    patches.intercept(select, "poll", _Poll)
+    if sys.platform != "win32":
+        patches.intercept(selectors.DefaultSelector, "__init__", _new_selector)
+    patches.intercept(trio._socket._SocketType, "_nonblocking_helper", _trio_call, ())
+    manager = vars(trio._core._run)["TheIOManager"]
+    patches.intercept(manager, "wait_readable", partial(_trio_wait, READABLE), ())
+    patches.intercept(manager, "wait_writable", partial(_trio_wait, WRITABLE), ())
+    patches.intercept(manager, "notify_closing", _trio_closing, ())

@@ -1,0 +1,45 @@
+"""asyncio keeps its documented types and order of callbacks, as its own loop shows them."""
+
+import asyncio
+from typing import Any
+
+import pytest
+
+import kube_actors
+
+
+async def callbacks_and_starts() -> Any:
+    loop, log = asyncio.get_running_loop(), []
+
+    async def worker(number: int) -> None:
+        log.append(number)
+        loop.call_soon(log.append, f"callback {number}")
+        await asyncio.sleep(0)
+        log.append(f"resumed {number}")
+
+    await asyncio.gather(*map(worker, range(6)))
+    return log
+
+
+async def results_of_wait() -> Any:
+    tasks = {asyncio.create_task(asyncio.sleep(delay_s)) for delay_s in (0, 1000)}
+    done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    future = asyncio.get_running_loop().create_future()
+    mixed = (await asyncio.wait([future, *pending], timeout=0))[1]
+    return type(done), done | pending == tasks, mixed - pending == {future}
+
+
+@pytest.mark.parametrize("main", [callbacks_and_starts, results_of_wait])
+def test_asyncio_behaves_as_on_its_own_loop(main: Any) -> None:
+    for seed in range(3):
+        assert kube_actors.run(main, virtual_time=True, seed=seed) == asyncio.run(main())
+
+
+def test_the_seed_orders_tasks_that_wake_together() -> None:
+    async def main() -> Any:
+        tasks = {asyncio.create_task(asyncio.sleep(1, number)) for number in range(9)}
+        finished = [await task for task in asyncio.as_completed(tasks)]
+        return finished, [task.get_name() for task in tasks]
+
+    first, again, other = (kube_actors.run(main, virtual_time=True, seed=n) for n in (1, 1, 2))
+    assert first == again != other
