@@ -18,6 +18,7 @@ EXAMPLES: Final = {
     "operator_test.py": "two operators in a simulated cluster with faults (needs pytest)",
     "operators": "operators with one bug each, for `kube-actors test`",
     "raft": "the Raft library on its own",
+    "shop": "a Python application with three bugs, and a search that finds them",
     "site_operator": "an operator's repository with a Helm chart and one bug",
     "stages.yaml": "KWOK stages for `kube-actors up --stages`",
     "web": "a web server's Deployment, Service and ConfigMap",

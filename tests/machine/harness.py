@@ -57,11 +57,11 @@ class Guest:
     def lines(self):
         return self._output.decode().splitlines()
 
-    async def run(self, text, *arguments):
+    async def run(self, text, *arguments, search_path="/nowhere"):
         directory = self._directory
         directory.mkdir(exist_ok=True)
         (path := directory / "main.py").write_text(text)
         # One search path for all, so that they share a template process.
-        invocation = Invocation(sys.executable, str(path), False, arguments, "/nowhere")
+        invocation = Invocation(sys.executable, str(path), False, arguments, search_path)
         self.exit = await self.process.run(invocation, {}, HostView(directory, {}), directory)
         return self.exit

@@ -6,6 +6,7 @@ Its arguments are the address to use, and a PEM file with a key and a certificat
 import asyncio
 import errno
 import json
+import multiprocessing.connection
 import os
 import select
 import socket
@@ -240,6 +241,19 @@ def full_socketpair():
     received = in_thread(theirs.makefile("rb").read, 1 << 20)
     ours.sendall(bytes(1 << 20))
     yield len(received())
+
+
+@behaviour
+def multiprocessing_between_threads():
+    queue, event = multiprocessing.Queue(), multiprocessing.Event()
+    results = in_thread(queue.get), in_thread(event.wait)
+    yield event.wait(0.01)
+    queue.put("item")
+    event.set()
+    yield [result() for result in results]
+    with multiprocessing.connection.Listener((sys.argv[1], 0)) as listener:
+        multiprocessing.connection.Client(listener.address).send("object")
+        yield listener.accept().recv()
 
 
 def contexts():

@@ -111,3 +111,24 @@ async def test_sqlite_follows_the_clock_and_the_seed(host, tmp_path):
         await guest.run(IMPORTS + SQLITE)
     assert guests[0].lines[0] == "2026-01-01 00:00:03"
     assert guests[0].lines[1] == guests[1].lines[1] != guests[2].lines[1]
+
+
+async def test_a_log_depends_neither_on_addresses_nor_on_earlier_guests(host, tmp_path):
+    (library := tmp_path / "site-packages" / "dask").mkdir(parents=True)
+    (library / "__init__.py").write_text("import logging; logging.error(object())")
+    for name in "first", "second":
+        guest = Guest(host, tmp_path / name)
+        await guest.run("import dask", search_path=str(library.parent))
+        assert guest.lines == ["ERROR:root:<object object at 0x0>"]
+
+
+async def test_no_code_takes_zero_time(host, tmp_path):
+    await (guest := Guest(host, tmp_path)).run(IMPORTS + "print(time.time() < time.time())")
+    assert guest.lines == ["True"]
+
+
+async def test_a_library_that_runs_as_the_main_module_has_a_network(host, tmp_path):
+    guest = Guest(host, tmp_path)
+    host.timers.after(1, guest.process.kill)
+    await guest.run("import runpy; runpy._run_module_as_main('http.server')")
+    assert guest.lines[-1].startswith("Serving HTTP on 0.0.0.0 port 8000")

@@ -278,7 +278,7 @@ print(round(time.time()))
     ("line", "said"),
     [
         ("while True: pass", "loops without waiting"),
-        ("os.read(os.pipe()[0], 1)", "blocks in a call that is not simulated"),
+        ("open(os.pipe()[0]).read()", "blocks in a call that is not simulated"),
         ("os.fork()", "forks a process"),
         ("import multiprocessing as m; m.get_context('spawn').Process().start()", "forks"),
         ("os.execlp('true', 'true')", "replaces its process"),
@@ -301,7 +301,7 @@ def test_ctrl_c_ends_a_run_whose_operator_is_stuck(folder: Path) -> None:
 import os
 for _ in range(10_000_000): pass
 os.kill({os.getpid()}, {signal.SIGINT.value})
-os.read(os.pipe()[0], 1)
+open(os.pipe()[0]).read()
 """
     with pytest.raises(KeyboardInterrupt):
         run(folder, text)

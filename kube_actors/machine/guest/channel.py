@@ -71,7 +71,7 @@ class Channel:
             what = "it loops without waiting, or blocks in a call that is not simulated,"
         else:
             return None
-        return Unsupported(what + (location((running or stacks)[-1]) or " in a library"))
+        return Unsupported(what + location((running or stacks)[-1], or_library=True))
 
     def close(self) -> None:
         """Kill the guest and its subprocesses."""

@@ -2,6 +2,7 @@
 
 import marshal
 import math
+import re
 import socket
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -21,6 +22,8 @@ CPU_S = 20.0
 _TRANSCRIPT_MAX: Final = 4 << 20
 """The bytes of messages up to which a guest can be replayed."""
 _KILLED: Final = 137
+_ADDRESS: Final = re.compile(rb" at 0x[0-9a-f]{9,16}(?=[>,;:])")
+"""The memory address in an object's ``repr``, which would make the logs of one seed differ."""
 
 
 @frozen
@@ -213,7 +216,7 @@ class GuestProcess:
         while self._ending is None:
             wake_s, events = self._exchange(channel, message)
             if wake_s is not None and (output := channel.read_output()):
-                self._hooks.output(output)
+                self._hooks.output(_ADDRESS.sub(b" at 0x0", output))
             outcomes = [self._serve(event) for event in events]
             if wake_s is not None:
                 self._wake_at(min(wake_s, self._due_s))

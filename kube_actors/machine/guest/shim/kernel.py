@@ -21,11 +21,12 @@ import time
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from .origins import location
+from .origins import importing_library, location
 
 STEPS_MAX = 2000
 """Clock reads and waits at one instant, after which a thread is taken to be busy-waiting."""
 PAUSE_MIN_S, PAUSE_MAX_S = 0.001, 0.25
+TICK_S = 1e-6
 COLLECT_TURNS = 256
 SUBPROCESS_POLLS = 5000
 
@@ -55,7 +56,7 @@ class Kernel:
     """The thread scheduler of a guest process, with its clock and its channel to the simulation."""
 
     def __init__(self) -> None:
-        self.now_s = self.epoch_s = self.cpu_s = 0.0
+        self.now_s = self._read_s = self.epoch_s = self.cpu_s = 0.0
         self.channel = -1
         self.current = self._main = Task()
         self.tasks = [self.current]
@@ -86,8 +87,11 @@ class Kernel:
 
     def clock(self) -> float:
         """Return the virtual time. Repeated calls let it advance, so busy-waiting loops end."""
-        self._step()
-        return self.now_s
+        if self.channel >= 0 and not importing_library():  # That may have been preloaded.
+            self._step()
+            # Programs divide by the time that their code took, or use it as an identifier.
+            self._read_s = max(self._read_s + TICK_S * (not self.is_operator), self.now_s)
+        return max(self._read_s, self.now_s)
 
     def wait(self, ready: Callable[[], object], timeout_s: float | None = None) -> bool:
         """Run other threads until ``ready()`` is true or the timeout passes; return ``ready()``."""
@@ -97,7 +101,8 @@ class Kernel:
                 real_sleep(0.001)
             return bool(ready())
         self._step()
-        deadline_s = math.inf if timeout_s is None else self.now_s + timeout_s
+        start_s = max(self._read_s, self.now_s) if timeout_s else self.now_s
+        deadline_s = math.inf if timeout_s is None else start_s + timeout_s
         while True:
             self._block(ready, deadline_s)
             if (is_ready := bool(ready())) or deadline_s <= self.now_s:
@@ -143,7 +148,7 @@ class Kernel:
 
     def reject(self, what: str) -> NoReturn:
         """End the test because the guest does something that cannot be simulated."""
-        self.finish("unsupported", what + location())
+        self.finish("unsupported", what + location(or_library=True))
 
     def finish(self, *event: Any) -> NoReturn:
         """Send a last event and exit."""

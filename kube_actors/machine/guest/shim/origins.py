@@ -24,6 +24,7 @@ IMPORT_VARIABLES = tuple(
 )
 """Prefixes of the environment variables that the interpreter or ``LIBRARIES`` read at start."""
 
+_IMPORTS_IN_PROGRESS = vars(sys.modules["_frozen_importlib"]).get("_module_locks", True)
 SHIM = os.path.dirname(os.path.abspath(__file__))
 _PACKAGE = os.path.normpath(os.path.join(SHIM, "..", "..", "..")) + os.sep
 STDLIB = os.path.dirname(os.__file__)
@@ -47,19 +48,30 @@ def _stack() -> Iterator[FrameType]:
 
 
 def importing_library() -> str:
-    """Return the path of the innermost import in progress if that is of a library, or else ""."""
-    modules = (each.f_code for each in _stack() if each.f_code.co_name == "<module>")
-    path = next(modules, _stack.__code__).co_filename
-    return path if is_library(path) and not path.startswith(("<", SHIM)) else ""
+    """Return the path of the innermost import in progress if a library caused it, or else ""."""
+    if not _IMPORTS_IN_PROGRESS:
+        return ""
+    paths = [
+        frame.f_code.co_filename
+        for frame in _stack()
+        if frame.f_code.co_name == "<module>"
+        and frame.f_globals.get("__name__") != "__main__"
+        and not frame.f_code.co_filename.startswith(("<", SHIM))
+    ]
+    return paths[0] if any(map(is_library, paths)) else ""
 
 
-def location(places: Iterable[tuple[str, int]] | None = None) -> str:
+def location(places: Iterable[tuple[str, int]] | None = None, or_library: bool = False) -> str:
     """Return `` at FILE:LINE`` for the guest's own code in a stack, or "" if there is none.
 
-    ``places`` are innermost first; the default is the current stack.
+    ``places`` are innermost first; the default is the current stack. With ``or_library``, a stack
+    without the guest's own code gives its innermost line outside the shim.
     """
     if places is None:
         places = ((each.f_code.co_filename, each.f_lineno) for each in _stack())
-    own = [place for place in places if not is_library(place[0]) and place[0].endswith(".py")]
+    sources = [place for place in places if place[0].endswith(".py")]
+    own = [place for place in sources if not is_library(place[0])]
     own.sort(key=lambda place: "-packages" + os.sep in place[0])
+    if or_library:
+        own += [place for place in sources if not place[0].startswith(SHIM)]
     return f" at {own[0][0]}:{own[0][1]}" if own else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import select
 import selectors
 from select import POLLIN, POLLOUT
@@ -13,6 +14,7 @@ from .kernel import kernel
 from .sockets import real_poll
 
 _ONESHOT = getattr(select, "EPOLLONESHOT", 0)
+_real_read, _real_write = os.read, os.write
 
 
 def _descriptor(file: Any) -> int:
@@ -85,8 +87,31 @@ def _select(readers: Any, writers: Any, errors: Any, timeout: float | None = Non
     )
 
 
+def _await(descriptor: int, mask: int) -> None:
+    poll = _Poll()
+    poll.register(descriptor, mask)
+    if descriptor >= 0 and not poll._ready() and os.get_blocking(descriptor):
+        poll.poll()
+
+
+def _read(descriptor: int, size: int) -> bytes:
+    """Let other threads run while a pipe is empty, and read from simulated sockets too."""
+    if size:
+        _await(descriptor, POLLIN)
+    remote = remotes.get(descriptor)
+    return bytes(remote.call("recv", size)) if remote else _real_read(descriptor, size)
+
+
+def _write(descriptor: int, data: Any) -> int:
+    if (remote := remotes.get(descriptor)) is None:
+        return _real_write(descriptor, data)
+    _await(descriptor, POLLOUT)
+    return int(remote.call("send", bytes(data)))
+
+
 def install() -> None:
     """Replace the functions of ``select``, and the selectors that have already captured them."""
+    vars(os).update(read=Builtin(_read, "read"), write=Builtin(_write, "write"))
     vars(select).update(poll=_Poll, select=Builtin(_select, "select"))
     if _ONESHOT:
         vars(select).update(epoll=_Epoll)

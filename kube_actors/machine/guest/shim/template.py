@@ -21,7 +21,7 @@ from typing import Any
 from . import clocks, container, descriptors, hashes, polling, processes, signals, sockets, threads
 from .isolation import leave_network
 from .kernel import kernel, receive
-from .origins import IMPORT_VARIABLES, LIBRARIES, STDLIB, is_library
+from .origins import IMPORT_VARIABLES, LIBRARIES, STDLIB, importing_library, is_library
 
 _TEST_MODULES = ("unittest", "doctest")
 """Programs look for these in ``sys.modules`` to learn whether they are under test."""
@@ -100,6 +100,7 @@ def _become_guest(channel: int) -> dict[str, Any]:
 def _report_imports(descriptor: int) -> None:
     known, environment = set(sys.modules), dict(os.environ)
     count = len(sys.modules)
+    noisy = set() if kernel.is_operator else _watch_logging()
 
     def report() -> None:
         nonlocal count
@@ -108,12 +109,36 @@ def _report_imports(descriptor: int) -> None:
         count = len(sys.modules)
         new = [name for name in list(sys.modules) if name not in known]
         known.update(new)
+        new = [name for name in new if name.partition(".")[0] not in noisy]
         # A library may read, when it is imported, a variable that the guest has set before.
         changed = {name for name, _ in environment.items() ^ os.environ.items()}
         if not any(name.startswith(IMPORT_VARIABLES) for name in changed):
             os.write(descriptor, "".join(n + "\n" for n in new if _preloadable(n)).encode())
 
     kernel.before_turn.append(report)
+
+
+def _watch_logging() -> set[str]:
+    """Collect the libraries that log, or set up logging, while they are imported.
+
+    Preloading them would change a pod's log, and so make it depend on the pods before it.
+    """
+    import logging
+
+    noisy: set[str] = set()
+
+    def watched(real: Any) -> Any:
+        def function(*arguments: Any, **options: Any) -> Any:
+            if not any(isinstance(value, logging.NullHandler) for value in arguments):
+                noisy.add(importing_library().rpartition("-packages/")[2].partition("/")[0])
+            return real(*arguments, **options)
+
+        return function
+
+    logger = logging.Logger
+    for owner, name in ((logger, "addHandler"), (logger, "handle"), (logging, "basicConfig")):
+        setattr(owner, name, watched(getattr(owner, name)))
+    return noisy
 
 
 def _preloadable(name: str) -> bool:

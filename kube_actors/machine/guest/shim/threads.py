@@ -10,6 +10,7 @@ import _thread
 import queue
 import sys
 import threading
+from contextlib import suppress
 from typing import Any
 
 from .kernel import Task, kernel
@@ -49,6 +50,24 @@ class Lock:
         self._held = False
 
 
+def _schedule_semaphores() -> None:
+    """Make the locks and queues of ``multiprocessing``, which threads use too, wait in turn."""
+    import _multiprocessing
+
+    real: Any = vars(_multiprocessing)["SemLock"]
+
+    class SemLock(real):  # type: ignore[misc]
+        def acquire(self, block: bool = True, timeout: float | None = None) -> bool:
+            if super().acquire(False):
+                return True
+            is_free = block and kernel.wait(lambda: not self._is_zero(), timeout)
+            return bool(is_free and super().acquire(False))
+
+        __enter__ = acquire
+
+    vars(_multiprocessing)["SemLock"] = SemLock
+
+
 def install() -> None:
     """Replace the blocking primitives of ``threading`` and ``queue``."""
     vars(_thread).update(allocate_lock=Lock, start_new_thread=_start_new_thread)
@@ -61,6 +80,8 @@ def install() -> None:
     # A thread that has ended keeps the GIL while it frees its locals, so the next does not race it.
     sys.setswitchinterval(1000)
     _schedule_threads(threading.Thread)
+    with suppress(ImportError, KeyError):
+        _schedule_semaphores()
 
 
 def _start_new_thread(function: Any, arguments: Any, options: Any = None) -> Any:
