@@ -20,14 +20,16 @@ from kube_actors import Cluster, PythonImage
 HERE = Path(__file__).parent
 
 
-def any_fault(faults):
-    """Inject a fault that the run's seed chooses."""
-    pod, node = "1 of pod/default/*", "1 of node/*"
+async def any_fault(cluster):
+    """Inject a fault that the run's seed chooses. Half of those on pods aim at the leader."""
+    lease = await cluster.client.get("leases", "payouts", "default")
+    leader = lease["spec"].get("holderIdentity", "*")
+    pod = random.choice(["1 of pod/default/*", f"pod/default/{leader}"])
     choices = [
-        lambda: faults.kill(node),
-        lambda: faults.pause(pod),
-        lambda: faults.partition(pod),
-        lambda: faults.loss(pod, 0.4),
+        lambda: cluster.faults.kill("1 of node/*"),
+        lambda: cluster.faults.pause(pod),
+        lambda: cluster.faults.partition(pod),
+        lambda: cluster.faults.loss(pod, 0.4),
     ]
     return random.choice(choices)()
 
@@ -39,7 +41,7 @@ async def run_shop(bugs):
         await cluster.client.apply(HERE / "deploy.yaml")
         await anyio.sleep(20)
         for _ in range(5):
-            with any_fault(cluster.faults):
+            with await any_fault(cluster):
                 await anyio.sleep(random.uniform(5, 30))
             await anyio.sleep(random.uniform(5, 20))
         return cluster.properties

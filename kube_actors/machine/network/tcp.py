@@ -75,7 +75,7 @@ class StreamSocket(Socket):
         self._read_shut = self._write_shut = self._peer_finished = self._window_full = False
         self._segment: _Segment | None = None
         self._retransmission: Cancellable | None = None
-        self._backoff_s = self._stalled_s = self._heard_s = 0.0
+        self._backoff_s = self._stalled_s = self._heard_s = self._latency_s = 0.0
         self._keepalive: tuple[float, float, int] | None = None
         self._keepalive_timer: Cancellable | None = None
 
@@ -180,6 +180,12 @@ class StreamSocket(Socket):
 
     # Data.
 
+    def set_latency(self, latency_s: float) -> None:
+        """Delay this connection's data in both directions, in addition to the fabric's delay."""
+        self._latency_s = latency_s
+        if self._other:
+            self._other._latency_s = latency_s
+
     def send(self, data: bytes | bytearray | memoryview) -> int:
         """Queue as many bytes as the send buffer takes, and return their number."""
         if self._state is not _State.CONNECTED or self._write_shut:
@@ -221,7 +227,9 @@ class StreamSocket(Socket):
                 self._lost()
                 return
             segment = self._segment = _Segment(now_s)
-            self.host.timers.after(delay_s, partial(self._arrive, segment, target))
+            self.host.timers.after(
+                delay_s + self._latency_s, partial(self._arrive, segment, target)
+            )
         segment.end = self._acknowledged + len(self._unacknowledged)
         segment.is_last = self._write_shut
 
@@ -337,7 +345,7 @@ class StreamSocket(Socket):
             # What has been transmitted arrives before the reset.
             on_the_way = 0 if self._retransmission else len(self._unacknowledged)
             last = _Segment(0.0, self._acknowledged + on_the_way)
-            self.host.timers.after(delay_s, partial(other._aborted, self, last))
+            self.host.timers.after(delay_s + self._latency_s, partial(other._aborted, self, last))
         self._forget()
 
     def _stop_listening(self) -> None:

@@ -12,7 +12,8 @@ from kube_actors.machine.network import Fabric, Host, Network, Stream, connect
 API_HOST: Final = "10.0.0.1"
 HOSTNAME: Final = "operator"
 LATENCY_S: Final = (0.0005, 0.003)
-"""The range from which the latency of each packet is drawn."""
+"""The range from which the one-way latency of a connection is drawn."""
+_PACKET_S: Final = 1e-6
 _OPERATOR_IP: Final = "10.0.0.2"
 _API_NAMES: Final = {
     "kubernetes" + suffix
@@ -36,7 +37,12 @@ class OperatorNetwork(Fabric):
         listener.plaintext = True
         listener.bind(("", port))
         listener.listen()
-        listener.on_change = lambda: serve(Stream(listener.accept()))
+        listener.on_change = lambda: serve(self._delayed(Stream(listener.accept())))
+
+    def _delayed(self, stream: Stream) -> Stream:
+        # One draw per connection: a watch that is always slower than the writes shows stale caches.
+        stream.socket.set_latency(self._random.uniform(*LATENCY_S))
+        return stream
 
     async def dial(self, port: int) -> ByteStream:
         """Connect from the API server to a port of the operator. Raises OSError.
@@ -47,13 +53,13 @@ class OperatorNetwork(Fabric):
             if self.host.bound("TCP", (ip, port)) and not self.host.bound(
                 "TCP", (_OPERATOR_IP, port)
             ):
-                return await connect(self.host, ip, port)
-        return await connect(self._api, _OPERATOR_IP, port)
+                return self._delayed(await connect(self.host, ip, port))
+        return self._delayed(await connect(self._api, _OPERATOR_IP, port))
 
     def resolve(self, source: Host, name: str) -> list[str]:
         """Resolve the names of the ``kubernetes`` Service."""
         return [API_HOST] if name.rstrip(".") in _API_NAMES else super().resolve(source, name)
 
     def delay_s(self, source: Host, target: Host) -> float:
-        """Draw a latency."""
-        return self._random.uniform(*LATENCY_S)
+        """Return next to no delay, since each connection has its own."""
+        return _PACKET_S

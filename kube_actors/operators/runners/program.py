@@ -117,9 +117,7 @@ class Program:
     def life(self, stage: Stage) -> Life:
         """Return a new instance of the operator."""
         if not isinstance(self._source, Invocation):
-            return FunctionLife(
-                self._source, self._env, stage, _network(stage, str(random.random()))
-            )
+            return FunctionLife(self._source, self._env, stage, _network(stage, random.random()))
 
         hooks = Hooks(stage.output.write, stage.note, _coverage() and self._lines.add)
         invocation = self._source.with_arguments(stage.args)
@@ -150,12 +148,12 @@ class _ProcessLife:
         contents: Mapping[str, bytes],
         epoch_s: float,
     ) -> None:
-        seed, timers = str(random.random()), stage.cluster.system.timers
+        seed, timers = random.random(), stage.cluster.system.timers
         self._network = _network(stage, seed)
         self._process = GuestProcess(
             self._network.host,
             hooks,
-            seed=seed,
+            seed=str(seed),
             wall_clock=lambda: epoch_s + timers.now(),
             is_operator=True,
         )
@@ -182,7 +180,7 @@ class _ProcessLife:
         return self._process.resume(self._view(directory), directory)
 
 
-def _network(stage: Stage, seed: str) -> OperatorNetwork:
+def _network(stage: Stage, seed: float) -> OperatorNetwork:
     def serve(stream: ByteStream) -> None:
         # A connection may still arrive after the run's tasks have ended.
         with suppress(RuntimeError):
