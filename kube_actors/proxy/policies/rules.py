@@ -182,7 +182,7 @@ def _is_port(entry: Object, target: Peer, protocol: str, port: int) -> bool:
         return False
     if isinstance(wanted, str):
         return (wanted, protocol, port) in target.ports
-    return not wanted or bool(wanted <= port <= entry.get("endPort", wanted))
+    return not wanted or bool(wanted <= port <= (entry.get("endPort") or wanted))
 
 
 def _among(field: str, peers: Sequence[Peer]) -> list[str]:
