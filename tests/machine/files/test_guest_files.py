@@ -134,8 +134,9 @@ async def test_power_cut_of_another_machine_loses_nothing(tmp_path):
 
 @pytest.mark.parametrize("then", ["pass", "os.chmod('d/db', 0o600)"])
 async def test_sqlite_commit_survives_in_a_file_that_python_did_not_sync(tmp_path, then):
-    commit = "sqlite3.connect('d/db').executescript('create table t (x); insert into t values (7)')"
-    code = f"os.mkdir('d'); write('d/db', ''); {commit}; {then}"
+    create = "sqlite3.connect('/tmp/db').execute('create table if not exists t (x)')"
+    commit = "sqlite3.connect('d/db').executescript('insert into t values (7)')"
+    code = f"{create}; os.mkdir('d'); shutil.copy('/tmp/db', 'd/db'); {commit}; {then}"
     for volume in await after_power_cuts(tmp_path, code):
         with closing(sqlite3.connect(volume / "d/db")) as database:
             assert database.execute("select x from t").fetchall() == [(7,)]

@@ -90,6 +90,18 @@ def test_only_a_power_cut_loses_writes(tmp_path, fault):
     assert [line.split()[0] for line in lines] == ["synced+more"] * 20
 
 
+def test_claim_outlives_a_cluster_with_a_data_directory(tmp_path):
+    async def main(name):
+        manifests = CLAIM, pod(name, python(WRITER), data=CLAIMED)
+        async with running(tmp_path, *manifests, data_dir=tmp_path / "state") as cluster:
+            await cluster.wait_for(f"pod/{name}", "Ready", timeout_s=120)
+            await anyio.sleep(1)
+            return [line.split()[0] for line in await output(cluster, name)]
+
+    assert simulate(partial(main, "writer")) == []
+    assert simulate(partial(main, "reader")) == ["synced+more"] * 20
+
+
 def test_config_map_updates_reach_a_mount_but_not_a_sub_path(tmp_path):
     mounts = [
         {"name": "config", "mountPath": "/config"},
