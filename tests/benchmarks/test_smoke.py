@@ -14,7 +14,9 @@ NAMES = sorted(
     for path in ROOT.glob("benchmarks/*/*.py")
     if path.parent.name != "harness"
 )
-CAMPAIGNS = re.compile(r"simulation\.(cluster|events|operators)|failover|fairness|against_peers")
+CAMPAIGNS = re.compile(
+    r"simulation\.(cluster|events|operators|python_pods)|failover|fairness|against_peers"
+)
 """Benchmarks that take a quarter of a minute or more even at their smoke size."""
 
 

@@ -20,8 +20,8 @@ def search(*arguments):
 @pytest.mark.parametrize(
     ("bug", "broken"),
     [
-        ("fsync", "a confirmed order is kept"),
-        pytest.param("retry", "an order is charged once", marks=LONG),
+        ("retry", "an order is charged once"),
+        pytest.param("fsync", "a confirmed order is kept", marks=LONG),
         pytest.param("fencing", "the account is never overdrawn", marks=LONG),
     ],
 )

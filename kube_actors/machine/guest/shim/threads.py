@@ -52,7 +52,7 @@ class Lock:
 
 def _schedule_semaphores() -> None:
     """Make the locks and queues of ``multiprocessing``, which threads use too, wait in turn."""
-    import _multiprocessing
+    import _multiprocessing  # type: ignore[import-not-found]
 
     real: Any = vars(_multiprocessing)["SemLock"]
 
