@@ -30,6 +30,8 @@ NAMES = (
     "rollout",
     "scale",
     "idle",
+    "seeded",
+    "idle-lazy",
     "raft-sim",
     "store-sim",
     "cluster-sim",

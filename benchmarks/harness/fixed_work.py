@@ -7,6 +7,7 @@ are inside the workloads, because the time to import is one of the measurements.
 
 import gc
 import json
+import resource
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -20,6 +21,11 @@ SPENT: dict[str, float] = {}
 SMOKE = sys.argv[-1] == "smoke"
 
 
+def cpu_s() -> float:
+    """Return the process's CPU time. ``time.process_time`` is virtual under ``kube_actors.run``."""
+    return float(sum(resource.getrusage(resource.RUSAGE_SELF)[:2]))
+
+
 @contextmanager
 def timed(part: str, *, collect: bool = True) -> Iterator[None]:
     """Record the CPU time of a block.
@@ -29,9 +35,9 @@ def timed(part: str, *, collect: bool = True) -> Iterator[None]:
     """
     if collect:
         gc.collect()
-    began_s = time.process_time()
+    began_s = cpu_s()
     yield
-    SPENT[part] = time.process_time() - began_s
+    SPENT[part] = cpu_s() - began_s
 
 
 async def spread(work: Callable[[int], Awaitable[object]], count: int, clients: int) -> None:
@@ -192,6 +198,32 @@ async def idle() -> None:
                 await anyio.sleep(120)
 
 
+def under_run(main: Callable[[], Awaitable[None]]) -> None:
+    import kube_actors
+
+    kube_actors.run(main, virtual_time=True, seed=1)
+
+
+async def seeded() -> None:
+    async with cluster() as running:
+        with timed("kube_actors.run: rollout of 200 pods"):
+            await roll_out(running, "web", 200)
+        with timed("kube_actors.run: idle, 3 + 5"):
+            await anyio.sleep(200)
+
+
+async def idle_lazily() -> None:
+    """Idle with ``lazy_leases``, if the checkout has that option."""
+    from kube_actors import Cluster, Timings
+
+    timings = Timings(lazy_leases=True) if hasattr(Timings(), "lazy_leases") else Timings()
+    for masters, nodes in (1, 3), (3, 5):
+        async with Cluster(masters, nodes, timings=timings):
+            await anyio.sleep(10)
+            with timed(f"kube_actors.run: idle with lazy Leases, {masters} + {nodes}"):
+                await anyio.sleep(300)
+
+
 def simulate(scenario: str, seeds: int) -> None:
     from kube_actors.simulation import find_scenario
 
@@ -222,6 +254,8 @@ WORKLOADS: dict[str, Callable[[], object]] = {
     "rollout": partial(on_virtual_time, rollout),
     "scale": partial(on_virtual_time, scale),
     "idle": partial(on_virtual_time, idle),
+    "seeded": partial(under_run, seeded),
+    "idle-lazy": partial(under_run, idle_lazily),
     "raft-sim": partial(simulate, "raft-bench", 20),
     "store-sim": partial(simulate, "store", 4),
     "cluster-sim": partial(simulate, "cluster", 1),

@@ -14,6 +14,7 @@ from kube_actors.api import BUILTIN, Kinds, Object
 from kube_actors.apiserver.admission_functions import AdmissionFunction
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
+from kube_actors.client import LazyLeases
 
 EVENT_TTL_S = 3600.0
 """The default of kube-apiserver's ``--event-ttl``."""
@@ -123,6 +124,7 @@ class ApiServerConfig:
     """The pod CIDR that each Node gets when ``relocates`` moves objects, by node name."""
     event_ttl_s: float = attrs.field(default=EVENT_TTL_S, validator=ge(0.0))
     """How long an Event is kept after its last write; 0 keeps Events forever."""
+    lazy_leases: LazyLeases | None = None
 
     def __attrs_post_init__(self) -> None:
         if "" in self.static_tokens:

@@ -246,6 +246,9 @@ async def _act(
     """Run an authorized request's handler; raises ``KindChanged`` if it must be retried."""
     kind = check_served(target, request.method)
     restrict_subresource(user, kind, target.name, target.subresource, target.verb)
+    if lazy := server.config.lazy_leases:
+        key = target.namespace, target.name
+        await lazy.before_request(user.name, target.verb, kind.group, kind.plural, key)
     # A proxied request's Accept header and query are meant for the backend.
     proxied = target.subresource == "proxy"
     asked = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request

@@ -13,7 +13,7 @@ from kube_actors.client.apply import MANAGER as APPLY_MANAGER
 from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
 from kube_actors.client.conditions import Predicate, parse_condition, pod_unready_reason
-from kube_actors.client.election import ElectionTimes, LeaderElector
+from kube_actors.client.election import ElectionTimes, LazyLeases, LeaderElector, Renewal
 from kube_actors.client.errors import NoResponse
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
@@ -78,7 +78,9 @@ __all__ = [
     "Informer",
     "send_to_session",
     "KubeletRefused",
+    "LazyLeases",
     "LeaderElector",
+    "Renewal",
     "LogChunk",
     "NoAddress",
     "NoResponse",

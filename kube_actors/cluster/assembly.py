@@ -26,7 +26,7 @@ from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.auth import server_context
 from kube_actors.apiserver.http import serve
-from kube_actors.client import Client
+from kube_actors.client import Client, LazyLeases
 from kube_actors.cluster.addresses import PodNetwork, open_pod_network
 from kube_actors.cluster.config import (
     ClusterConfig,
@@ -102,6 +102,7 @@ class Assembly(Lifecycle):
     _root: Supervisor
     _spawned: SpawnedActors
     _tasks: TaskGroup
+    _lazy_leases: LazyLeases | None
     _programs: "ProgramWiring | None"
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
@@ -152,6 +153,8 @@ class Assembly(Lifecycle):
                 system.ports[embedder.address].library = CheckedLibrary(system.library, self._loop)
                 self.faults = Faults(root, network, self.app.faults)
                 api = api_config(self.config, self.wiring, self.keys)
+                lazy = self._lazy_leases = self._plan_lazy_leases()
+                api = attrs.evolve(api, lazy_leases=lazy)
                 if self._by_image:
                     api = attrs.evolve(api, coroutine_pods=self._programs_wiring())
                 waves = self._start_machines(system, root, api)
@@ -179,7 +182,7 @@ class Assembly(Lifecycle):
                     timeout_s=self._ready_timeout_s,
                     engine=self._engine is not None,
                 )
-                tasks.start_soon(self.health.run)
+                tasks.start_soon(self.health.run, lazy.is_active if lazy else bool)
                 self.wiring.start(tasks, root, self.client, self.faults)
                 async with self._across_restarts():
                     yield
@@ -228,6 +231,15 @@ class Assembly(Lifecycle):
             return nullcontext()
         real = [spec.name for spec in self.config.nodes if spec.runtime != "simulated"]
         return self.properties.following([self._files / "nodes" / name for name in real])
+
+    def _plan_lazy_leases(self) -> LazyLeases | None:
+        config = self.config
+        # Each of these sees every write.
+        if not config.timings.lazy_leases or config.audit or config.admission or self._engine:
+            return None
+        from kube_actors.cluster.calm import Calm
+
+        return Calm(config, self.faults, self.actor).leases
 
     def _programs_wiring(self) -> "ProgramWiring":
         """Return the cluster's simulated network, which is created on first use."""
@@ -298,6 +310,7 @@ class Assembly(Lifecycle):
         self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec
     ) -> None:
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
+        node = attrs.evolve(node, lazy_leases=self._lazy_leases)
         if self._by_image and not node.real:
             node = attrs.evolve(node, programs=self._programs_wiring())
         machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")

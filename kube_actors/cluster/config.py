@@ -210,7 +210,9 @@ def _ttl(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
 
 
 def _all_seconds(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[attrs.Attribute[Any]]":
-    return [field.evolve(validator=_is("a number", int, float)) for field in fields]
+    return [
+        field.evolve(validator=field.validator or _is("a number", int, float)) for field in fields
+    ]
 
 
 @frozen(field_transformer=_all_seconds)
@@ -238,6 +240,8 @@ class Timings:
     store_heartbeat_ticks: int = 2
     shutdown_grace_s: float = 10.0
     endpoint_lag_s: float = 0.5
+    lazy_leases: bool = attrs.field(default=False, validator=_is("True or False", bool))
+    """Leave the built-in components' Lease renewals unwritten while nobody could tell."""
 
     def __attrs_post_init__(self) -> None:
         lag_s = self.endpoint_lag_s

@@ -215,6 +215,7 @@ def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
         election=times if held else None,
         lease=asked.lease,
         rate=plan.scheduler.rate,
+        lazy_leases=plan.api.lazy_leases,
     )
 
 
@@ -265,6 +266,7 @@ def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list
             node_monitor_s=timings.node_monitor_s,
             dual_stack=plan.api.dual_stack,
             ipv6_alone=":" in plan.api.service_cidr,
+            lazy_leases=plan.api.lazy_leases,
         )
         await run_controllers(actor, config, plan.controllers)
 

@@ -13,7 +13,7 @@ import anyio
 from kube_actors._frozen import frozen
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
 from kube_actors.api import CNI_LABEL, StatusError
-from kube_actors.client import Client, ShutDown, read_manifest
+from kube_actors.client import Client, LazyLeases, ShutDown, read_manifest
 from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
@@ -51,6 +51,7 @@ class NodePlan:
     network: NodeNetwork | None = None
     dual_stack: bool = False
     programs: "ProgramWiring | None" = None
+    lazy_leases: LazyLeases | None = None
 
     @property
     def name(self) -> str:
@@ -237,6 +238,7 @@ async def _run_kubelet(
         },
         thresholds=spec.thresholds(),
         lease_duration_s=timings.node_lease_duration_s,
+        lazy_leases=plan.lazy_leases,
         lease_renew_s=timings.node_heartbeat_s,
         restart_backoff_s=timings.restart_backoff_s,
         restart_backoff_max_s=timings.restart_backoff_max_s,

@@ -40,6 +40,7 @@ async def run_controllers(
         config.identity,
         actor.clock,
         times=config.election,
+        lazy=config.lazy_leases,
     )
 
     actor.spawn(serve_metrics, actor, metrics, name="metrics")

@@ -6,7 +6,7 @@ from typing import Any, Protocol
 from attrs import field
 
 from kube_actors._frozen import frozen
-from kube_actors.client import ElectionTimes
+from kube_actors.client import ElectionTimes, LazyLeases
 
 USER = "system:kube-controller-manager"
 """The user for leader election and watches. Its role can read everything but write little."""
@@ -89,6 +89,7 @@ class ControllersConfig:
     only: tuple[str, ...] = ()
     dual_stack: bool = False
     ipv6_alone: bool = False
+    lazy_leases: LazyLeases | None = None
 
     def __attrs_post_init__(self) -> None:
         if not self.apiservers:

@@ -83,7 +83,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         ENDPOINTS,
         ENDPOINTSLICE_MIRRORING,
         SERVICE_CIDRS,
-        node_lifecycle(grace),
+        node_lifecycle(grace, config.lazy_leases),
         NODE_EVICTION,
         TAINT_EVICTION,
         pod_garbage_collector(config.terminated_pods_max, config.node_quarantine_s),

@@ -12,6 +12,7 @@ from attrs import Factory, field
 
 from kube_actors._frozen import frozen
 from kube_actors.actor import Address
+from kube_actors.client import LazyLeases
 from kube_actors.node.runtimes import ContainerRuntime
 from kube_actors.node.thresholds import Threshold
 
@@ -71,6 +72,7 @@ class KubeletConfig:
     record_normal_events: bool = field(
         default=Factory(lambda self: self.runtime.uses_files, takes_self=True)
     )
+    lazy_leases: LazyLeases | None = None
 
     def __attrs_post_init__(self) -> None:
         ip_network(self.pod_cidr)

@@ -5,6 +5,7 @@ registered again until the kubelet restarts or someone recreates it.
 """
 
 import logging
+import math
 from collections.abc import Callable
 from contextlib import suppress
 
@@ -65,6 +66,8 @@ class NodeReporter:
         self._failures = 0
         self._images: tuple[Object, ...] = ()
         self._told_images: tuple[Object, ...] = ()
+        self._status: Object = {}
+        self._read_s = -math.inf
         self.due_at = 0.0
 
     async def register(self) -> None:
@@ -133,10 +136,16 @@ class NodeReporter:
         Remembering what was reported is not enough: the state may change while a report is being
         made, a write that timed out may have been applied, and other clients write the status too.
         """
+        lazy = self._config.lazy_leases
+        if lazy and lazy.nodes_unchanged_since(self._read_s):
+            return is_outdated(self._config, self._status, self._troubles)
         # A cached read is enough, as in Kubernetes: this runs on every heartbeat.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
         self._show(node)
-        return is_outdated(self._config, node.get("status") or {}, self._troubles)
+        status = node.get("status") or {}
+        if lazy and lazy.is_active():
+            self._status, self._read_s = status, anyio.current_time()
+        return is_outdated(self._config, status, self._troubles)
 
     def _show(self, node: Object) -> None:
         if node["metadata"]["resourceVersion"] != self._version:
@@ -172,6 +181,11 @@ class NodeReporter:
 
     async def _renew(self) -> None:
         now = self._clock.now()
+        lazy, key = self._config.lazy_leases, (LEASE_NAMESPACE, self._config.node_name)
+        # A Node that has changed may be a new one, which needs a new Lease.
+        is_steady = lazy and self._lease_version and lazy.nodes_unchanged_since(self._read_s)
+        if lazy and is_steady and lazy.renew(key, self._lease_version, self._clock):
+            return
         lease = node_lease(self._config, self._uid, now, self._lease_version)
         try:
             if self._lease_version:

@@ -16,7 +16,7 @@ from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStre
 
 from kube_actors._frozen import frozen
 from kube_actors.actor import Actor, Address, Metrics, serve_metrics
-from kube_actors.client import Client, ElectionTimes, EventRecorder, LeaderElector
+from kube_actors.client import Client, ElectionTimes, EventRecorder, LazyLeases, LeaderElector
 from kube_actors.scheduler.cache import FilterFailure, Snapshot
 from kube_actors.scheduler.configuration import Rate
 from kube_actors.scheduler.cycle import (
@@ -82,6 +82,7 @@ class SchedulerConfig:
     extenders: tuple[Extender, ...] = ()
     lease: str = ""
     rate: Rate | None = None
+    lazy_leases: LazyLeases | None = None
 
     @property
     def lease_name(self) -> str:
@@ -104,7 +105,14 @@ async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
         await lead()
     else:
         lease = ("kube-system", config.lease_name)
-        elector = LeaderElector(client, *lease, config.identity, actor.clock, times=config.election)
+        elector = LeaderElector(
+            client,
+            *lease,
+            config.identity,
+            actor.clock,
+            times=config.election,
+            lazy=config.lazy_leases,
+        )
         await elector.run(lead)
 
 

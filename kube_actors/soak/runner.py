@@ -12,7 +12,7 @@ from attrs import Factory, define, evolve, frozen
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
-from kube_actors.cluster import Cluster, PodNetworkName, RuntimeName
+from kube_actors.cluster import Cluster, PodNetworkName, RuntimeName, Timings
 from kube_actors.faults import (
     Entry,
     Schedule,
@@ -131,7 +131,13 @@ def run_once(plan: Plan, seed: int) -> Result:
 
     async def main() -> Result | Exception:
         runtime: RuntimeName = "process" if plan.real_time else "simulated"
-        cluster = Cluster(plan.masters, plan.nodes, runtime=runtime, pod_network=plan.pod_network)
+        cluster = Cluster(
+            plan.masters,
+            plan.nodes,
+            runtime=runtime,
+            pod_network=plan.pod_network,
+            timings=Timings(lazy_leases=not plan.real_time),
+        )
         async with cluster:
             try:
                 return await _Run(plan, seed, cluster).run()

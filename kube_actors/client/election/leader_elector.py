@@ -11,12 +11,13 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 import anyio
-from attrs import field
+from attrs import evolve, field
 
 from kube_actors._frozen import frozen
 from kube_actors.actor import ActorError, Clock, log_event
 from kube_actors.api import Object, StatusError
 from kube_actors.client.client import Client
+from kube_actors.client.election.lazy_leases import LazyLeases, Renewal
 from kube_actors.client.election.lease_record import LeaseRecord, Observation, claimed, released
 
 JITTER_FACTOR = 1.2
@@ -56,6 +57,7 @@ class LeaderElector:
         identity: This candidate's name, which must be unique.
         clock: The local clock.
         times: The timings; Kubernetes' defaults if omitted.
+        lazy: For the cluster's own components: the renewals that all candidates leave unwritten.
     """
 
     def __init__(
@@ -67,6 +69,7 @@ class LeaderElector:
         clock: Clock,
         *,
         times: ElectionTimes | None = None,
+        lazy: LazyLeases | None = None,
     ) -> None:
         self.identity = identity
         self._times = times or ElectionTimes()
@@ -74,6 +77,7 @@ class LeaderElector:
         self._namespace = lease_namespace
         self._name = lease_name
         self._clock = clock
+        self._lazy = lazy
         self._lease: Object | None = None
         self._observed = Observation()
         self._leading = False
@@ -142,6 +146,8 @@ class LeaderElector:
 
     async def _try(self) -> bool:
         """Acquire or renew the Lease; return False if another holds it or the request failed."""
+        if self._lazy and self._lease and self._needs_no_request(self._lazy, self._lease):
+            return self._leading
         try:
             if self._leading and self._lease is not None:
                 # The Lease is almost certainly unchanged: skip the read.
@@ -153,6 +159,21 @@ class LeaderElector:
             return await self._look_and_take()
         except (StatusError, ActorError):
             return False
+
+    def _needs_no_request(self, lazy: LazyLeases, lease: Object) -> bool:
+        """Renew the Lease, or see that its holder has, in memory."""
+        if self._leading:
+            version = lease["metadata"]["resourceVersion"]
+            return lazy.renew((self._namespace, self._name), version, self._clock)
+        if not ((renewal := self._unwritten(lease)) and renewal.is_latest and lazy.is_active()):
+            return False
+        self._observe(lease)
+        return self._observed.held_by_other(self.identity, self._clock.steady())
+
+    def _unwritten(self, lease: Object) -> Renewal | None:
+        renewal = self._lazy.renewals.get((self._namespace, self._name)) if self._lazy else None
+        is_newer = renewal and renewal.version == lease["metadata"]["resourceVersion"]
+        return renewal if is_newer else None
 
     async def _look_and_take(self) -> bool:
         # A standby may read from the cache: a stale record blocks it as long as a fresh one,
@@ -173,7 +194,10 @@ class LeaderElector:
 
     def _observe(self, lease: Object) -> None:
         self._lease = lease
-        self._observed = self._observed.seen(LeaseRecord.of(lease), self._clock.steady())
+        record = LeaseRecord.of(lease)
+        if renewal := self._unwritten(lease):
+            record = evolve(record, renewed=renewal.timestamp)
+        self._observed = self._observed.seen(record, self._clock.steady())
 
     async def _create(self) -> bool:
         record = self._claim(LeaseRecord())

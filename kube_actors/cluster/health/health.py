@@ -1,6 +1,7 @@
 """Health polling of the masters, so that the load balancer can pick a healthy one."""
 
-from collections.abc import Iterable
+import math
+from collections.abc import Callable, Iterable
 
 import anyio
 
@@ -16,6 +17,9 @@ from kube_actors.store.messages import GetStatus, MemberStatus
 POLL_S = 0.2
 CALM_POLL_S = 3.0
 """Polling interval while the load balancer receives no requests."""
+
+STEADY_POLL_S = 30.0
+"""The same while no master can have failed."""
 
 STIRRED_S = 3.0
 """How long after a request the interval stays at ``POLL_S``."""
@@ -79,12 +83,14 @@ class Health:
         """True if no master can reach a quorum of the store, so that writes fail."""
         return all(status is None or status.read_only for status in self._known.values())
 
-    async def run(self) -> None:
-        """Poll all masters forever, less often while there are no requests."""
-        quick_until_s = 0.0
+    async def run(self, is_steady: Callable[[], bool] = bool) -> None:
+        """Poll all masters forever, less often while there are no requests or ``is_steady``."""
+        quick_until_s = polled_s = -math.inf
         requests = 0
         while True:
-            await self.refresh()
+            if anyio.current_time() >= polled_s + STEADY_POLL_S or not is_steady():
+                await self.refresh()
+                polled_s = anyio.current_time()
             now_s = anyio.current_time()
             if self._door.requests != requests:
                 requests = self._door.requests

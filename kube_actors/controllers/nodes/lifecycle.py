@@ -6,8 +6,12 @@ leader gives every node a full grace period. See ``liveness`` for detection, ``z
 """
 
 from collections.abc import Sequence
+from weakref import WeakKeyDictionary
+
+import anyio
 
 from kube_actors._frozen import frozen
+from kube_actors.client import LazyLeases
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -132,8 +136,22 @@ def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple
     return (new.node,) if node is not None and node.ready != "True" else ()
 
 
-def node_lifecycle(grace: Grace) -> Controller[NodeState]:
+def node_lifecycle(grace: Grace, lazy: LazyLeases | None = None) -> Controller[NodeState]:
     """Create the node lifecycle controller; ``grace`` says how long heartbeats may be missing."""
+    first_seen_s: WeakKeyDictionary[View, float] = WeakKeyDictionary()
+
+    def renewed_s(view: View, name: str) -> float | None:
+        """Return when this controller saw a node's last renewal, or would have seen it."""
+        seen_s = view.changed_at_s("leases", LEASE_NAMESPACE, name)
+        if lazy is None:
+            return seen_s
+        began_s = first_seen_s.setdefault(view, anyio.current_time())
+        renewal = lazy.renewals.get((LEASE_NAMESPACE, name))
+        if renewal is None or renewal.loop_s < began_s:
+            return seen_s
+        lease = view.get("leases", LEASE_NAMESPACE, name)
+        was_written_late = lease and lease.heartbeat == renewal.timestamp
+        return renewal.at_s if was_written_late else max(renewal.at_s, seen_s or 0)
 
     def gather(view: View, key: str) -> NodeState | None:
         node: NodeRecord | None = view.get("nodes", "", key)
@@ -141,7 +159,7 @@ def node_lifecycle(grace: Grace) -> Controller[NodeState]:
             return None
         signs = (
             view.changed_at_s("nodes", "", key),
-            view.changed_at_s("leases", LEASE_NAMESPACE, key),
+            renewed_s(view, key),
         )
         heard_s = max((sign for sign in signs if sign is not None), default=node.created_s)
         pods = view.indexed("pods", "ready_on", key) if node.ready in _LOST else ()

@@ -1,0 +1,100 @@
+"""Unwritten Lease renewals change neither failover and eviction times nor what a reader sees."""
+
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+import anyio
+import pytest
+
+import kube_actors
+from kube_actors import Cluster, Timings
+from kube_actors.client.election.lazy_leases import could_tell
+
+POD = """
+apiVersion: v1
+kind: Pod
+metadata: {name: web}
+spec: {nodeName: node-1, containers: [{name: web, image: nginx}]}
+"""
+EVICTION_INTERVAL_S = 10
+LEADER = "kube-controller-manager", "kube-system"
+
+
+def seconds(timestamp: str) -> float:
+    return datetime.fromisoformat(timestamp).timestamp() - kube_actors.cluster.EPOCH_S
+
+
+async def eviction(cluster: Cluster, *, read: bool = False) -> list[float]:
+    await cluster.client.apply(POD)
+    cluster.faults.kill("node/node-1")
+    await anyio.sleep(20)
+    if read:
+        await cluster.client.list("leases", "kube-node-lease")
+    await cluster.wait_for("node/node-1", "Ready=Unknown", timeout_s=100)
+    unknown_s = anyio.current_time()
+    await cluster.wait_for("pod/web", lambda pod: "deletionTimestamp" in pod["metadata"])
+    # Two controllers race to taint the node, and the order of tasks may cost eviction its turn.
+    return [unknown_s, (anyio.current_time() - unknown_s) % EVICTION_INTERVAL_S]
+
+
+async def failover(cluster: Cluster, part: str = "controllers") -> list[float]:
+    leading = next(name for name in cluster.system.ports if name.startswith("controller/node-life"))
+    cluster.faults.kill(f"{part}/{leading[-1]}")
+    await anyio.sleep(30)
+    spec = (await cluster.client.get("leases", *LEADER))["spec"]
+    assert spec["leaseTransitions"] == 1
+    return [seconds(spec["acquireTime"])]
+
+
+async def reading(cluster: Cluster) -> list[float]:
+    times = []
+    for lease in (LEADER, ("node-1", "kube-node-lease"), LEADER):
+        times.append(seconds((await cluster.client.get("leases", *lease))["spec"]["renewTime"]))
+        await anyio.sleep(3)
+    return times
+
+
+async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list[float]]:
+    timings = Timings(lazy_leases=lazy, default_toleration_s=10)
+    async with Cluster(3, 2, timings=timings) as cluster:
+        before = await cluster.store.current_revision()
+        await anyio.sleep(idle_s)
+        return await cluster.store.current_revision() - before, await story(cluster)
+
+
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 5))]
+)
+@pytest.mark.parametrize(
+    ("story", "backend"),
+    [
+        (eviction, "asyncio"),
+        (partial(eviction, read=True), "trio"),
+        (failover, "asyncio"),
+        pytest.param(partial(failover, part="master"), "trio", marks=pytest.mark.soak),
+        (reading, "trio"),
+    ],
+)
+def test_times_are_the_same_with_far_fewer_writes(story: Any, backend: str, seed: int) -> None:
+    run = partial(kube_actors.run, virtual_time=True, seed=seed, backend=backend)
+    eager, lazy = (run(after_idling, story, 71.3 + seed * 1.7, lazy) for lazy in (False, True))
+    assert lazy[1] == pytest.approx(eager[1], abs=0.001)
+    assert lazy[0] < eager[0] / 3
+
+
+@pytest.mark.parametrize(
+    ("request_", "expected"),
+    [
+        (("watch", "coordination.k8s.io", "leases", "", ""), True),
+        (("delete", "coordination.k8s.io", "leases", "kube-system", "kube-scheduler"), True),
+        (("update", "coordination.k8s.io", "leases", "kube-system", "my-operator"), False),
+        (("list", "coordination.k8s.io", "leases", "default", ""), False),
+        (("list", "", "componentstatuses", "", ""), True),
+        (("create", "admissionregistration.k8s.io", "validatingadmissionpolicies", "", ""), True),
+        (("delete", "rbac.authorization.k8s.io", "clusterroles", "", "system:node"), True),
+        (("create", "", "pods", "default", ""), False),
+    ],
+)
+def test_which_requests_could_tell(request_: tuple[str, ...], expected: bool) -> None:
+    assert could_tell(*request_) is expected
