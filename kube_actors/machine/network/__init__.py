@@ -19,7 +19,7 @@ from kube_actors.machine.network.endpoints import (
     Socket,
     is_loopback,
 )
-from kube_actors.machine.network.hosts import SOCKET_OWNER, Fabric, Host, Network
+from kube_actors.machine.network.hosts import CURRENT_PROGRAM, Fabric, Host, LocalProgram, Network
 from kube_actors.machine.network.streams import Listener, Stream, connect, listen
 from kube_actors.machine.network.tcp import StreamSocket
 
@@ -27,7 +27,7 @@ __all__ = [
     "ANY_PORT",
     "Cancellable",
     "connect",
-    "SOCKET_OWNER",
+    "CURRENT_PROGRAM",
     "DatagramSocket",
     "Endpoint",
     "ERROR",
@@ -37,6 +37,7 @@ __all__ = [
     "is_loopback",
     "listen",
     "Listener",
+    "LocalProgram",
     "Network",
     "OutsideAddress",
     "OutsideName",

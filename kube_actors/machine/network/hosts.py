@@ -2,10 +2,11 @@
 
 import errno
 import socket
+from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from ipaddress import ip_address
-from typing import Any, Final, Protocol, cast
+from typing import Any, Final, NamedTuple, cast
 
 from kube_actors.machine.network.datagram import DatagramSocket
 from kube_actors.machine.network.endpoints import (
@@ -120,14 +121,19 @@ class Host(Interface):
         return self.network.fabric.delay_s(self, cast(Host, target))
 
 
-class SocketOwner(Protocol):
-    """A program that runs in this process, and whose sockets are closed when it ends."""
+class LocalProgram(NamedTuple):
+    """A simulated program that runs in this process.
+
+    Attributes:
+        host: Where its sockets are.
+        add_socket: Takes each new socket, to close it when the program ends.
+        wall_clock: Reads its Unix time, if that may differ from the run's.
+    """
 
     host: Host
+    add_socket: Callable[[Any], object]
+    wall_clock: Callable[[], float] | None = None
 
-    def add(self, socket: Any, /) -> object:
-        """Remember a new socket of the program."""
 
-
-SOCKET_OWNER: Final[ContextVar[SocketOwner | None]] = ContextVar("socket owner", default=None)
-"""The program of the current task. On virtual time, its standard sockets are on its host."""
+CURRENT_PROGRAM: Final[ContextVar[LocalProgram | None]] = ContextVar("program", default=None)
+"""The program of the current task. On virtual time, standard sockets and clocks follow it."""

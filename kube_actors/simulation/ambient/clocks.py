@@ -5,12 +5,14 @@ import gc
 import sys
 import time
 from contextlib import suppress
+from contextvars import Context
 from functools import cache, lru_cache, partial
 from importlib import import_module
 from types import BuiltinFunctionType
 from typing import Any, Final
 
 from kube_actors.host import real_monotonic
+from kube_actors.machine.network import CURRENT_PROGRAM
 from kube_actors.simulation.ambient.interception import (
     SIMULATOR,
     TOOLS,
@@ -45,7 +47,11 @@ def _monotonic(run: Run, _: object = None) -> float:
 
 
 def _wall(run: Run, _: object = None) -> float:
-    return run.epoch_s + _monotonic(run)
+    now_s, program = _monotonic(run), CURRENT_PROGRAM.get()
+    if program and program.wall_clock and not run.has_ended:
+        # In an empty context, because the node's clock may itself read ``time.time``.
+        return run.scheduler.in_loop_thread(Context().run, program.wall_clock)
+    return run.epoch_s + now_s
 
 
 def _clock_gettime(run: Run, real: Function, clock: int) -> float:

@@ -137,8 +137,10 @@ class Ambient:
         if run.scheduler.workers or run.scheduler.timers:
             try:
                 run.scheduler.turn()
-            except BaseException as error:  # trio would only log it.
-                run.abort(error)
+            except BaseException as error:
+                if not trio.lowlevel.in_trio_run():
+                    raise
+                run.abort(error)  # trio would only log it.
         if self._errors:
             self._scope.cancel()
 
@@ -169,6 +171,7 @@ class Ambient:
         patches.replace(type(entry), name, checked)
 
     def _stop(self) -> None:
+        self.state.has_ended = True
         for sock in [*self.state.sockets.values()]:
             sock.abandon()
         threads.stop(self.state)

@@ -3,7 +3,6 @@
 import select
 import selectors
 import socket
-import sys
 from functools import partial
 from typing import Any
 
@@ -120,7 +119,7 @@ def install(patches: Interceptions) -> None:
     """Intercept the waits for sockets, other than asyncio's."""
     patches.intercept(select, "select", _select)
     patches.intercept(select, "poll", _Poll)
-    if sys.platform != "win32":
+    if selectors.DefaultSelector.__name__ != "SelectSelector":
         patches.intercept(selectors.DefaultSelector, "__init__", _new_selector)
     patches.intercept(trio._socket._SocketType, "_nonblocking_helper", _trio_call, ())
     manager = vars(trio._core._run)["TheIOManager"]

@@ -177,6 +177,7 @@ class Scheduler:
                 _acquire(self._baton)
             except BaseException:
                 # Ctrl-C or a test's timeout: the thread may never wait, so it is given up.
+                worker.is_done = True
                 self.workers.remove(worker)
                 raise
             finally:

@@ -14,10 +14,10 @@ from functools import partial
 from typing import Any, Final
 
 from kube_actors.machine.network import (
+    CURRENT_PROGRAM,
     ERROR,
     HANG_UP,
     READABLE,
-    SOCKET_OWNER,
     WRITABLE,
     Host,
     OutsideAddress,
@@ -56,7 +56,7 @@ def _error(code: int) -> OSError:
 
 def _host(run: Run, name: str) -> Host:
     """Return the calling pod's host, or else the one from which the run's code reaches a name."""
-    if owner := SOCKET_OWNER.get():
+    if owner := CURRENT_PROGRAM.get():
         return owner.host
     if not run.hosts or name in ("", "localhost") or is_loopback(name):
         return run.loopback
@@ -112,8 +112,8 @@ class SimulatedSocket:
 
     def _adopt(self, inner: Any) -> None:
         self._inner, inner.on_change = inner, self._changed
-        if owner := SOCKET_OWNER.get():
-            owner.add(inner)
+        if owner := CURRENT_PROGRAM.get():
+            owner.add_socket(inner)
 
     def _call(self, name: str, *args: Any, wait: int = 0) -> Any:
         if wait and self.timeout != 0:
@@ -335,3 +335,10 @@ def install(patches: Interceptions) -> None:
     patches.intercept(native, "gethostbyname", lambda run, _, name: _resolve(run, name)[0])
     patches.intercept(native, "gethostbyname_ex", _gethostbyname_ex)
     patches.intercept(native, "gethostbyaddr", _gethostbyname_ex)
+    # aiohttp prefers aiodns, which would ask real name servers from C.
+    if connector := sys.modules.get("aiohttp.connector"):
+        threaded = sys.modules["aiohttp.resolver"].ThreadedResolver
+        patches.replace(connector, "DefaultResolver", threaded)
+    if "aiodns" not in sys.modules:
+        sys.modules["aiodns"] = None  # type: ignore[assignment]
+        patches.callback(sys.modules.pop, "aiodns", None)

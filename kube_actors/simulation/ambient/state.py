@@ -45,6 +45,7 @@ class Run:
         self.descriptors = itertools.count(FIRST_DESCRIPTOR)
         self.executors: dict[ThreadPoolExecutor, dict[str, Any]] = {}
         self.refusal = ""
+        self.has_ended = False
         self.clock_reads = self.skipped_sleeps = 0
         self.read_s = 0.0
         self.on_send: Callable[[bytes], None] | None = None

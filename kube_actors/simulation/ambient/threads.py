@@ -14,7 +14,7 @@ from typing import Any, Final
 import anyio.to_thread
 import trio
 
-from kube_actors.machine.network import SOCKET_OWNER
+from kube_actors.machine.network import CURRENT_PROGRAM
 from kube_actors.simulation.ambient.interception import (
     RUNS,
     Function,
@@ -66,11 +66,11 @@ def _get(run: Run, real: Function, items: Any, block: bool = True, timeout: Any 
 
 
 def _inheriting(work: Function) -> Function:
-    """Give another thread's work the network of the pod that hands it over."""
-    owner = SOCKET_OWNER.get()
+    """Give another thread's work the network and clock of the pod that hands it over."""
+    owner = CURRENT_PROGRAM.get()
 
     def owned(*args: Any, **kwargs: Any) -> Any:
-        SOCKET_OWNER.set(owner)
+        CURRENT_PROGRAM.set(owner)
         return work(*args, **kwargs)
 
     return owned

@@ -9,7 +9,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.machine.network import SOCKET_OWNER, Host, Socket
+from kube_actors.machine.network import CURRENT_PROGRAM, Host, LocalProgram, Socket
 from kube_actors.simulation.ambient import Numbered, SocketLoop, Task, current_run
 
 _LAST_TURNS = 200
@@ -17,20 +17,6 @@ _LAST_TURNS = 200
 
 class _Future(Numbered, asyncio.Future[Any]):
     pass
-
-
-class _Sockets:
-    def __init__(self, host: Host) -> None:
-        self.host = host
-        self._open: list[Socket] = []
-
-    def add(self, socket: Socket) -> None:
-        self._open = [*(known for known in self._open if not known.is_closed), socket]
-
-    def close(self) -> None:
-        for socket in self._open:
-            if not socket.is_closed:
-                socket.close()
 
 
 class GuestLoop(SocketLoop):
@@ -47,7 +33,8 @@ class GuestLoop(SocketLoop):
     def __init__(self, machine: Host, note: Callable[[str], None]) -> None:
         super().__init__(selectors.SelectSelector())
         self._host = asyncio.get_running_loop()
-        self._sockets, self._note = _Sockets(machine), note
+        self._machine, self._note = machine, note
+        self._sockets: list[Socket] = []
         self._due = self.cut_off = self._over = self._threaded = False
         self.set_task_factory(lambda _, coro, **options: Task(coro, loop=self, **options))
 
@@ -59,13 +46,18 @@ class GuestLoop(SocketLoop):
     def start(self, main: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Start the guest's first task, with none of the host's context variables."""
         context = Context()
-        context.run(SOCKET_OWNER.set, self._sockets)
+        context.run(CURRENT_PROGRAM.set, LocalProgram(self._machine, self._add_socket))
         return self.create_task(main, context=context)
+
+    def _add_socket(self, socket: Socket) -> None:
+        self._sockets = [*(known for known in self._sockets if not known.is_closed), socket]
 
     def cut(self) -> None:
         """Close the guest's connections and allow no new ones, as if its process were killed."""
         self.cut_off = True
-        self._sockets.close()
+        for socket in self._sockets:
+            if not socket.is_closed:
+                socket.close()
 
     async def end(self) -> None:
         """Disconnect the guest and cancel its tasks, so none runs during garbage collection."""

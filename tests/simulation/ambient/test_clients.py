@@ -2,6 +2,7 @@
 
 import os
 import socket
+import time
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ import pytest
 from kubernetes_asyncio import client, config, watch
 
 from kube_actors import Cluster
+from kube_actors.client.remote import connect
 from kube_actors.simulation.determinism import Nondeterminism
 
 WEB = """
@@ -64,6 +66,8 @@ async def test_kr8s_reaches_the_api_through_the_kubeconfig(tmp_path: Path) -> No
         api = await kr8s.asyncio.api(kubeconfig=str(cluster.write_kubeconfig(tmp_path / "config")))
         assert [node.name async for node in api.get("nodes")] == ["node-1"]
         await api._session.aclose()
+        async with connect(tmp_path / "config") as remote:
+            assert await remote.get("nodes", "node-1")
 
 
 @pytest.mark.virtual_time(check=True)
@@ -77,3 +81,21 @@ async def test_kubernetes_asyncio_watches_and_aiohttp_reaches_a_service() -> Non
         assert phases[-1] == "Running"
         async with aiohttp.ClientSession() as session, session.get("http://web") as response:
             assert await response.text() == "hello"
+
+
+@pytest.mark.virtual_time(backend=["asyncio", "trio"])
+async def test_a_coroutine_pod_and_its_threads_read_their_nodes_clock() -> None:
+    readings, skewed = [], anyio.Event()
+
+    async def program(container: Any) -> None:
+        await skewed.wait()
+        readings.extend([time.time(), await anyio.to_thread.run_sync(time.time)])
+        await container.wait_for_stop()
+
+    async with Cluster(1, 1, images={"web": program}) as cluster:
+        await cluster.client.apply(WEB)
+        await cluster.wait_for("pod/web", "Ready")
+        cluster.faults.clock_skew("node/node-1", 500)
+        skewed.set()
+        await anyio.sleep(1)
+        assert readings == pytest.approx([time.time() + 499] * 2, abs=0.001)

@@ -72,6 +72,7 @@ class Container:
     on_exec: Callable[[Sequence[str]], Awaitable[int]] | None = None
     _write_log: Callable[[str], None] = field(repr=False)
     _listeners: dict[int, network.Listener] = field(repr=False, factory=dict)
+    _wall_clock: Callable[[], float] | None = field(default=None, repr=False)
     _sockets: Sockets | None = field(repr=False, default=None)
     _http_server: HttpServer | None = field(repr=False, default=None)
     _freezer: Freezer = field(init=False, repr=False, default=Factory(Freezer))
@@ -198,7 +199,9 @@ class Container:
 
     async def run(self, program: Any) -> int:
         """Run the container's program, and return its exit code. The runtime calls this."""
-        network.SOCKET_OWNER.set(self._sockets)
+        if sockets := self._sockets:
+            local = network.LocalProgram(sockets.host, sockets.add, self._wall_clock)
+            network.CURRENT_PROGRAM.set(local)
         try:
             return await self._freezer.run(self._run(program))
         finally:

@@ -365,6 +365,7 @@ class ProgramRuntime(SimulatedRuntime):
             random=Random(actor.random.getrandbits(64)),
             write_log=partial(self._write_log, run),
             sockets=sockets,
+            wall_clock=self._clock,
             http_server=self._programs.http_server,
         )
 
