@@ -83,7 +83,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         ENDPOINTS,
         ENDPOINTSLICE_MIRRORING,
         SERVICE_CIDRS,
-        node_lifecycle(grace, config.lazy_leases),
+        node_lifecycle(grace, config.lazy_leases.observer() if config.lazy_leases else None),
         NODE_EVICTION,
         TAINT_EVICTION,
         pod_garbage_collector(config.terminated_pods_max, config.node_quarantine_s),

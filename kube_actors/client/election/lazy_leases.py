@@ -6,7 +6,7 @@ After a fault they therefore count from the same moment as if every renewal had 
 """
 
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from typing import Final
 
 import anyio
@@ -70,7 +70,9 @@ class LazyLeases:
     """
 
     def __init__(
-        self, is_calm: Callable[[], bool], write: Callable[[LeaseKey, Renewal], Awaitable[None]]
+        self,
+        is_calm: Callable[[], bool],
+        write: Callable[[LeaseKey, Renewal], Coroutine[None, None, None]],
     ) -> None:
         self.renewals: dict[LeaseKey, Renewal] = {}
         self._is_calm, self._write = is_calm, write
@@ -88,6 +90,19 @@ class LazyLeases:
                 version, clock.now(), clock.micro_timestamp(), clock.monotonic()
             )
         return is_active
+
+    def observer(self) -> Callable[[str, str], tuple[float, str] | None]:
+        """Return a function that gives the time and timestamp of a Lease's last unwritten renewal.
+
+        It ignores those before this call, since the observer's clock may have jumped in between.
+        """
+        began_s = anyio.current_time()
+
+        def last(namespace: str, name: str) -> tuple[float, str] | None:
+            found = self.renewals.get((namespace, name))
+            return (found.at_s, found.timestamp) if found and found.loop_s >= began_s else None
+
+        return last
 
     def nodes_unchanged_since(self, loop_s: float) -> bool:
         """Check whether a Node that was read at that time is known to be current."""

@@ -5,13 +5,9 @@ leader gives every node a full grace period. See ``liveness`` for detection, ``z
 ``taint_eviction`` for eviction, and ``pod_garbage`` for deleted nodes.
 """
 
-from collections.abc import Sequence
-from weakref import WeakKeyDictionary
-
-import anyio
+from collections.abc import Callable, Sequence
 
 from kube_actors._frozen import frozen
-from kube_actors.client import LazyLeases
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -39,6 +35,9 @@ from kube_actors.controllers.objects import PodRecord, patch_pod_status, pod_rec
 
 LEASE_NAMESPACE = "kube-node-lease"
 _LOST = ("False", "Unknown")
+
+Unwritten = Callable[[str, str], tuple[float, str] | None]
+"""Gives the Unix time and ``renewTime`` of a Lease's last unwritten renewal."""
 
 
 @frozen
@@ -136,22 +135,19 @@ def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple
     return (new.node,) if node is not None and node.ready != "True" else ()
 
 
-def node_lifecycle(grace: Grace, lazy: LazyLeases | None = None) -> Controller[NodeState]:
-    """Create the node lifecycle controller; ``grace`` says how long heartbeats may be missing."""
-    first_seen_s: WeakKeyDictionary[View, float] = WeakKeyDictionary()
+def _renewed_s(view: View, name: str, unwritten: Unwritten | None) -> float | None:
+    """Return when this controller saw a node's last renewal, or would have seen it."""
+    seen_s = view.changed_at_s("leases", LEASE_NAMESPACE, name)
+    if unwritten is None or (renewal := unwritten(LEASE_NAMESPACE, name)) is None:
+        return seen_s
+    at_s, timestamp = renewal
+    lease = view.get("leases", LEASE_NAMESPACE, name)
+    was_written_late = lease and lease.heartbeat == timestamp
+    return at_s if was_written_late else max(at_s, seen_s or 0)
 
-    def renewed_s(view: View, name: str) -> float | None:
-        """Return when this controller saw a node's last renewal, or would have seen it."""
-        seen_s = view.changed_at_s("leases", LEASE_NAMESPACE, name)
-        if lazy is None:
-            return seen_s
-        began_s = first_seen_s.setdefault(view, anyio.current_time())
-        renewal = lazy.renewals.get((LEASE_NAMESPACE, name))
-        if renewal is None or renewal.loop_s < began_s:
-            return seen_s
-        lease = view.get("leases", LEASE_NAMESPACE, name)
-        was_written_late = lease and lease.heartbeat == renewal.timestamp
-        return renewal.at_s if was_written_late else max(renewal.at_s, seen_s or 0)
+
+def node_lifecycle(grace: Grace, unwritten: Unwritten | None = None) -> Controller[NodeState]:
+    """Create the node lifecycle controller; ``grace`` says how long heartbeats may be missing."""
 
     def gather(view: View, key: str) -> NodeState | None:
         node: NodeRecord | None = view.get("nodes", "", key)
@@ -159,7 +155,7 @@ def node_lifecycle(grace: Grace, lazy: LazyLeases | None = None) -> Controller[N
             return None
         signs = (
             view.changed_at_s("nodes", "", key),
-            renewed_s(view, key),
+            _renewed_s(view, key, unwritten),
         )
         heard_s = max((sign for sign in signs if sign is not None), default=node.created_s)
         pods = view.indexed("pods", "ready_on", key) if node.ready in _LOST else ()

@@ -50,7 +50,7 @@ def _wall(run: Run, _: object = None) -> float:
     now_s, program = _monotonic(run), CURRENT_PROGRAM.get()
     if program and program.wall_clock and not run.has_ended:
         # In an empty context, because the node's clock may itself read ``time.time``.
-        return run.scheduler.in_loop_thread(Context().run, program.wall_clock)
+        return float(run.scheduler.in_loop_thread(Context().run, program.wall_clock))
     return run.epoch_s + now_s
 
 
