@@ -24,6 +24,7 @@ nav:
       - operator-verdicts.md
       - python-operators.md
       - public-operators.md
+      - public-programs.md
       - operator-deployments.md
       - operator-scenarios.md
       - simulation.md
