@@ -118,7 +118,12 @@ POWER_CUTS = {
     "os.write(os.open('f', os.O_WRONLY), b'n')": {"f=old", "f=nld"},
     "os.write(os.open('f', os.O_WRONLY | os.O_DSYNC), b'n')": {"f=nld"},
     "write('/tmp/g', 'n'); shutil.copy('/tmp/g', 'f')": {"f=old", "f=", "f=n"},
-    "write('g', '0'); mmap.mmap(os.open('g', os.O_RDWR), 0)[:] = b'n'": {"f=old g=n"},
+    "mmap.mmap(os.open('f', os.O_RDWR), 0)[1:] = b'ne'": {"f=old", "f=one"},
+    "m = mmap.mmap(os.open('f', os.O_RDWR), 0); m.write(b'n'); m.flush(); m[2] = 112": {
+        "f=nld",
+        "f=nlp",
+    },
+    "write('g', '0'); memoryview(mmap.mmap(os.open('g', os.O_RDWR), 0))[:] = b'n'": {"f=old g=n"},
 }
 
 

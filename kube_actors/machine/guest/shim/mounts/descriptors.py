@@ -161,9 +161,46 @@ def open_file(
 
 
 class Mapping(mmap.mmap):
-    """An ``mmap``. Writes through it are invisible, so a writable one syncs its file."""
+    """An ``mmap`` whose assignments, ``write`` and ``flush`` the host follows.
 
-    def __init__(self, fileno: int, *_: Any, **__: Any) -> None:
+    Writes through its buffer are invisible, so a writable mapping starts by syncing its file.
+    """
+
+    _place: Place | None = None
+
+    def __init__(self, fileno: int, *arguments: Any, **options: Any) -> None:
+        options.update(zip(("length", "flags", "prot", "access", "offset"), arguments))  # noqa: B905
+        if options.get("flags", 0) & mmap.MAP_PRIVATE or options.get("access") == mmap.ACCESS_COPY:
+            return
         with memoryview(self) as view:
             if not view.readonly and (place := _regular(fileno)):
+                self._place, self._offset = place, options.get("offset", 0)
+                self._inode = posix.fstat(fileno).st_ino
                 changes.report("sync", place)
+
+    def _writing(self, start: int, length: int, action: Callable[[], Any]) -> int:
+        status = self._place and changes.settle(self._place)
+        if self._place and status and status.st_ino == self._inode:
+            changes.write(self._place, self._offset + start, length, lambda: action() or length)
+        else:
+            action()
+        return length
+
+    def __setitem__(self, index: Any, value: Any) -> None:
+        span: Any = range(len(self))[index]
+        ends = [span] if isinstance(span, int) else [*span[:1], *span[-1:]] or [0]
+        length = max(ends) + 1 - min(ends)
+        self._writing(min(ends), length, partial(super().__setitem__, index, value))
+
+    def write(self, data: Any) -> int:
+        """Write ``data`` at the current position, and return its length."""
+        return self._writing(self.tell(), memoryview(data).nbytes, partial(super().write, data))
+
+    def flush(self, *arguments: Any) -> None:  # type: ignore[override, unused-ignore]
+        """Sync the whole file."""
+        if self._place is None:
+            super().flush(*arguments)
+        else:
+            status = changes.settle(self._place)
+            is_renamed = status is None or status.st_ino != self._inode
+            changes.report("sync_all" if is_renamed else "sync", self._place)
