@@ -26,7 +26,7 @@ from kube_actors.simulation.ambient.scheduler import Worker
 from kube_actors.simulation.ambient.state import Run
 from kube_actors.simulation.determinism import Livelock, Nondeterminism
 
-FOREIGN_WAIT_S = 2.0
+FOREIGN_WAIT_S = 10.0
 """The real time for which the loop's thread waits for a lock that no thread of the run frees."""
 _LOCKS: Final[tuple[Any, ...]] = (_thread.LockType, _thread.RLock)
 _ACQUIRE: Final = {kind: kind.acquire for kind in _LOCKS}
