@@ -121,6 +121,8 @@ SLEEPS = {
 
 SLEEPING = {
     # Inside ``kube_actors.run``, it takes virtual time.
+    "tests/machine/programs/member.py": {"time.sleep"},
+    "tests/machine/programs/visitor.py": {"time.sleep"},
     "tests/simulation/ambient/test_sockets.py": {"time.sleep"},
     "tests/simulation/ambient/test_threads.py": {"time.sleep"},
     # One of its tests checks whether the host's clock advances.
