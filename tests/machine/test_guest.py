@@ -132,3 +132,94 @@ async def test_a_library_that_runs_as_the_main_module_has_a_network(host, tmp_pa
     host.timers.after(1, guest.process.kill)
     await guest.run("import runpy; runpy._run_module_as_main('http.server')")
     assert guest.lines[-1].startswith("Serving HTTP on 0.0.0.0 port 8000")
+
+
+def install(tmp_path, files):
+    """Write stand-ins for libraries, and return their search path."""
+    for name, text in files.items():
+        path = tmp_path / "site-packages" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        (path.parent / "__init__.py").touch()
+        path.write_text(text)
+    return str(tmp_path / "site-packages")
+
+
+DRAWS = """
+import numpy.random, os, random, ssl, trio
+random.seed()
+print(random.random(), os.getrandom(8), ssl.RAND_bytes(8), numpy.random.rand(), sep="\\n")
+order = []
+async def append(number):
+    for _ in range(40):
+        await trio.sleep(0)
+        order.append(number)
+async def main():
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(append, 0)
+        nursery.start_soon(append, 1)
+trio.run(main)
+print(order)
+"""
+
+
+async def test_every_generator_follows_the_seed_whether_or_not_it_is_preloaded(host, tmp_path):
+    numpy = "import random; state = random.Random(); seed, rand = state.seed, state.random"
+    path = install(tmp_path, {"numpy/random.py": numpy})
+    guests = [Guest(host, tmp_path / str(number), seed) for number, seed in enumerate("112")]
+    for guest in guests:
+        await guest.run(DRAWS, search_path=path)
+    draws = zip(*(guest.lines for guest in guests), strict=True)
+    assert [first == again != other for first, again, other in draws] == [True] * 5
+
+
+THREADS = """
+print(threading.get_ident(), 140000000000001)
+for _ in range(2):
+    (thread := threading.Thread(target=lambda: print(threading.get_ident()))).start()
+    thread.join()
+"""
+
+
+async def test_a_log_numbers_threads_in_the_order_of_their_start(host, tmp_path):
+    await (guest := Guest(host, tmp_path)).run(IMPORTS + THREADS)
+    assert guest.lines == ["1 140000000000001", "2", "3"]
+
+
+async def test_os_times_follows_the_clock(host, tmp_path):
+    text = "start = os.times(); time.sleep(60); print(round(os.times().elapsed - start.elapsed))"
+    await (guest := Guest(host, tmp_path)).run(IMPORTS + text)
+    assert guest.lines == ["60"]
+
+
+async def test_libraries_that_cannot_run_are_named_at_their_first_use(host, tmp_path):
+    libraries = {
+        "zmq/__init__.py": "class Socket: bind = connect = print",
+        "gevent/hub.py": "class Hub: switch = print",
+        "hypercorn/run.py": "import os; os.fork()",
+    }
+    path = install(tmp_path, libraries)
+    programs = {
+        "import zmq; (s := zmq.Socket()).bind('inproc://a')\ns.connect('tcp://a:1')": "ZeroMQ.*2$",
+        "import gevent.hub\ngevent.hub.Hub().switch()": "gevent.*main.py:2$",
+        "import hypercorn.run": "forks.*main.py:1.*--workers 0",
+    }
+    for number, (text, said) in enumerate(programs.items()):
+        with pytest.raises(Unsupported, match=said):
+            await Guest(host, tmp_path / str(number)).run(text, search_path=path)
+
+
+BIND_IN_C = "import _socket; _socket.socket().bind(('127.0.0.1', 0))"
+
+
+async def test_a_socket_in_a_thread_that_blocks_signals_is_named(host, tmp_path):
+    text = "signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGSYS]); " + BIND_IN_C
+    with pytest.raises(Unsupported, match="socket in C code"):
+        await Guest(host, tmp_path).run(f"{IMPORTS}os.chdir({str(tmp_path)!r}); {text}")
+
+
+async def test_a_subprocess_that_opens_a_socket_is_named(host, tmp_path):
+    command = [sys.executable, "-Sc", BIND_IN_C]
+    guest = Guest(host, tmp_path)
+    await guest.run(f"import subprocess; subprocess.run({command}, cwd={str(tmp_path)!r})")
+    assert "real clock" in guest.notes[0]
+    assert "main.py:1 is killed: it opens a socket" in guest.notes[1]

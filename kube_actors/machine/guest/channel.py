@@ -65,6 +65,11 @@ class Channel:
         stacks = [[(path, int(line)) for path, line in _FRAME.findall(dump)] for dump in dumps]
         waiting = os.path.join("shim", "kernel.py")
         running = [stack for stack in stacks if stack and not stack[0][0].endswith(waiting)]
+        if code == 128 + signal.SIGSYS:
+            return Unsupported(
+                "it opens a socket in C code, which cannot reach the simulated network, "
+                "in a library's own thread"
+            )
         if stacks and code == signal.SIGSYS:
             what = "it opens a socket in C code, which cannot reach the simulated network,"
         elif running and code in (None, signal.SIGPROF):

@@ -2,7 +2,6 @@
 
 import marshal
 import math
-import re
 import socket
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -14,6 +13,7 @@ from attrs import frozen
 
 from kube_actors.machine.guest.channel import Channel, Unsupported
 from kube_actors.machine.guest.launcher import Invocation
+from kube_actors.machine.guest.output import AddressFilter
 from kube_actors.machine.guest.socket_table import SocketTable
 from kube_actors.machine.network import Cancellable, Host, OutsideAddress, OutsideName
 
@@ -22,8 +22,6 @@ CPU_S = 20.0
 _TRANSCRIPT_MAX: Final = 4 << 20
 """The bytes of messages up to which a guest can be replayed."""
 _KILLED: Final = 137
-_ADDRESS: Final = re.compile(rb" at 0x[0-9a-f]{9,16}(?=[>,;:])")
-"""The memory address in an object's ``repr``, which would make the logs of one seed differ."""
 
 
 @frozen
@@ -93,6 +91,7 @@ class GuestProcess:
             "cpu_s": CPU_S,
         }
         self._sockets = SocketTable(host, self._wake)
+        self._addresses = AddressFilter()
         self._channel: Channel | None = None
         self._ending: Exit | Unsupported | None = None
         self._ended = anyio.Event()
@@ -215,13 +214,17 @@ class GuestProcess:
             message = self._spec
         while self._ending is None:
             wake_s, events = self._exchange(channel, message)
-            if wake_s is not None and (output := channel.read_output()):
-                self._hooks.output(_ADDRESS.sub(b" at 0x0", output))
+            if wake_s is not None:
+                self._forward_output(channel)
             outcomes = [self._serve(event) for event in events]
             if wake_s is not None:
                 self._wake_at(min(wake_s, self._due_s))
                 return
             message = (self._sockets.take_changes(), outcomes[-1])
+
+    def _forward_output(self, channel: Channel) -> None:
+        if output := channel.read_output():
+            self._hooks.output(self._addresses.apply(output))
 
     def _exchange(self, channel: Channel, message: Any) -> Any:
         body = marshal.dumps(message, 4)
@@ -253,6 +256,9 @@ class GuestProcess:
                 return self._files.handle(*arguments)
             case "resolve", name:
                 return self._host.resolve(name)
+            case "thread", identifier if self._channel:
+                self._forward_output(self._channel)
+                self._addresses.add_thread(identifier)
             case "note", text:
                 self._hooks.note(text)
             case "line", number if self._hooks.line:

@@ -41,6 +41,11 @@ def _monotonic() -> float:
     return UPTIME_S + kernel.clock()
 
 
+def _times() -> os.times_result:
+    now_s = kernel.clock()
+    return os.times_result((now_s, 0.0, 0.0, 0.0, UPTIME_S + now_s))
+
+
 def _sleep(seconds: float) -> None:
     if seconds < 0:
         raise ValueError("sleep length must be non-negative")
@@ -83,6 +88,7 @@ def install() -> None:
     for module, name in (("queue", "time"), ("subprocess", "_time")):
         vars(sys.modules[module])[name] = time.monotonic
     vars(threading)["_time"] = time.monotonic
+    vars(os)["times"] = Builtin(_times, "times")
     _replace_now()
     # Otherwise uuid1 reads the machine's clock and address in C.
     vars(uuid).update(_generate_time_safe=None, _node=0x020000000001)
@@ -93,6 +99,9 @@ def install() -> None:
         real_seed(self, _urandom(16) if a is None else a, version)
 
     random.Random.seed = seeded  # type: ignore[method-assign]
+    vars(random)["seed"] = vars(random)["_inst"].seed  # It was bound to the original method.
+    if hasattr(os, "getrandom"):
+        vars(os)["getrandom"] = Builtin(lambda size, flags=0: _urandom(size), "getrandom")
 
 
 def _replace_now() -> None:

@@ -84,6 +84,7 @@ class Kernel:
         self.subject = "the operator" if self.is_operator else self.subject
         self.random.seed(spec["seed"])
         _setitimer(signal.ITIMER_PROF, self.cpu_s * 3)  # Imports take longer than a turn.
+        self._report_thread()
 
     def clock(self) -> float:
         """Return the virtual time. Repeated calls let it advance, so busy-waiting loops end."""
@@ -139,6 +140,7 @@ class Kernel:
         """Block the calling thread until it is the turn of ``task``."""
         task.gate.acquire()
         self.running = _thread.get_ident()
+        self._report_thread()
 
     def note(self, text: str) -> None:
         """Tell the user, once, how the guest's world differs from a real one."""
@@ -146,15 +148,20 @@ class Kernel:
             self._notes.add(text)
             self.events.append(("note", text))
 
-    def reject(self, what: str) -> NoReturn:
+    def reject(self, what: str, advice: str = "") -> NoReturn:
         """End the test because the guest does something that cannot be simulated."""
-        self.finish("unsupported", what + location(or_library=True))
+        self.finish("unsupported", what + location(or_library=True) + (advice and "; " + advice))
 
     def finish(self, *event: Any) -> NoReturn:
         """Send a last event and exit."""
         self.events.append(event)
         self._send(math.inf)
         real_exit(0)
+
+    def _report_thread(self) -> None:
+        # An operator's messages must be the same when it is replayed in another process.
+        if self.channel >= 0 and not self.is_operator:
+            self.call("thread", self.running)
 
     def _step(self) -> None:
         self._steps += 1

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
+import sys
 from multiprocessing.process import BaseProcess
 from typing import Any
 
@@ -12,6 +14,12 @@ from .kernel import kernel, real_exit
 from .origins import importing_library, location
 
 _API_CLIENTS = ("kubectl", "helm", "oc")
+_WITHOUT_FORK = {
+    "gunicorn.arbiter": "serve the application with uvicorn or waitress-serve",
+    "hypercorn.run": "give hypercorn --workers 0",
+    "uvicorn.supervisors": "run uvicorn without --workers, WEB_CONCURRENCY and --reload",
+}
+"""Advice, by the prefix of the module that forks."""
 _real_waitpid = os.waitpid
 _children: dict[int, Any] = {}
 
@@ -20,18 +28,24 @@ def install() -> None:
     """Watch subprocesses, and reject other ways to start a process."""
     _watch_subprocesses(subprocess.Popen)
     vars(os).update(
-        fork=_rejected("it forks a process"),
+        fork=_reject_fork,
         execv=_rejected("it replaces its process"),
         execve=_rejected("it replaces its process"),
         _exit=Builtin(_exit, "_exit"),
         system=Builtin(_system, "system"),
         waitpid=Builtin(_waitpid, "waitpid"),
     )
-    BaseProcess.start = _rejected("it forks a process")  # type: ignore[method-assign]
+    BaseProcess.start = _reject_fork  # type: ignore[method-assign]
 
 
 def _rejected(what: str) -> Any:
     return lambda *_: kernel.reject(what)
+
+
+def _reject_fork(*_: Any, **__: Any) -> None:
+    caller = sys._getframe(1).f_globals.get("__name__", "")
+    advice = (text for prefix, text in _WITHOUT_FORK.items() if caller.startswith(prefix))
+    kernel.reject("it forks a process", next(advice, ""))
 
 
 def _system(command: str) -> int:
@@ -58,22 +72,35 @@ def _exit(code: int) -> None:
 
 
 def _watch_subprocesses(popen: Any) -> None:
-    real_init = popen.__init__
+    real_init, real_poll = popen.__init__, popen.poll
 
     def init(process: Any, args: Any, *more: Any, **options: Any) -> None:
         words = args.split() if isinstance(args, str) else args
         name = os.path.basename(str(words[0] if isinstance(words, (list, tuple)) else words))
         if name in _API_CLIENTS:
             kernel.reject(f"it runs {name}, which cannot reach the simulated API server,")
+        process._guest_origin = name + location(or_library=True)
         real_init(process, args, *more, **options)
         kernel.subprocesses.append(process)
         _children[process.pid] = process
         if not importing_library() and (where := location()):
-            kernel.note(f"{kernel.subject} runs {name}{where}: it takes no virtual time")
+            more_limits = "" if kernel.is_operator else ", and has the real clock and randomness"
+            kernel.note(
+                f"{kernel.subject} runs {name}{where}: it takes no virtual time{more_limits}"
+            )
+
+    def poll(process: Any) -> Any:
+        code = real_poll(process)
+        if code in (-signal.SIGSYS, 128 + signal.SIGSYS):  # The second is a shell's report.
+            kernel.note(
+                f"the subprocess {process._guest_origin} is killed: "
+                "it opens a socket, which cannot reach the simulated network"
+            )
+        return code
 
     def wait(process: Any, timeout: float | None = None) -> Any:
         if not kernel.wait(lambda: process.poll() is not None, timeout):
             raise subprocess.TimeoutExpired(process.args, timeout or 0)
         return process.returncode
 
-    popen.__init__, popen.wait = init, wait
+    popen.__init__, popen.poll, popen.wait = init, poll, wait

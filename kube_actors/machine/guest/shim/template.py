@@ -21,6 +21,7 @@ from typing import Any
 from . import clocks, container, descriptors, hashes, polling, processes, signals, sockets, threads
 from .isolation import leave_network
 from .kernel import kernel, receive
+from .libraries import adapt
 from .origins import IMPORT_VARIABLES, LIBRARIES, STDLIB, importing_library, is_library
 
 _TEST_MODULES = ("unittest", "doctest")
@@ -88,6 +89,7 @@ def _become_guest(channel: int) -> dict[str, Any]:
     os.close(output)
     if not spec["is_operator"]:
         container.enter(channel, spec["is_init"])
+        adapt(spec["seed"])
     # A guest that never blocks gets this signal, prints its stacks and dies.
     faulthandler.register(signal.SIGPROF, 2, chain=True)
     os.environ.update(spec["env"])

@@ -168,6 +168,7 @@ def _load_authorities(
 
 def install() -> None:
     """Replace the methods of ``SSLContext`` that start a session or read authorities."""
+    vars(ssl)["RAND_bytes"] = os.urandom
     _Context.wrap_socket, _Context.wrap_bio = _wrap_socket, _wrap_bio
     _Context._wrap_socket = partialmethod(_Session)
     _Context._wrap_bio = _start_session

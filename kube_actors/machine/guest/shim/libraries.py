@@ -1,0 +1,69 @@
+"""Adapts the libraries that the shim's general replacements do not reach, in a pod's process."""
+
+from __future__ import annotations
+
+import sys
+import zlib
+from collections.abc import Callable
+from importlib.machinery import PathFinder
+from typing import Any
+
+from .kernel import kernel
+
+
+class _AfterImport:
+    """An import finder that passes certain modules to a function once they have been executed."""
+
+    def __init__(self, hooks: dict[str, Callable[[Any], None]]) -> None:
+        self._hooks = hooks
+
+    def find_spec(self, name: str, path: Any = None, target: Any = None) -> Any:
+        spec: Any = PathFinder.find_spec(name, path, target) if name in self._hooks else None
+        if spec is None or spec.loader is None:
+            return None
+        execute = spec.loader.exec_module
+
+        def exec_module(module: Any) -> None:
+            execute(module)
+            if module.__name__ == name:  # The modules of an archive share their loader.
+                self._hooks[name](module)
+
+        spec.loader.exec_module = exec_module
+        return spec
+
+
+def adapt(seed: str) -> None:
+    """Adapt the preloaded libraries now, and the others when they are imported."""
+    hooks: dict[str, Callable[[Any], None]] = {
+        # These generators are seeded at import, which is the same for all pods and seeds.
+        "numpy.random": lambda module: module.seed(zlib.crc32(seed.encode())),
+        "trio._core._run": lambda module: module._r.seed(seed + "/trio"),
+        "gevent.hub": _reject_gevent,
+        "zmq": _reject_zmq,
+    }
+    for name, hook in hooks.items():
+        if name in sys.modules:
+            hook(sys.modules[name])
+    sys.meta_path.insert(0, _AfterImport(hooks))
+
+
+def _reject_gevent(module: Any) -> None:
+    """Its loop would sleep in real time, and never give the host a turn."""
+    module.Hub.__init__ = lambda *_, **__: kernel.reject(
+        "it starts gevent's event loop, which waits in C code,"
+    )
+
+
+def _reject_zmq(module: Any) -> None:
+    """Its threads block signals, so the filter of system calls would leave no stack."""
+
+    def guarded(real: Any) -> Any:
+        def method(socket: Any, addr: Any) -> Any:
+            if "inproc://" not in str(addr):
+                kernel.reject("it opens a ZeroMQ socket, which cannot reach the simulated network,")
+            return real(socket, addr)
+
+        return method
+
+    for name in ("bind", "connect"):
+        setattr(module.Socket, name, guarded(getattr(module.Socket, name)))
