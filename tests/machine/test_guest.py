@@ -6,7 +6,8 @@ import sys
 import anyio
 import pytest
 
-from kube_actors.machine.guest import Unsupported, process
+from kube_actors.machine.guest import Unsupported, channel, process
+from kube_actors.machine.guest.shim import location
 from kube_actors.machine.network import Network, connect
 from tests.machine.harness import Guest, running_timers
 
@@ -37,6 +38,10 @@ async def test_exit_codes(host, tmp_path, text, code, last_line):
 
 
 HANDLE = "signal.signal({}, lambda *_: sys.exit(7)); "
+BLOCK = "signal.pthread_sigmask(signal.SIG_BLOCK, [15]); "
+FROM_THREAD = (
+    "signal.signal(2, signal.default_int_handler); threading.Timer(3, {}).start(); time.sleep(60)"
+)
 IN_ASYNCIO = "loop = asyncio.new_event_loop(); loop.add_signal_handler(15, loop.stop); "
 
 
@@ -50,6 +55,11 @@ IN_ASYNCIO = "loop = asyncio.new_event_loop(); loop.add_signal_handler(15, loop.
         ("signal.signal(15, print); time.sleep(60)", True, 0, 60),
         ("signal.signal(15, print); signal.pause()", True, 0, 10),
         (IN_ASYNCIO + "loop.run_forever()", True, 0, 10),
+        ("sys.exit(signal.sigwait([15]))", True, 15, 10),
+        ("signal.sigtimedwait([15], 1); time.sleep(60)", False, 143, 10),
+        (BLOCK + "signal.sigtimedwait([15], 1); time.sleep(20); signal.sigwait([15])", True, 0, 21),
+        (FROM_THREAD.format("__import__('_thread').interrupt_main"), True, 130, 3),
+        (FROM_THREAD.format("signal.pthread_kill, [threading.get_ident(), 2]"), True, 130, 3),
     ],
 )
 async def test_sigterm_after_ten_seconds(host, tmp_path, text, is_init, code, end_s):
@@ -223,3 +233,23 @@ async def test_a_subprocess_that_opens_a_socket_is_named(host, tmp_path):
     await guest.run(f"import subprocess; subprocess.run({command}, cwd={str(tmp_path)!r})")
     assert "real clock" in guest.notes[0]
     assert "main.py:1 is killed: it opens a socket" in guest.notes[1]
+
+
+async def test_a_process_below_a_shell_is_not_taken_as_blocked_while_it_computes(host, tmp_path):
+    text = "import resource\nwhile sum(resource.getrusage(0)[:2]) < 0.3: pass\ntime.sleep(9)"
+    guest, ticks = Guest(host, tmp_path, is_init=False), []
+    host.timers.after(1, lambda: ticks.append(channel._cpu_ticks(guest.process._channel._group)))
+    await guest.run(IMPORTS + text)
+    assert ticks[0] is None or ticks[0] >= 25
+
+
+@pytest.mark.parametrize("outer", [[], [("/app/main.py", 9)]])
+def test_a_line_of_source_text_is_named_if_no_file_of_the_program_is(outer):
+    expected = " at /app/main.py:9" if outer else " at <string>:2"
+    assert location([("<string>", 2), *outer], or_library=True) == expected
+
+
+async def test_epoll_is_a_context_manager(host, tmp_path):
+    text = "import select\nwith select.epoll() as poll: print(poll.poll(5))"
+    await (guest := Guest(host, tmp_path)).run(text)
+    assert (guest.lines, anyio.current_time()) == (["[]"], 5)

@@ -120,11 +120,21 @@ class Channel:
 def _cpu_ticks(pid: int) -> int | None:
     """Return the CPU time of a process and its children, or None if that is unknown."""
     try:
-        pids = [str(pid), *Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[:1]]
+        pids = [str(pid), *_first_child(str(pid))]
+        # A guest that is not PID 1 is a fork of a fork.
+        pids += [child for child in _first_child(pids[-1]) if _command(child) == _command(pids[0])]
         lines = [Path(f"/proc/{process}/stat").read_text() for process in pids]
     except OSError:
         return None
     return sum(int(ticks) for line in lines for ticks in line.rpartition(") ")[2].split()[11:13])
+
+
+def _first_child(pid: str) -> list[str]:
+    return Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[:1]
+
+
+def _command(pid: str) -> bytes:
+    return Path(f"/proc/{pid}/cmdline").read_bytes()
 
 
 @contextmanager

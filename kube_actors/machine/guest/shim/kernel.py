@@ -67,6 +67,8 @@ class Kernel:
         self.is_operator = self._is_init = False
         self.signals: list[int] = []
         self.signals_handled = 0
+        self.awaited_signals: set[int] = set()
+        self.held_signals: set[int] = set()
         self.alarm_s, self.alarm_interval_s = math.inf, 0.0
         self.before_turn: list[Callable[[], None]] = []
         self.subprocesses: list[Any] = []
@@ -124,7 +126,9 @@ class Kernel:
         """Run the handlers of the pending signals, if this is the main thread."""
         while self.signals and self.current is self._main:
             number = self.signals.pop(0)
-            if not self._is_init or signal.getsignal(number) not in (signal.SIG_DFL, None):
+            if number in self.awaited_signals:
+                self.held_signals.add(number)
+            elif not self._is_init or signal.getsignal(number) not in (signal.SIG_DFL, None):
                 self.signals_handled += 1
                 _raise_signal(number)
 

@@ -69,9 +69,11 @@ def location(places: Iterable[tuple[str, int]] | None = None, or_library: bool =
     """
     if places is None:
         places = ((each.f_code.co_filename, each.f_lineno) for each in _stack())
+    places = list(places)
     sources = [place for place in places if place[0].endswith(".py")]
     own = [place for place in sources if not is_library(place[0])]
     own.sort(key=lambda place: "-packages" + os.sep in place[0])
     if or_library:
         own += [place for place in sources if not place[0].startswith(SHIM)]
+        own += [place for place in places if place[0] == "<string>"]
     return f" at {own[0][0]}:{own[0][1]}" if own else ""

@@ -73,6 +73,12 @@ class _Epoll(_Poll):
     def close(self) -> None:
         self._masks.clear()
 
+    def __enter__(self) -> _Epoll:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
 
 def _select(readers: Any, writers: Any, errors: Any, timeout: float | None = None) -> Any:
     poll, readers, writers = _Poll(), list(readers), list(writers)

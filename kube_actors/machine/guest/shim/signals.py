@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import _thread
 import math
 import os
 import signal
+from collections.abc import Iterable
+from types import SimpleNamespace
+from typing import Any
 
 from .clocks import Builtin
 from .kernel import kernel
@@ -38,6 +42,25 @@ def _pause() -> None:
     kernel.wait(lambda: kernel.signals_handled != before)
 
 
+def _sigtimedwait(numbers: Iterable[int], timeout_s: float | None = None) -> Any:
+    wanted = set(numbers)
+    kernel.awaited_signals |= wanted
+    try:
+        if not kernel.wait(lambda: wanted & kernel.held_signals, timeout_s):
+            return None
+    finally:
+        # A blocked signal is held for the next call.
+        kernel.awaited_signals -= wanted - signal.pthread_sigmask(signal.SIG_BLOCK, [])
+    number = min(wanted & kernel.held_signals)
+    kernel.held_signals.remove(number)
+    return SimpleNamespace(si_signo=number, si_code=0, si_errno=0, si_pid=0, si_uid=0, si_status=0)
+
+
+def _interrupt_main(number: int = signal.SIGINT) -> None:
+    if callable(signal.getsignal(number)):
+        _kill(os.getpid(), number)
+
+
 def install() -> None:
     """Replace the functions that send a signal, schedule one or wait for one."""
     vars(os).update(kill=Builtin(_kill, "kill"))
@@ -47,4 +70,10 @@ def install() -> None:
         getitimer=_getitimer,
         setitimer=_setitimer,
         pause=_pause,
+        # A real signal would wake the main thread while it is another's turn.
+        pthread_kill=lambda _, number: _kill(os.getpid(), number),
+        sigtimedwait=_sigtimedwait,
+        sigwaitinfo=_sigtimedwait,
+        sigwait=lambda numbers: signal.Signals(_sigtimedwait(numbers).si_signo),
     )
+    vars(_thread).update(interrupt_main=_interrupt_main)
