@@ -68,6 +68,7 @@ ALLOWED = {
     },
     "kube_actors/machine/guest/shim/sqlite.py": {"os.urandom", "time.sleep", "time.time"},
     "kube_actors/machine/guest/shim/kernel.py": {"time.sleep"},
+    "kube_actors/machine/guest/shim/tls.py": {"os.urandom"},
     # The wiring injects the machine's time and a fresh seed when its caller gives none.
     "kube_actors/cluster/assembly.py": {"os.urandom"},
     "kube_actors/cluster/cluster.py": {"os.urandom"},

@@ -253,3 +253,10 @@ async def test_epoll_is_a_context_manager(host, tmp_path):
     text = "import select\nwith select.epoll() as poll: print(poll.poll(5))"
     await (guest := Guest(host, tmp_path)).run(text)
     assert (guest.lines, anyio.current_time()) == (["[]"], 5)
+
+
+async def test_replaced_functions_are_pickled_by_name(host, tmp_path):
+    text = "import pickle; functions = [time.sleep, time.time_ns, os.urandom, os.stat]\n"
+    guest = Guest(host, tmp_path)
+    await guest.run(IMPORTS + text + "print(pickle.loads(pickle.dumps(functions)) == functions)")
+    assert guest.lines == ["True"]

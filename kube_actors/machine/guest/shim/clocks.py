@@ -62,6 +62,13 @@ class Builtin:
         """Call the function."""
         return self._function(*arguments, **options)
 
+    def __reduce__(self) -> Any:
+        """Pickle by name, in the module that has the function."""
+        for module in ("time", "os", "select", "socket"):
+            if getattr(sys.modules.get(module), self.__name__, None) is self:
+                self.__module__ = module
+        return self.__name__
+
 
 def install() -> None:
     """Replace the clocks of ``time`` and ``datetime``, and the sources of entropy."""
