@@ -141,6 +141,7 @@ class NodeReporter:
             return is_outdated(self._config, self._status, self._troubles)
         # A cached read is enough, as in Kubernetes: this runs on every heartbeat.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
+        self._uid = node["metadata"]["uid"]  # The Lease of a replaced Node would be collected.
         self._show(node)
         status = node.get("status") or {}
         if lazy and lazy.is_active():
