@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from kube_actors.node.images import HeldImage
 
 LEASE_NAMESPACE = "kube-node-lease"
+_ROUNDING_S = 1e-5
 HEARTBEAT_SLOTS = 40
 _IMAGES_MAX, _NAMES_MAX = 50, 5
 """The maximum number of images in a Node's status (``nodeStatusMaxImages``), and of names each."""
@@ -205,4 +206,5 @@ def slot_after(now: float, period_s: float, name: str) -> float:
     """
     slot = period_s / HEARTBEAT_SLOTS
     phase = crc32(name.encode()) % HEARTBEAT_SLOTS * slot
-    return ((now - phase) // period_s + 1) * period_s + phase
+    # At a slot's own time, rounding could give that slot again, and virtual time would stand still.
+    return ((now + _ROUNDING_S - phase) // period_s + 1) * period_s + phase

@@ -160,7 +160,8 @@ def test_a_pod_for_other_nodes_is_rejected(spec: dict[str, Any], reason: str | N
 @given(st.floats(1e9, 2e9), st.floats(0.5, 60), st.text(min_size=1, max_size=20))
 def test_the_next_heartbeat_is_within_one_period(now: float, period: float, name: str) -> None:
     due = slot_after(now, period, name)
-    assert now - 1e-3 < due <= now + period + 1e-3
+    assert now < due <= now + period + 1e-3
+    assert slot_after(due, period, name) == pytest.approx(due + period, abs=1e-3, rel=0)
 
 
 def test_nodes_with_numbers_for_names_beat_in_all_slots_alike() -> None:
