@@ -54,9 +54,10 @@ def processes_below(directory: Path) -> tuple[str, ...]:
 
 def traces(scratch: Path) -> Traces:
     gc.collect()
-    children = tuple(
-        " ".join(child.cmdline()) for child in psutil.Process().children(recursive=True)
-    )
+    children = []
+    for child in psutil.Process().children(recursive=True):
+        with suppress(psutil.NoSuchProcess):
+            children.append(" ".join(child.as_dict(["cmdline"], ["zombie"])["cmdline"]))
     return Traces(
         _tasks(),
         _descriptors(),

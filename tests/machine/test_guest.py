@@ -2,8 +2,10 @@
 
 import signal
 import sys
+import time
 
 import anyio
+import psutil
 import pytest
 
 from kube_actors.machine.guest import Unsupported, channel, process
@@ -260,3 +262,13 @@ async def test_replaced_functions_are_pickled_by_name(host, tmp_path):
     guest = Guest(host, tmp_path)
     await guest.run(IMPORTS + text + "print(pickle.loads(pickle.dumps(functions)) == functions)")
     assert guest.lines == ["True"]
+
+
+async def test_a_guest_that_has_ended_leaves_no_zombie(host, tmp_path):
+    guest, processes = Guest(host, tmp_path), []
+    host.timers.after(1, lambda: processes.append(psutil.Process(guest.process._channel._group)))
+    await guest.run(IMPORTS + "time.sleep(2)")
+    deadline_s = time.monotonic() + 20
+    while processes[0].is_running():
+        assert time.monotonic() < deadline_s
+        await anyio.to_thread.run_sync(time.sleep, 0.01)

@@ -46,14 +46,11 @@ def serve(descriptor: int, search_path: str) -> None:
         sys.path.insert(0, search_path)
         offset = 0
         guests: set[int] = set()
-        while rights := control.recvmsg(1, _socket.CMSG_LEN(4))[1]:
+        while rights := _next_request(control, guests):
             channel = int.from_bytes(rights[0][2][:4], sys.byteorder)
             names = os.pread(imported.fileno(), 1 << 24, offset).rpartition(b"\n")[0]
             offset += len(names)
             _preload(names.decode().split())
-            with suppress(ChildProcessError):
-                while ended := os.waitpid(-1, os.WNOHANG)[0]:
-                    guests.discard(ended)
             if (guest := _real_fork()) == 0:
                 control.close()
                 spec = _become_guest(channel)
@@ -67,6 +64,22 @@ def serve(descriptor: int, search_path: str) -> None:
         with suppress(OSError):
             os.killpg(guest, signal.SIGKILL)
     os._exit(0)  # The exit handlers of preloaded libraries belong to the guests.
+
+
+def _next_request(control: _socket.socket, guests: set[int]) -> list[tuple[int, int, bytes]]:
+    """Wait for a channel, and reap the guests that end meanwhile."""
+
+    def reap(*_: object) -> None:
+        with suppress(ChildProcessError):
+            while ended := os.waitpid(-1, os.WNOHANG)[0]:
+                guests.discard(ended)
+
+    previous = signal.signal(signal.SIGCHLD, reap)
+    try:
+        reap()
+        return control.recvmsg(1, _socket.CMSG_LEN(4))[1]
+    finally:
+        signal.signal(signal.SIGCHLD, previous or signal.SIG_DFL)
 
 
 def _preload(names: list[str]) -> None:
