@@ -6,9 +6,29 @@ from ``generate``. Nothing here injects a fault: ``Cluster.faults`` and the simu
 raises ``UnsupportedFault`` for a fault that it cannot inject.
 """
 
-from kube_actors.faults.builtin import (
+from kube_actors.faults.application import (
     BUILTIN_FAULTS,
+    IO_METHODS,
+    WORKLOAD_KINDS,
+    DnsError,
+    DnsFault,
+    DnsRandom,
+    Drain,
+    HttpAbort,
+    HttpDelay,
+    HttpFault,
+    HttpPatch,
+    HttpReplace,
+    IoAttributes,
+    IoDelay,
+    IoError,
+    IoFault,
+    IoMistake,
+    RolloutRestart,
+)
+from kube_actors.faults.builtin import (
     ApiRule,
+    Bandwidth,
     BitRot,
     ClockDrift,
     ClockSkew,
@@ -30,6 +50,7 @@ from kube_actors.faults.builtin import (
     OomKill,
     Partition,
     Pause,
+    PodFailure,
     PodKill,
     PullFailure,
     RandomLinkFault,
@@ -52,7 +73,7 @@ from kube_actors.faults.catalogue import (
     require_supported,
 )
 from kube_actors.faults.generator import Topology, generate, generated_faults
-from kube_actors.faults.links import LinkEnd, link_between
+from kube_actors.faults.links import LinkEnd, covers, link_between
 from kube_actors.faults.operators import Conflict, CrashAfter, CrashBefore, TimeTravel
 from kube_actors.faults.protocols import (
     AddMember,
@@ -91,6 +112,7 @@ __all__ = [
     "AddMember",
     "ApiRule",
     "BUILTIN_FAULTS",
+    "Bandwidth",
     "BitRot",
     "CATALOGUE",
     "ClockDrift",
@@ -119,6 +141,10 @@ __all__ = [
     "DiskLoss",
     "DiskSlow",
     "DiskSwap",
+    "DnsError",
+    "DnsFault",
+    "DnsRandom",
+    "Drain",
     "Duplicate",
     "Entry",
     "Fault",
@@ -127,7 +153,18 @@ __all__ = [
     "ForgetLeader",
     "FsyncFailure",
     "Hold",
+    "HttpAbort",
+    "HttpDelay",
+    "HttpFault",
+    "HttpPatch",
+    "HttpReplace",
+    "IO_METHODS",
     "InboxLimit",
+    "IoAttributes",
+    "IoDelay",
+    "IoError",
+    "IoFault",
+    "IoMistake",
     "JointChange",
     "Kill",
     "LastingPodFault",
@@ -139,6 +176,7 @@ __all__ = [
     "OomKill",
     "Partition",
     "Pause",
+    "PodFailure",
     "PodKill",
     "PromoteMember",
     "PullFailure",
@@ -148,6 +186,7 @@ __all__ = [
     "Reorder",
     "ReplaceMember",
     "ReportUnreachable",
+    "RolloutRestart",
     "SaveSnapshot",
     "Schedule",
     "Selector",
@@ -164,8 +203,10 @@ __all__ = [
     "UnknownTarget",
     "Unready",
     "UnsupportedFault",
+    "WORKLOAD_KINDS",
     "about",
     "check_duration",
+    "covers",
     "fault_from_data",
     "generate",
     "generated_faults",

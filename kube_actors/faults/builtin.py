@@ -9,7 +9,6 @@ from attrs import field
 from kube_actors._frozen import frozen
 from kube_actors.debug import KINDS, FaultRule
 from kube_actors.faults.catalogue import (
-    CATALOGUE,
     Fault,
     FaultSpec,
     FieldSpec,
@@ -124,7 +123,7 @@ class Reorder(RandomLinkFault):
     """Hold messages for up to 50 ms, so that later ones overtake them."""
 
 
-@register("duplicate", "network", _ANY)
+@register("duplicate", "network", _ANY_OR_POD)
 @frozen
 class Duplicate(RandomLinkFault):
     """Deliver messages twice."""
@@ -136,21 +135,29 @@ class Corrupt(RandomLinkFault):
     """Flip one bit of messages; the receiver's checksum rejects them."""
 
 
-@register("disk-slow", "disk", _STORES)
+@register("bandwidth", "network", _PODS)
+@frozen
+class Bandwidth(LinkFault):
+    """Limit the rate of a pod's traffic; all of its connections share the limit."""
+
+    bytes_per_s: float = field(metadata=about("Bytes per second in each direction.", 1, 1e15))
+
+
+@register("disk-slow", "disk", (*_STORES, "pod"))
 @frozen
 class DiskSlow(TargetedFault):
-    """Make each write of a store member take longer."""
+    """Make each write of a store member or pod take longer."""
 
     delay_s: float = field(metadata=about("Seconds added to each write.", 0, _SECONDS_MAX))
 
 
-@register("disk-full", "disk", _STORES)
+@register("disk-full", "disk", (*_STORES, "pod"))
 @frozen
 class DiskFull(TargetedFault):
     """Fail each write with "no space left"; nothing of it is stored."""
 
 
-@register("disk-failure", "disk", _STORES)
+@register("disk-failure", "disk", (*_STORES, "pod"))
 @frozen
 class DiskFailure(TargetedFault):
     """Fail each write, and each attempt to open the disk, with an I/O error."""
@@ -174,20 +181,20 @@ class DiskLoss(TargetedFault):
     """Delete a store member's data and restart it; healing rebuilds it from the others."""
 
 
-@register("clock-skew", "clock", _MACHINES)
+@register("clock-skew", "clock", (*_MACHINES, "pod"))
 @frozen
 class ClockSkew(TargetedFault):
-    """Shift a machine's wall clock by a fixed offset, until the fault is healed."""
+    """Shift a machine's or pod's wall clock by a fixed offset, until the fault is healed."""
 
     offset_s: float = field(
         metadata=about("Seconds ahead; negative for behind.", -_SECONDS_MAX, _SECONDS_MAX)
     )
 
 
-@register("clock-drift", "clock", _MACHINES)
+@register("clock-drift", "clock", (*_MACHINES, "pod"))
 @frozen
 class ClockDrift(TargetedFault):
-    """Make a machine's clock run fast or slow; healing restores the correct time."""
+    """Make a machine's or pod's clock run fast or slow; healing restores the correct time."""
 
     rate: float = field(metadata=about("The clock's seconds per true second.", 0.01, 100))
     keep_offset: bool = field(
@@ -239,6 +246,12 @@ class LastingPodFault(TargetedFault):
 @frozen
 class Unready(ContainerFault, LastingPodFault):
     """Report containers as not ready, whatever their probes say."""
+
+
+@register("pod-failure", "pod", _PODS)
+@frozen
+class PodFailure(LastingPodFault):
+    """End a pod's containers and keep them from starting; the pod is not replaced."""
 
 
 @register("slow-start", "pod", _PODS)
@@ -312,6 +325,3 @@ def _register_api_kinds() -> None:
 
 
 _register_api_kinds()
-
-BUILTIN_FAULTS: Final = tuple(CATALOGUE)
-"""The names of this file's faults, which are the first to be registered."""

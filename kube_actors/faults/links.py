@@ -50,17 +50,26 @@ def link_between(
 ) -> tuple[bool, "LinkQuality"]:
     """Return whether a partition cuts a link, and its quality (such as loss and delay)."""
     cut, quality = False, _healthy()
-    for each in active:
-        fault = each.fault
+    for resolved in active:
+        fault = resolved.fault
         if isinstance(fault, Partition):
-            cut = cut or _cuts(each, sender, receiver)
-            cut = cut or (not fault.one_way and _cuts(each, receiver, sender))
-        elif isinstance(fault, LinkFault) and (
-            (fault.direction != "in" and _leaves(each, sender, receiver))
-            or (fault.direction != "out" and _leaves(each, receiver, sender))
-        ):
+            cut = cut or covers(resolved, sender, receiver)
+        elif isinstance(fault, Delay | RandomLinkFault) and covers(resolved, sender, receiver):
             quality = quality.combined(evolve(_healthy(), **_quality(fault)))
     return cut, quality
+
+
+def covers(active: Resolved, sender: LinkEnd, receiver: LinkEnd) -> bool:
+    """Test whether a partition or link fault applies to what ``sender`` sends to ``receiver``."""
+    fault = active.fault
+    if isinstance(fault, Partition):
+        return _cuts(active, sender, receiver) or (
+            not fault.one_way and _cuts(active, receiver, sender)
+        )
+    return isinstance(fault, LinkFault) and (
+        (fault.direction != "in" and _leaves(active, sender, receiver))
+        or (fault.direction != "out" and _leaves(active, receiver, sender))
+    )
 
 
 @cache

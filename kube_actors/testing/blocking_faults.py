@@ -79,6 +79,26 @@ class BlockingHandle(_Healable[FaultHandle]):
         """True until the fault is healed or over."""
         return self._handle.active
 
+    @property
+    def affected(self) -> int:
+        """How many ``unit`` the fault has affected so far."""
+        return self._handle.affected
+
+    @property
+    def unit(self) -> str:
+        """What ``affected`` counts, such as "messages"."""
+        return self._handle.unit
+
+    @property
+    def warnings(self) -> list[str]:
+        """What the fault cannot reach, and at its end whether it affected nothing."""
+        return list(self._handle.warnings)
+
+    @property
+    def pending(self) -> dict[str, str]:
+        """The pods that a drain still waits for, each with the API's last refusal."""
+        return dict(self._handle.pending)
+
     def wait(self) -> None:
         """Block until the fault is healed or over. Raises RuntimeError if it failed."""
         self._runner.run(self._handle.wait)
@@ -186,3 +206,17 @@ class BlockingFaults:
     unready = _inject(Faults.unready)
     slow_start = _inject(Faults.slow_start)
     pull_failure = _inject(Faults.pull_failure)
+    pod_failure = _inject(Faults.pod_failure)
+    bandwidth = _inject(Faults.bandwidth)
+    dns_error = _inject(Faults.dns_error)
+    dns_random = _inject(Faults.dns_random)
+    http_abort = _inject(Faults.http_abort)
+    http_delay = _inject(Faults.http_delay)
+    http_replace = _inject(Faults.http_replace)
+    http_patch = _inject(Faults.http_patch)
+    io_delay = _inject(Faults.io_delay)
+    io_error = _inject(Faults.io_error)
+    io_attributes = _inject(Faults.io_attributes)
+    io_mistake = _inject(Faults.io_mistake)
+    drain = _inject(Faults.drain)
+    rollout_restart = _inject(Faults.rollout_restart)

@@ -1,13 +1,33 @@
 """Handles of injected faults."""
 
 from collections.abc import Callable
-from typing import Any, Self
+from typing import Any, Final, Self
 
 import anyio
 
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.debug import FaultHit
 from kube_actors.faults import Fault
+
+_UNITS: Final = {
+    "network": "messages",
+    "disk": "operations",
+    "io": "operations",
+    "clock": "clocks",
+    "pod": "pods",
+    "api": "requests",
+    "http": "requests",
+    "dns": "lookups",
+    "bit-rot": "disks",
+    "disk-loss": "disks",
+    "container-exit": "containers",
+    "oom-kill": "containers",
+    "slow-start": "starts",
+    "pull-failure": "pulls",
+    "drain": "pods",
+    "rollout-restart": "workloads",
+}
+"""What a handle counts, by the fault's name or else its group."""
 
 
 class FaultHandle:
@@ -23,7 +43,12 @@ class FaultHandle:
         began_s: The event loop's time at its injection.
         for_s: Its duration; None if it lasts until healed.
         active: True until it is healed or over.
-        error: Why the API rejected a ``pod-kill``; otherwise empty.
+        error: Why the API rejected a ``pod-kill``, ``drain`` or ``rollout-restart``; else empty.
+        affected: How many ``unit`` it has affected so far.
+        is_counted: False if ``affected`` misses effects, such as those in other processes.
+        warnings: What it cannot reach, and at its end whether it affected nothing.
+        pending: The pods that a drain still waits for, each with the API's last refusal to evict
+            it, or "" if there is none.
     """
 
     def __init__(
@@ -45,8 +70,18 @@ class FaultHandle:
         self.for_s = for_s
         self.active = True
         self.error = ""
+        self.affected = 0
+        self.is_counted = True
+        self.warnings: list[str] = []
+        self.pending: dict[str, str] = {}
+        self.on_warning: Callable[[FaultHandle, str], None] = lambda handle, text: None
         self._heal = heal
         self._ended: anyio.Event | None = None
+
+    @property
+    def unit(self) -> str:
+        """What ``affected`` counts, as a plural noun such as "messages"."""
+        return _UNITS.get(self.fault.name) or _UNITS.get(self.fault.spec.group, "targets")
 
     def __enter__(self) -> Self:
         return self
@@ -63,6 +98,12 @@ class FaultHandle:
             if self._ended is not None:
                 self._ended.set()
 
+    def warn(self, text: str) -> None:
+        """Add to ``warnings`` and log the text, unless it is there already."""
+        if text not in self.warnings:
+            self.warnings.append(text)
+            self.on_warning(self, text)
+
     def release(self, *targets: str) -> None:
         """Heal this fault on the given targets only. The fault ends once no target is left."""
         self.remaining = tuple(name for name in self.remaining if name not in targets)
@@ -71,11 +112,15 @@ class FaultHandle:
 
     async def wait(self) -> None:
         """Wait until the fault is healed or over. Raises RuntimeError if it has an ``error``."""
+        await self.ended()
+        if self.error:
+            raise RuntimeError(f"{self.fault}: {self.error}")
+
+    async def ended(self) -> None:
+        """Wait until the fault is healed or over, even if it has failed."""
         if self.active:
             self._ended = self._ended or anyio.Event()
             await self._ended.wait()
-        if self.error:
-            raise RuntimeError(f"{self.fault}: {self.error}")
 
     def to_data(self) -> dict[str, Any]:
         """Return the handle as JSON data; call it in the cluster's event loop."""

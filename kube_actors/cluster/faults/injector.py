@@ -14,6 +14,7 @@ from anyio.abc import TaskGroup
 from kube_actors.actor import ActorSystem, MemoryNetwork, Supervisor, log_event
 from kube_actors.actor.loop import Timer
 from kube_actors.api import Object
+from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.client import Client
 from kube_actors.cluster.faults.clocks import Clocks
@@ -21,11 +22,13 @@ from kube_actors.cluster.faults.disks import ERASING, Disks
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.links import link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
-from kube_actors.cluster.faults.pods import Pods, cached, delete_pod, extend_to
+from kube_actors.cluster.faults.operations import OPERATIONS, Operations
+from kube_actors.cluster.faults.pods import Pods, cached, extend_to
 from kube_actors.cluster.faults.processes import Processes
 from kube_actors.debug import FaultRule
 from kube_actors.faults import (
     BUILTIN_FAULTS,
+    WORKLOAD_KINDS,
     ApiRule,
     ContainerExit,
     Crash,
@@ -33,8 +36,9 @@ from kube_actors.faults import (
     LastingPodFault,
     LinkFault,
     OomKill,
+    Partition,
     Pause,
-    PodKill,
+    RolloutRestart,
     Selector,
     Target,
     TargetedFault,
@@ -64,6 +68,7 @@ class Injector:
         listeners: Called with a handle after its injection and again after its end.
         links_changed: Called after each change of the network faults.
         leader: Returns the number of the master whose store member leads; 0 if none does.
+        logs_warnings: Whether the handles' warnings are logged; a campaign reports them itself.
     """
 
     def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
@@ -78,13 +83,14 @@ class Injector:
         self.links_changed: Callable[[], None] = lambda: None
         self.leader: Callable[[], int] = lambda: 0
         self.quorum = MAJORITY
+        self.logs_warnings = True
         self._active: dict[int, FaultHandle] = {}
         self._rules: dict[str, FaultHandle] = {}
         self._timers: dict[int, Timer] = {}
         self._momentary: deque[tuple[float, FaultHandle]] = deque(maxlen=_RECENT_MAX)
         self._numbers = count(1)
         self._random = Random(f"{system.seed}/faults")
-        self._deleter: tuple[TaskGroup, Client] | None = None
+        self._operations: Operations | None = None
         self._processes = Processes(system, root, self.machines)
         self._pods = Pods(self.machines)
         self.disks = Disks(system.seed, self._processes.restart)
@@ -97,7 +103,8 @@ class Injector:
 
         They are not constructor arguments because they exist only once the masters are running.
         """
-        self._deleter, self.leader = (tasks, client), leader
+        self._operations = Operations(tasks, client, self.machines, self._system.clock)
+        self.leader = leader
 
     def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
         """Say which pods network faults and pauses can reach. The cluster calls this."""
@@ -197,7 +204,11 @@ class Injector:
     def _resolve(self, fault: TargetedFault) -> tuple[tuple[tuple[str, ...], ...], tuple[str, ...]]:
         """Return the fault's groups and peers as names, or raise what ``inject`` raises."""
         groups = tuple(self._select(fault, (text,)) for text in fault.targets)
-        peers = self._select(fault, fault.peers) if isinstance(fault, LinkFault) else ()
+        peers: tuple[str, ...] = ()
+        if isinstance(fault, LinkFault):
+            # A fault that only pods can have still takes any peer.
+            like = Partition(fault.targets) if fault.spec.targets == ("pod",) else fault
+            peers = self._select(like, fault.peers)
         names = [name for group in groups for name in group]
         if isinstance(fault, ERASING) and not self.quorum.is_majority:
             raise UnsupportedFault(
@@ -220,7 +231,13 @@ class Injector:
         return tuple(names)
 
     def _matches(self, fault: Fault, selector: Selector) -> tuple[str, ...]:
-        if selector.pattern.startswith("pod/"):
+        kind, _, rest = selector.pattern.partition("/")
+        if kind in WORKLOAD_KINDS and not self._is_supervised(selector.pattern):
+            if "/" not in rest and rest != "*":
+                selector = parse_selectors(selector.text.replace("/", "/default/", 1))[0]
+            workloads = self._workloads(kind)
+            candidates = [Target(name, entry.labels) for name, entry in workloads.items()]
+        elif selector.pattern.startswith("pod/"):
             candidates = self._pods.targets()
             expects = isinstance(fault, LastingPodFault) and fault.future and not selector.count
             if expects and not any(map(selector.matches, candidates)):
@@ -237,6 +254,18 @@ class Injector:
             able = [each for each in matched if not self._obstacle(fault, each.name)]
             candidates = able or candidates
         return select(selector.text, candidates, self._random)
+
+    def _workloads(self, kind: str) -> dict[str, Entry]:
+        entries = cached(self.machines, f"{kind}s", "apps")
+        return {f"{kind}/{entry.namespace}/{entry.name}": entry for entry in entries}
+
+    def _workload_obstacle(self, fault: Fault, name: str) -> str:
+        spec = self._workloads(name.partition("/")[0])[name].decode()["spec"]
+        if not isinstance(fault, RolloutRestart):
+            labels = ",".join(map("=".join, (spec["selector"].get("matchLabels") or {}).items()))
+            pods = f"; its pods are pod/{name.split('/')[1]}/*[{labels}]" if labels else ""
+            return f"it applies to a {' or '.join(fault.spec.targets)}{pods}"
+        return "it is paused; resume its rollout first" if spec.get("paused") else ""
 
     def _parts(self, fault: Fault) -> list[Target]:
         """Return every target but pods. Links and disks exist while their machine is down, too."""
@@ -257,6 +286,8 @@ class Injector:
     def _obstacle(self, fault: Fault, name: str) -> str:
         """Return why a target cannot have a fault; empty if it can."""
         spec, head = fault.spec, name.partition("/")[0]
+        if head in WORKLOAD_KINDS and not self._is_supervised(name):
+            return self._workload_obstacle(fault, name)
         kinds = [head] if name in self.machines or head == "pod" else ["actor"]
         if not any(kind in spec.targets for kind in (*kinds, "store" if head == "store" else "")):
             return f"it applies to a {' or '.join(spec.targets)}"
@@ -317,12 +348,19 @@ class Injector:
         for_s: float | None = None,
     ) -> FaultHandle:
         handle = self._new_handle(fault, groups, peers, for_s)
+        handle.on_warning = self._log_warning
         self._active[handle.id] = handle
         self._derive(fault.spec.group)
         self._announce(handle, "fault-injected")
-        if not fault.spec.lasting:
+        if isinstance(fault, OPERATIONS):
+            self._operate(handle)
+        elif not fault.spec.lasting:
             self._strike(handle)
         return handle
+
+    def _operate(self, handle: FaultHandle) -> None:
+        assert self._operations is not None
+        self._operations.start(handle, self._pods.known)
 
     def _end(self, handle: FaultHandle) -> None:
         del self._active[handle.id]
@@ -340,18 +378,12 @@ class Injector:
         """Carry out a fault that does not last."""
         fault = handle.fault
         for name in handle.targets:
-            if isinstance(fault, PodKill):
-                assert self._deleter is not None
-                tasks, client = self._deleter
-                uid = self._pods.known[name]["metadata"]["uid"]
-                tasks.start_soon(delete_pod, client, handle, name, uid)
-            elif isinstance(fault, ContainerExit | OomKill):
+            if isinstance(fault, ContainerExit | OomKill):
                 node = self._pods.known[name]["spec"]["nodeName"]
                 self._pods.end_containers(fault, name, self.clocks.at(f"node/{node}"))
             else:
                 self._processes.crash(name)
-        if not isinstance(fault, PodKill):
-            handle.heal()
+        handle.heal()
 
     def _of_group(self, group: str) -> list[FaultHandle]:
         return [each for each in self._active.values() if each.fault.spec.group == group]
@@ -383,6 +415,11 @@ class Injector:
         # As after a step of the host's clock: these keep deadlines in wall time.
         kind, _, name = machine.partition("/")
         self._processes.restart(f"{'kubelet' if kind == 'node' else 'controllers'}/{name}")
+
+    def _log_warning(self, handle: FaultHandle, text: str) -> None:
+        if self.logs_warnings:
+            fault = str(handle.fault)
+            log_event(_log, logging.WARNING, "chaos", "fault-warning", fault=fault, why=text)
 
     def _announce(self, handle: FaultHandle, event: str) -> None:
         if handle.error:

@@ -27,6 +27,7 @@ class Machine:
         runtime: A node's container runtime while it is up.
         cache: The watch cache of a master's latest API server.
         kubelet_started: Whether a node's kubelet has reported its Node and listed its pods.
+        is_simulated: Whether it is a simulated node of a cluster that runs in one process.
     """
 
     name: str
@@ -39,6 +40,7 @@ class Machine:
     pods: PodFaults = attrs.field(factory=PodFaults)
     cache: WatchCache | None = None
     kubelet_started: bool = False
+    is_simulated: bool = False
 
     def addresses(self) -> tuple[str, ...]:
         """Return the addresses of this machine's actors, including killed ones.

@@ -3,6 +3,7 @@
 import logging
 import re
 from collections.abc import Sequence
+from typing import Any
 
 import kube_actors.faults as kinds
 from kube_actors.actor import MemoryNetwork, Supervisor, log_event
@@ -223,20 +224,64 @@ class Faults(Injector):
         fault = kinds.Corrupt(target, probability, peers=peers, direction=direction)
         return self.inject(fault, for_s)
 
+    def bandwidth(
+        self, target: Targets, bytes_per_s: float, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Limit the rate of pods' traffic. ``Bandwidth`` lists the ``fields``."""
+        return self.inject(kinds.Bandwidth(target, bytes_per_s, **fields), for_s)
+
+    # DNS and HTTP
+
+    def dns_error(
+        self, target: Targets, patterns: str | Sequence[str] = (), *, for_s: float | None = None
+    ) -> FaultHandle:
+        """Fail pods' lookups of the names that match these globs, or of all names."""
+        return self.inject(kinds.DnsError(target, patterns), for_s)
+
+    def dns_random(
+        self, target: Targets, patterns: str | Sequence[str] = (), *, for_s: float | None = None
+    ) -> FaultHandle:
+        """Answer pods' lookups of matching names with random addresses."""
+        return self.inject(kinds.DnsRandom(target, patterns), for_s)
+
+    def http_abort(
+        self, target: Targets, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Reset the connections of HTTP requests. ``HttpAbort`` lists the ``fields``."""
+        return self.inject(kinds.HttpAbort(target, **fields), for_s)
+
+    def http_delay(
+        self, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Delay HTTP requests or responses. ``HttpDelay`` lists the ``fields``."""
+        return self.inject(kinds.HttpDelay(target, delay_s, **fields), for_s)
+
+    def http_replace(
+        self, target: Targets, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Replace parts of HTTP requests or responses. ``HttpReplace`` lists the ``fields``."""
+        return self.inject(kinds.HttpReplace(target, **fields), for_s)
+
+    def http_patch(
+        self, target: Targets, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Add to HTTP requests or responses. ``HttpPatch`` lists the ``fields``."""
+        return self.inject(kinds.HttpPatch(target, **fields), for_s)
+
     # Disks
 
     def disk_slow(
         self, target: Targets, delay_s: float, *, for_s: float | None = None
     ) -> FaultHandle:
-        """Add ``delay_s`` to each write of a store member."""
+        """Add ``delay_s`` to each write of a store member or pod."""
         return self.inject(kinds.DiskSlow(target, delay_s), for_s)
 
     def disk_full(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Fail each write of a store member for lack of space."""
+        """Fail each write of a store member or pod for lack of space."""
         return self.inject(kinds.DiskFull(target), for_s)
 
     def disk_failure(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
-        """Fail each write of a store member, and each opening of its disk."""
+        """Fail each write of a store member or pod, and each opening of its disk."""
         return self.inject(kinds.DiskFailure(target), for_s)
 
     def torn_write(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
@@ -250,6 +295,35 @@ class Faults(Injector):
     def disk_loss(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
         """Delete a store member's data and restart it; healing rebuilds it."""
         return self.inject(kinds.DiskLoss(target), for_s)
+
+    def io_delay(
+        self, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Delay operations on pods' volumes. ``IoDelay`` lists the ``fields``."""
+        return self.inject(kinds.IoDelay(target, delay_s, **fields), for_s)
+
+    def io_error(
+        self, target: Targets, errno: int = 5, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Fail operations on pods' volumes. ``IoError`` lists the ``fields``."""
+        return self.inject(kinds.IoError(target, errno, **fields), for_s)
+
+    def io_attributes(
+        self,
+        target: Targets,
+        attributes: str | Sequence[str],
+        *,
+        for_s: float | None = None,
+        **fields: Any,
+    ) -> FaultHandle:
+        """Override what ``stat`` reports. ``IoAttributes`` lists the ``fields``."""
+        return self.inject(kinds.IoAttributes(target, attributes, **fields), for_s)
+
+    def io_mistake(
+        self, target: Targets, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """Damage the data that pods read or write. ``IoMistake`` lists the ``fields``."""
+        return self.inject(kinds.IoMistake(target, **fields), for_s)
 
     # Clocks
 
@@ -305,6 +379,22 @@ class Faults(Injector):
     ) -> FaultHandle:
         """Fail each image pull of matching pods."""
         return self.inject(kinds.PullFailure(target, future=future), for_s)
+
+    def pod_failure(
+        self, target: Targets, *, for_s: float | None = None, **fields: Any
+    ) -> FaultHandle:
+        """End pods' containers and keep them down. ``PodFailure`` lists the ``fields``."""
+        return self.inject(kinds.PodFailure(target, **fields), for_s)
+
+    # Operations
+
+    def drain(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Cordon nodes and evict their pods; ``handle.pending`` has those that are left."""
+        return self.inject(kinds.Drain(target), for_s)
+
+    def rollout_restart(self, target: Targets) -> FaultHandle:
+        """Restart workloads such as ``deployment/shop/web``. It is over once the rollout begins."""
+        return self.inject(kinds.RolloutRestart(target))
 
     # API
 

@@ -2,18 +2,16 @@
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-import anyio
-
-from kube_actors.actor import ActorError, Clock
-from kube_actors.api import Object, StatusError, containers_of
+from kube_actors.actor import Clock
+from kube_actors.api import Object, containers_of
 from kube_actors.apiserver.cache import Entry
-from kube_actors.client import Client
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
 from kube_actors.faults import (
     ContainerExit,
     ContainerFault,
     Fault,
+    IoFault,
     LinkFault,
     OomKill,
     PodKill,
@@ -27,15 +25,14 @@ from kube_actors.faults import (
 from kube_actors.node import PodCondition
 from kube_actors.node.runtimes import ContainerState
 
-_RETRY_S = 1.0
 _OOM_EXIT_CODE = 137
 
 
-def cached(machines: Mapping[str, Machine], plural: str) -> Iterator[Entry]:
-    """Yield the objects of a core resource from the most current watch cache, without waiting."""
+def cached(machines: Mapping[str, Machine], plural: str, group: str = "") -> Iterator[Entry]:
+    """Yield the objects of a resource from the most current watch cache, without waiting."""
     caches = [machine.cache for machine in machines.values() if machine.cache is not None]
     if caches:
-        yield from max(caches, key=lambda cache: cache.revision).resource("", plural).entries()
+        yield from max(caches, key=lambda cache: cache.revision).resource(group, plural).entries()
 
 
 class Pods:
@@ -70,14 +67,13 @@ class Pods:
             return ""
         if node and f"node/{node}" not in self._machines:
             return f"its node {node} has no kubelet in this cluster"
-        if fault.spec.group != "pod" and not self.runs_program(pod):
-            remedy = f"node/{node}" if node else "its node"
+        if fault.spec.group != "pod" and self.is_real(pod):
             return (
-                "it is a scripted or real pod, and this fault reaches only coroutine pods and "
-                f"Python images on simulated nodes; target {remedy} instead"
+                "it is a real pod, and this fault reaches only pods on simulated nodes; "
+                f"target node/{node} instead"
             )
         names = [container["name"] for container in containers_of(pod["spec"])]
-        if isinstance(fault, ContainerFault) and fault.container not in ("", *names):
+        if isinstance(fault, ContainerFault | IoFault) and fault.container not in ("", *names):
             return f"it has no container {fault.container!r}, only {', '.join(names)}"
         if isinstance(fault, ContainerExit | OomKill):
             machine = self._machines.get(f"node/{node}")
@@ -86,6 +82,11 @@ class Pods:
             if not any(fault.container in ("", each) for each in running):
                 return "no such container is running"
         return ""
+
+    def is_real(self, pod: Object) -> bool:
+        """Test whether a pod's node runs processes or containers, or is in another process."""
+        machine = self._machines.get(f"node/{pod['spec'].get('nodeName')}")
+        return machine is not None and not machine.is_simulated
 
     def running(self, machine: Machine | None, uid: str) -> dict[str, str]:
         """Map the names of a pod's running containers to their IDs.
@@ -157,29 +158,3 @@ def extend_to(handle: FaultHandle, pod: Target) -> bool:
     if isinstance(fault, LinkFault):
         handle.peers = extended(handle.peers, fault.peers)
     return before != (handle.groups, handle.peers)
-
-
-async def delete_pod(client: Client, handle: FaultHandle, name: str, uid: str) -> None:
-    """Delete a pod through the API on behalf of a ``pod-kill`` fault.
-
-    While the API is unavailable, the request is retried until the fault is healed.
-    """
-    assert isinstance(handle.fault, PodKill)
-    _, namespace, pod = name.split("/")
-    while True:
-        try:
-            await client.delete(
-                "pods", pod, namespace, grace_period_s=handle.fault.grace_s, uid=uid
-            )
-            break
-        except StatusError as error:
-            if error.code < 500 and error.code != 429:
-                if error.code not in (404, 409):
-                    handle.error = f"{name} was not deleted: {error}"
-                break
-        except ActorError:
-            pass
-        await anyio.sleep(_RETRY_S)
-        if not handle.active:
-            break
-    handle.release(name)

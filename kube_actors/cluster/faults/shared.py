@@ -19,8 +19,9 @@ from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.methods import Faults
+from kube_actors.cluster.faults.operations import OPERATIONS
 from kube_actors.cluster.faults.pods import cached
-from kube_actors.faults import ApiRule, ContainerFault, Fault, PodKill, TornWrite, fault_from_data
+from kube_actors.faults import ApiRule, ContainerFault, Fault, TornWrite, fault_from_data
 
 RULE_IDS: Final = 1_000_001
 """API rules are numbered from here, so that they never take the id of a shared fault."""
@@ -227,19 +228,24 @@ class SharedFaults(Faults):
         copied = self._adopting
         number = copied.id if copied else self._next_id
         handle = FaultHandle(number, fault, groups, peers, for_s, self._end)
+        handle.is_counted = False
         if copied:
             token, handle.remaining = copied.token, copied.remaining
         else:
             token, self._next_id = f"{self._system.seed}/{number}", number + 1
         if fault.spec.lasting:
             self._handles[token] = handle
-        elif not copied and not isinstance(fault, PodKill):
+        elif not copied and not isinstance(fault, OPERATIONS):
             self._unsent.append(_record(token, handle))
             if isinstance(fault, ContainerFault):
                 self._unsent_pods |= {
                     name: _outline(self._pods.known[name]) for name in handle.targets
                 }
         return handle
+
+    def _operate(self, handle: FaultHandle) -> None:
+        if self._adopting is None:  # Only the master that was asked sends the requests.
+            super()._operate(handle)
 
     def targets(self) -> list[str]:
         """Return the names of the machines and supervised actors of all processes."""

@@ -8,7 +8,7 @@ import pytest
 import sniffio
 
 from kube_actors import PythonImage, run
-from kube_actors.faults import Corrupt, Delay, Loss, Partition, Pause, UnsupportedFault
+from kube_actors.faults import Corrupt, Delay, Loss, Partition, Pause
 from tests.cluster.programs.harness import TCP, fetch, ping, pod, running, service
 
 pytestmark = pytest.mark.anyio
@@ -187,12 +187,9 @@ async def test_a_pause_stops_every_task_of_a_pod_and_no_other(target):
         assert await ticking() == ""
 
 
-async def test_a_paused_pod_can_be_deleted_and_a_scripted_pod_is_rejected_by_name():
+async def test_a_paused_pod_can_be_deleted():
     objects = pod("a", terminationGracePeriodSeconds=2), pod("b", image="other")
     async with running(*objects) as (cluster, _):
-        for inject in (cluster.faults.pause, cluster.faults.partition):
-            with pytest.raises(UnsupportedFault, match=r"pod/default/b .* target node/node-1"):
-                inject("pod/*")
         assert not cluster.faults.active
         cluster.faults.pause("pod/a")
         await cluster.client.delete("pods", "a")

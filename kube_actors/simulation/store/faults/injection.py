@@ -34,6 +34,7 @@ SUPPORTED: Final = tuple(
     name
     for name, spec in faults.CATALOGUE.items()
     if (spec.group in ("process", "network", "disk") or "store-sim" in spec.targets)
+    and spec.targets != ("pod",)
     and name not in ("shutdown", "torn-write")
 )
 """The catalogue faults of the store simulation."""
