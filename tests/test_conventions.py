@@ -92,6 +92,7 @@ ALLOWED = {
     # Enforces the linearizability check's timeout.
     "kube_actors/cli/sim/check.py": {"time.monotonic"},
     # Measure a campaign's speed, detect hung workers and limit shrinking time.
+    "kube_actors/cli/campaign_options.py": {"time.monotonic"},
     "kube_actors/cli/progress.py": {"time.monotonic"},
     "kube_actors/cli/sim/progress.py": {"time.monotonic"},
     "kube_actors/cli/sim/run.py": {"time.monotonic"},

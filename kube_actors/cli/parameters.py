@@ -1,4 +1,4 @@
-"""Parameter types that several commands share: files to read, limits and assignments."""
+"""Parameter types that several commands share: files, counts, durations and shares."""
 
 import json
 import math
@@ -7,6 +7,12 @@ from pathlib import Path
 from typing import Any
 
 import click
+
+JOBS = click.IntRange(1, 256)
+NODES = click.IntRange(1, 5000)
+"""The nodes of a campaign's cluster, up to Kubernetes' own limit."""
+SEED = click.IntRange(0)
+SEED.name = "seed"
 
 
 class InputPath(click.Path):
@@ -41,6 +47,53 @@ class Limit(click.FloatRange):
         if math.isnan(number := super().convert(value, param, ctx)):
             self.fail(f"{value!r} is not a number.", param, ctx)
         return number
+
+
+class Duration(Limit):
+    """A click parameter type for a positive time in seconds: ``90``, ``30s`` or ``5m``."""
+
+    name = "duration"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Convert the argument to seconds."""
+        return super().convert(Number("s").convert(value, param, ctx), param, ctx)
+
+
+class Share(Limit):
+    """A click parameter type for a number from 0 to 1: ``0.2`` or ``20%``."""
+
+    name = "share"
+
+    def __init__(self) -> None:
+        super().__init__(zero_okay=True)
+        self.max = 1
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Convert the argument to a share."""
+        return super().convert(Number("share").convert(value, param, ctx), param, ctx)
+
+
+class Number(click.types.FloatParamType):
+    """A click parameter type for seconds (``s``) or a ``share``, whose range the callee checks."""
+
+    def __init__(self, unit: str, *, whole: bool = False) -> None:
+        self._unit, self._whole = unit, whole
+        self.name = "duration" if unit == "s" else unit
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Convert a plain number, or one with a unit."""
+        try:
+            number = float(value)
+        except ValueError:
+            from kube_actors.serialization import Malformed, in_unit
+
+            try:
+                number = float(in_unit(value, self._unit))
+            except Malformed as error:
+                self.fail(error.text, param, ctx)
+        if self._whole and not number.is_integer():
+            self.fail(f"{value!r} is not a whole number of seconds.", param, ctx)
+        return int(number) if self._whole else number
 
 
 def parse_assignments(flag: str, texts: Iterable[str]) -> dict[str, Any]:

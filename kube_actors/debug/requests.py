@@ -11,7 +11,7 @@ from attrs import Attribute, field
 from kube_actors._frozen import frozen
 from kube_actors.serialization import Malformed, StrictConverter
 
-REQUESTS: Final = StrictConverter(camel=True)
+REQUESTS: Final = StrictConverter(camel=True, units=True)
 
 REQUEST_BYTES_MAX = 65536
 NUMBER_MAX = 2**64 - 1

@@ -27,7 +27,7 @@ _STORES: Final = ("master", "store")
 _PODS: Final = ("pod",)
 _SECONDS_MAX: Final = 1e9
 _API_PREFIX: Final = "api-"
-_BOUNDARY: Final = StrictConverter(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 
 Direction = Literal["both", "out", "in"]
 

@@ -15,7 +15,7 @@ from kube_actors._frozen import frozen
 from kube_actors.faults.selectors import parse_selectors
 from kube_actors.serialization import Malformed, StrictConverter, shown
 
-_BOUNDARY: Final = StrictConverter(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 _TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
 
 

@@ -18,7 +18,7 @@ import attrs
 
 from kube_actors._frozen import frozen
 from kube_actors.faults.catalogue import Fault, fault_from_data
-from kube_actors.serialization import Malformed, parse_document, read_document, shown
+from kube_actors.serialization import Malformed, in_unit, parse_document, read_document, shown
 
 FORMAT: Final = 1
 ENTRIES_MAX: Final = 10_000
@@ -78,7 +78,7 @@ class Entry:
         fields = dict(data)
         if "at_s" not in fields:
             raise Malformed("at_s", "it is missing")
-        at_s, for_s = fields.pop("at_s"), fields.pop("for_s", None)
+        at_s, for_s = (in_unit(fields.pop(key, None), "s", key) for key in ("at_s", "for_s"))
         return cls(at_s, fault_from_data(fields), for_s)
 
     def __str__(self) -> str:

@@ -1,27 +1,37 @@
 """The files of a verdict: an HTML summary without scripts, each run's timeline, and JUnit XML."""
 
 from collections.abc import Iterator, Sequence
-from html import escape
+from itertools import groupby
 from pathlib import Path
 
 import orjson
+from attrs import evolve
 
 from kube_actors.debug import REQUESTS, Traced
 from kube_actors.operators.comparison import COUNT, Difference
-from kube_actors.operators.record import INVARIANTS, Change, LogLine, Remark, is_write
+from kube_actors.operators.record import INVARIANTS, LogLine, Remark, is_write
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.timeline import Entry, changed_fields, entries_of, recording_of
 from kube_actors.operators.verdict import Finding, Verdict
-from kube_actors.simulation.report import html, junit, perfetto
+from kube_actors.simulation.report import (
+    Block,
+    Code,
+    Columns,
+    Event,
+    Events,
+    Links,
+    Report,
+    Section,
+    Table,
+    Text,
+    html,
+    junit,
+    perfetto,
+)
 
-_ROWS_MAX, _FIELDS_SHOWN, _DIFFERENCES_MAX = 1500, 6, 30
+_DIFFERENCES_MAX = 30
 _BEFORE, _AFTER = 3, 12
 """The rows that are unfolded around a fault, the divergence and the last exception."""
-_HEAD = """<!doctype html><html lang="en"><meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta name="color-scheme" content="light dark">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-"""
 
 
 def write_report(verdict: Verdict, directory: str | Path, title: str = "operator") -> Path:
@@ -45,27 +55,22 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
         }
         for suffix, text in files.items():
             (directory / f"{name}.{suffix}").write_text(text, "utf-8")
-    (directory / "junit.xml").write_text(junit_xml(verdict, title), "utf-8")
-    sheets = (html.ASSETS / "page.css", Path(__file__).with_suffix(".css"))
-    parts = [
-        f"{_HEAD}<title>{escape(title)}</title>",
-        f"<style>{''.join(sheet.read_text('utf-8') for sheet in sheets)}</style>",
-        f'<div class="headline">{_tag("h1", title)}',
-        _tag("span", verdict.headline, "pill bad" if verdict.findings else "pill good"),
-        *(f'<a href="#{name}">{name.replace("-", " ")}</a>' for name in found if len(found) > 1),
-        "</div>",
-        *(_finding(name, each, verdict) for name, each in found.items()),
-        "<section><h2>Coverage</h2>",
-        *(_tag("p", line) for line in verdict.coverage),
-        '<p><a href="faultless.html">The fault-free run</a></p></section>',
+    links = [Text(name.replace("-", " "), href=f"#{name}") for name in found]
+    blocks: list[Block] = [
+        Links(links) if len(links) > 1 else "",
+        *(_section(name, finding, verdict) for name, finding in found.items()),
+        Section("Coverage", [*verdict.coverage, Text("The fault-free run", href="faultless.html")]),
     ]
-    page = directory / "report.html"
-    page.write_text("\n".join(parts), encoding="utf-8")
-    return page
+    report = Report(title, verdict.headline, not verdict.findings, blocks)
+    return report.write(directory, _cases(verdict))
 
 
 def junit_xml(verdict: Verdict, title: str = "operator") -> str:
     """Return JUnit XML with one test case for the fault-free runs and one for each other run."""
+    return junit.render(title, _cases(verdict))
+
+
+def _cases(verdict: Verdict) -> list[junit.Case]:
     findings, cases = verdict.findings, []
     warnings = [line for each in verdict.warnings for line in ("warning:", *each.lines())]
     if own := [each for each in findings if not each.run]:
@@ -83,7 +88,7 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
             cases.append(
                 junit.Case(name, skipped=None if run.injected else "no fault was injected")
             )
-    return junit.render(title, cases)
+    return cases
 
 
 def _failed(name: str, finding: Finding) -> junit.Case:
@@ -91,62 +96,47 @@ def _failed(name: str, finding: Finding) -> junit.Case:
     return junit.Case(name, failure=lines[0], details=lines)
 
 
-def _tag(name: str, text: object, classes: str = "") -> str:
-    return f'<{name} class="{classes}">{escape(str(text))}</{name}>'
-
-
-def _finding(name: str, finding: Finding, verdict: Verdict) -> str:
+def _section(name: str, finding: Finding, verdict: Verdict) -> Section:
     kind, _, number = name.partition("-")
-    situation = finding.cause.situation
     alike = verdict.same_symptom(finding) if kind == "finding" else []
     test = verdict.test and regression_tests(verdict.test, [finding], strict=kind == "warning")
-    summary = [
-        _tag(
-            "p", f"{finding.invariant}: it must hold that {INVARIANTS[finding.invariant]}.", "faint"
-        ),
-        finding.scenario and _tag("p", f"Scenario {finding.scenario}: {finding.steps}"),
-        *(_tag("p", each, "fault") for each in finding.record.injected or ["It takes no fault."]),
-        _tag("p", error.text, "failed") if (error := finding.error) else "",
-        _differences(finding.differences),
-        *(
-            f'<p>Same symptom, other cause: <a href="#finding-{n}">finding {n}</a></p>'
-            for n in alike
-        ),
-        finding.replay and f"<h3>Replay</h3>{_tag('pre', finding.replay, 'copy')}",
-        f"<h3>pytest test</h3>{_tag('pre', test, 'copy')}" if test else "",
-        f"<h3>Same cause: {situation}</h3>" * bool(finding.also),
-        *(
-            f"<details>{_tag('summary', each.description)}{_tag('p', each.symptom)}"
-            f"{_tag('pre', each.replay, 'copy')}</details>"
-            for each in finding.also
-        ),
+    also = [
+        Section(run.description, [run.symptom, Code(run.replay, copy=True)], folded=True)
+        for run in finding.also
+    ]
+    summary: list[Block] = [
+        Text(f"{finding.invariant}: it must hold that {INVARIANTS[finding.invariant]}.", "faint"),
+        finding.scenario and f"Scenario {finding.scenario}: {finding.steps}",
+        *(Text(fault, "fault") for fault in finding.record.injected or ["It takes no fault."]),
+        Text(error.text, "failed") if (error := finding.error) else "",
+        Table(("final state", "expected", "this run"), list(_differences(finding.differences))),
+        *(Text(f"Same symptom, other cause: finding {n}", href=f"#finding-{n}") for n in alike),
+        Code(finding.replay, "Replay", copy=True),
+        Code(test or "", "pytest test", copy=True),
+        Section(f"Same cause: {finding.cause.situation}", also) if also else "",
     ]
     at_s = next((m.at_s for m in finding.record.moments if m.what == finding.divergence), None)
-    view = "" if at_s is None else f"#from={max(at_s - 1, 0):g}&amp;to={at_s + 1:g}"
+    view = "" if at_s is None else f"#from={max(at_s - 1, 0):g}&to={at_s + 1:g}"
+    files = [
+        Text("Interactive timeline", href=f"{name}.html{view}"),
+        Text("Whole log", href=f"{name}.log"),
+    ]
     heading = f"{'Warning' if kind == 'warning' else number + '.'} {finding.text}"
-    return (
-        f'<section id="{name}" class="{kind}">{_tag("h2", heading)}<div class="columns">'
-        f"<div>{''.join(summary)}</div><div>{_timeline(name, finding, verdict)}"
-        f'<p><a href="{name}.html{view}">Interactive timeline</a> · '
-        f'<a href="{name}.log">Whole log</a></p></div></div></section>'
-    )
+    columns = Columns(summary, [_events(name, finding, verdict), Links(files)])
+    return Section(heading, [columns], anchor=name, tone=kind)
 
 
-def _differences(differences: Sequence[Difference]) -> str:
-    rows, key = [], None
-    for each in differences[:_DIFFERENCES_MAX]:
-        if each.key != key:
-            rows.append(f'<tr><th colspan="3">{escape(str(key := each.key))}</th></tr>')
-        expected, actual = ("absent" if v is None else v for v in (each.expected, each.actual))
-        cells = _tag("del", expected), _tag("ins", actual)
-        path = _tag("td", "number of objects" if each.path == COUNT else each.path)
-        rows.append(f"<tr>{path}<td>{cells[0]}</td><td>{cells[1]}</td></tr>")
-    head = '<tr class="faint"><td>final state</td><td>expected</td><td>this run</td></tr>'
-    return f"<table>{head}{''.join(rows)}</table>" if rows else ""
+def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]]:
+    for key, fields in groupby(differences[:_DIFFERENCES_MAX], lambda field: field.key):
+        yield [str(key)]
+        for field in fields:
+            values = {"expected": field.expected, "actual": field.actual}
+            cells = (Text("absent" if v is None else str(v), tone) for tone, v in values.items())
+            yield ["number of objects" if field.path == COUNT else field.path, *cells]
 
 
-def _timeline(name: str, finding: Finding, verdict: Verdict) -> str:
-    """Render the run with everything folded that is far from a fault, divergence or exception."""
+def _events(name: str, finding: Finding, verdict: Verdict) -> Events:
+    """List the run with everything folded that is far from a fault, divergence or exception."""
     entries, output, error = entries_of(finding.record), finding.record.output, finding.error
     raised = {id(each) for each in output[error.first : error.last + 1]} if error else set()
     faults = [
@@ -163,55 +153,28 @@ def _timeline(name: str, finding: Finding, verdict: Verdict) -> str:
     unfolded = {n for anchor in anchors for n in range(anchor - _BEFORE, anchor + _AFTER)}
     ends = {id(output[each]) for each in (error.first, error.last)} if error else set()
     unfolded.update(n for n, each in enumerate(entries) if id(each.what) in ends)
-    rows = [_row(each, id(each.what) in raised) for each in entries]
-    for index, text in marks.items():
-        rows[index] = (
-            f'<div class="diverged" id="diverged-{name}">↓ {escape(text)}</div>{rows[index]}'
+    rows = [
+        evolve(
+            _row(entry, id(entry.what) in raised), mark=marks.get(n, ""), folded=n not in unfolded
         )
-    head = '<div class="row head"><time>s</time><b>operator: requests and log</b><b>store</b></div>'
-    return head + "".join(_folded(rows, unfolded))
-
-
-def _folded(rows: list[str], unfolded: set[int]) -> Iterator[str]:
-    fold: list[str] = []
-    for index, row in enumerate([*rows, ""]):
-        if row and index not in unfolded:
-            fold.append(row)
-            continue
-        if len(fold) > 2:
-            cut = f"<p>{len(fold) - _ROWS_MAX} more are in the files</p>" * (len(fold) > _ROWS_MAX)
-            summary = f"<summary>{len(fold)} more rows</summary>"
-            fold = [f'<details class="fold">{summary}{"".join(fold[:_ROWS_MAX])}{cut}</details>']
-        yield from (*fold, row)
-        fold = []
-
-
-def _row(entry: Entry, raised: bool) -> str:
-    what, times = entry.what, f" (×{entry.times})" * (entry.times > 1)
-    if isinstance(what, LogLine):
-        cell = _tag("div", what.text + times, "log failed" if raised else "log")
-    elif isinstance(what, Remark):
-        cell = _tag("div", f"step {entry.step}: " * (what.who == "user") + what.text, what.who)
-    elif isinstance(what, Traced):
-        sort = "failed" if what.code >= 400 else "stale" if what.newest else ""
-        text = f"{'sees ' * bool(what.event)}{what}{times}"
-        cell = _tag("div", text, sort or ("" if is_write(what) else "faint"))
-    else:
-        cell = _change(what)
-    return f'<div class="row"><time>{entry.at_s:.3f}</time>{cell}</div>'
-
-
-def _change(change: Change) -> str:
-    if change.after is None:
-        return _tag("div", f"@{change.revision} {change.key} is deleted", "store")
-    fields = [
-        f"<div>{escape(path)} "
-        + " ".join(
-            _tag(tag, side) for tag, side in (("del", old), ("ins", new)) if side is not None
-        )
-        + "</div>"
-        for path, old, new in changed_fields(change)
+        for n, entry in enumerate(entries)
     ]
-    head = _tag("summary", f"@{change.revision} {change.key}{' is created' * (not change.before)}")
-    shown = "open" * (len(fields) <= _FIELDS_SHOWN)
-    return f'<details class="store" {shown}>{head}{"".join(fields)}</details>'
+    return Events(("operator: requests and log", "store"), rows, f"diverged-{name}")
+
+
+def _row(entry: Entry, raised: bool) -> Event:
+    what, at_s = entry.what, entry.at_s
+    times = f" (×{entry.times})" if entry.times > 1 else ""
+    if isinstance(what, LogLine):
+        return Event(at_s, what.text + times, "log failed" if raised else "log")
+    if isinstance(what, Remark):
+        step = f"step {entry.step}: " if what.who == "user" else ""
+        return Event(at_s, step + what.text, what.who)
+    if isinstance(what, Traced):
+        tone = "failed" if what.code >= 400 else "stale" if what.newest else ""
+        text = f"{'sees ' if what.event else ''}{what}{times}"
+        return Event(at_s, text, tone or ("" if is_write(what) else "faint"))
+    if what.after is None:
+        return Event(at_s, f"@{what.revision} {what.key} is deleted", "store")
+    text = f"@{what.revision} {what.key}{'' if what.before else ' is created'}"
+    return Event(at_s, text, "store", list(changed_fields(what)))

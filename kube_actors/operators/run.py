@@ -3,11 +3,13 @@
 import asyncio
 import logging
 import math
-from collections.abc import Callable, Collection, Sequence
+import shutil
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
 from functools import lru_cache, partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
-from typing import Any
+from tempfile import TemporaryDirectory, mkdtemp
+from typing import Any, NamedTuple
 
 import anyio
 from attrs import evolve
@@ -15,7 +17,6 @@ from attrs import evolve
 from kube_actors._compat_hooks import (
     accepts_old_keywords,
 )
-from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.debug import ApiFault, FaultRule
 from kube_actors.operators.checks import failure, unknown_name
@@ -34,6 +35,7 @@ from kube_actors.operators.user import User
 from kube_actors.operators.waiting import START_S, Waiter
 from kube_actors.simulation import determinism
 from kube_actors.simulation.harness import describe_exception
+from kube_actors.simulation.runner import ClusterRun
 
 _ALONE = Timings(store_tick_s=0.5)
 """One member has nobody to hear from, and its ticks would be most of what waiting costs."""
@@ -71,20 +73,16 @@ def run_once(
         InvalidTest: The API rejects the scenario.
         InvalidConfig: The cluster cannot be made.
     """
-    return Run(test, seed, fault_free, mask, timing, schedule).execute(faults)
+    return OperatorRun(test, seed, faults, fault_free, mask, timing, schedule).execute()
 
 
-class _Crashes(logging.Handler):
-    def __init__(self, record: Record) -> None:
-        super().__init__(logging.ERROR)
-        self._record = record
+class Variant(NamedTuple):
+    """The settings of a run that shares only the cluster's boot with the fault-free run."""
 
-    def emit(self, record: logging.LogRecord) -> None:
-        if record.exc_info and record.exc_info[1]:
-            self._record.violate("internal-error", describe_exception(record.exc_info[1]))
-        elif record.name.startswith("kube_actors.apiserver"):
-            # What concerns secrets is logged without its exception.
-            self._record.violate("internal-error", record.getMessage().partition("\n")[0])
+    steps: Sequence[Step] | None
+    fault_free: Record | None
+    mask: Mask
+    timing: Timing
 
 
 def _idleness(record: Record, changed: Collection[str]) -> str:
@@ -126,34 +124,34 @@ class _TimedOutput(Output):
         return count
 
 
-class Run:
+class OperatorRun(ClusterRun[Record]):
     """The state of one run; the arguments are those of ``run_once``."""
 
     def __init__(
         self,
         test: OperatorTest,
         seed: int,
+        faults: Sequence[InjectionPoint],
         fault_free: Record | None,
         mask: Mask | None,
         timing: Timing | None = None,
         schedule: int = 0,
     ) -> None:
+        super().__init__(seed, real_time=test.operator.real_time)
+        self._faults = list(faults)
         self._timing = timing or (fault_free and fault_free.timing) or initial_timing(test)
         self._test, self._fault_free, self._mask = test, fault_free, mask or Mask(test.ignore)
         self._schedule = schedule
         self.record = Record(seed, timing=self._timing)
         self._output = _TimedOutput(self.record)
         self._pod: Pod | None = None
+        self._fork_directory = ""
 
-    def execute(self, faults: Sequence[InjectionPoint] = ()) -> Record:
-        """Make the run with these faults. Raises as ``run_once`` does."""
-        self._faults = list(faults)
-        ours, crashes = logging.getLogger("kube_actors"), _Crashes(self.record)
-        propagate, ours.propagate = ours.propagate, False
-        ours.addHandler(crashes)
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main`` on the clock that the operator needs. Raises as ``run_once`` does."""
         try:
-            with TemporaryDirectory(prefix="kube-actors-trial-") as directory:
-                self._test.operator.drive(partial(self._live, Path(directory)), self.record.seed)
+            with TemporaryDirectory(prefix="kube-actors-trial-") as self._directory:
+                self._test.operator.drive(main, self.seed)
         except determinism.Nondeterminism as error:
             why = str(error).partition(" in a simulated run")[0]
             raise InvalidTest(
@@ -161,61 +159,73 @@ class Run:
             ) from None
         except determinism.Livelock as error:
             self.record.violate("quiescence", f"it spins without waiting for anything: {error}")
-        except ExceptionGroup as group:
-            raise unwrap_single(group) from None
-        finally:
-            ours.removeHandler(crashes)
-            ours.propagate = propagate
-        return self.finished()
+
+    def logged(self, record: logging.LogRecord) -> None:
+        """Report a crash in the cluster as a violation."""
+        if record.levelno < logging.ERROR:
+            return
+        if record.exc_info and record.exc_info[1]:
+            self.record.violate("internal-error", describe_exception(record.exc_info[1]))
+        elif record.name.startswith("kube_actors.apiserver"):
+            # What concerns secrets is logged without its exception.
+            self.record.violate("internal-error", record.getMessage().partition("\n")[0])
+
+    def suspend(self) -> bool:
+        """End the operator's process, and remove the files that this fork made for it."""
+        suspended = bool(self._pod and self._pod.suspend())
+        if self._fork_directory:
+            shutil.rmtree(self._fork_directory, ignore_errors=True)
+        return suspended
+
+    def resume(self) -> bool:
+        """Rebuild the operator's process by replaying its input."""
+        self._fork_directory = mkdtemp()
+        return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
     def _before_step(self, step: int) -> None:
-        """A hook: nothing so far has depended on the faults of this step or of later ones.
-
-        For step 0 it is also called before the operator starts and the timing is read.
-        """
-
-    def _before_shutdown(self) -> None:
-        """A hook: the record is complete, and the operator is gone."""
+        """Offer a checkpoint: nothing so far has depended on the faults from this step on."""
+        if request := self.checkpoint(step):
+            self._faults[:], variant = request
+            if variant:
+                steps, self._fault_free, self._mask, self._timing = variant
+                self.record.timing = self._timing
+                if steps is not None:
+                    self._test.steps, self._test.expect = steps, ()
 
     @property
     def _first(self) -> bool:
         return not self._timing.learned and self._fault_free is None
 
-    async def _live(self, directory: Path) -> None:
+    def make_cluster(self) -> Cluster:
+        """Start the record's clock, and return a cluster of simulated nodes."""
         test, operator = self._test, self._test.operator
-        observer = self._observer = Observer(test, self.record)
+        self._observer = Observer(test, self.record)
         began_s, clock = anyio.current_time(), asyncio.get_running_loop().time
         self._output.clock = lambda: clock() - began_s
         alone = _ALONE if operator.real_time else _ALONE_VIRTUAL
-        cluster = Cluster(
+        return Cluster(
             test.masters,
             test.nodes,
             runtime="simulated",
             timings=alone if test.masters == 1 else Timings(),
             ready_timeout_s=START_S * operator.pace,
-            **operator.cluster_options(self.record.seed),
+            **operator.cluster_options(self.seed),
         )
-        async with cluster:
-            if test.masters == 1:
-                cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
-            async with anyio.create_task_group() as tasks:
-                tasks.start_soon(observer.follow, cluster.store)
-                self._user = User(cluster.client, test, observer, self._faults)
-                namespace, token = await self._user.prepare()
-                output, note = self._output, observer.note
-                stage = Stage(cluster, tasks, directory, namespace, token, output, note)
-                self._pod = Pod(operator, test.deployment, stage)
-                await self._pod.prepare()
-                self._before_step(0)
-                await self._play(stage, self._pod)
-                self.record.end = self.record.end or dict(observer.state)
-                self.record.lasted_s = anyio.current_time() - began_s
-                tasks.cancel_scope.cancel()
-            self._before_shutdown()
 
-    async def _play(self, stage: Stage, pod: Pod) -> None:
-        test, observer, cluster = self._test, self._observer, stage.cluster
-        self._supervisor = Supervisor(pod, observer)
+    async def set_up(self) -> None:
+        """Apply the test's set-up, and prepare the operator's pod and its faults."""
+        test, observer, cluster = self._test, self._observer, self.cluster
+        if test.masters == 1:
+            cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
+        self.tasks.start_soon(observer.follow, cluster.store)
+        self._user = User(cluster.client, test, observer, self._faults)
+        namespace, token = await self._user.prepare()
+        directory = Path(self._directory)
+        stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
+        self._pod = Pod(test.operator, test.deployment, stage)
+        await self._pod.prepare()
+        self._before_step(0)
+        self._supervisor = Supervisor(self._pod, observer)
         self._injector = Injector(self._faults, stage, self._supervisor, observer)
         self._waiter = Waiter(
             test, self._timing, self._mask, self.record, observer, self._supervisor, self._user
@@ -225,18 +235,31 @@ class Run:
         observer.heal_faults = partial(self._injector.release, math.inf)
         self.record.happened = self._injector.happened
         cluster.app.faults.listeners += [observer.hear, self._supervisor.hear, self._injector.hear]
-        with observer.scenario:
-            stage.tasks.start_soon(self._supervisor.run)
-            await self._take(Step("the start"))
-            there_before = set(observer.state)
-            for step in test.steps:
-                await self._take(step)
-            await self._judge()
-            cluster.faults.heal()
-            await self._clear_away(there_before)
-        cluster.app.faults.listeners.clear()
 
-    def finished(self) -> Record:
+    @contextmanager
+    def observing(self) -> Iterator[None]:
+        """End the scenario at its first violation, and record the state at that moment."""
+        with self._observer.scenario:
+            yield
+        self.cluster.app.faults.listeners.clear()
+        self.record.end = self.record.end or dict(self._observer.state)
+        self.record.lasted_s = self._output.clock()
+
+    async def disturb(self) -> None:
+        """Start the operator, and take the user's steps with their faults."""
+        self.tasks.start_soon(self._supervisor.run)
+        await self._take(Step("the start"))
+        self._there_before = set(self._observer.state)
+        for step in self._test.steps:
+            await self._take(step)
+
+    async def recover(self) -> None:
+        """Check the final state, then delete the user's objects and look for leaks."""
+        await self._judge()
+        self.cluster.faults.heal()
+        await self._clear_away(self._there_before)
+
+    def outcome(self) -> Record:
         """Look for secrets in what the operator said, and take them out of all that is kept."""
         record = self.record
         record.log = self._output.getvalue().decode(errors="replace")

@@ -30,6 +30,7 @@ from kube_actors.serialization.private_files import (
 )
 from kube_actors.serialization.terminal import printable
 from kube_actors.serialization.trust import trusting
+from kube_actors.serialization.units import in_unit, parse_duration, parse_percentage, unit_of
 from kube_actors.serialization.user_files import (
     FILE_BYTES_MAX,
     LOG_BYTES_MAX,
@@ -59,13 +60,16 @@ __all__ = [
     "TooManyValues",
     "decode_text",
     "has_suffix",
+    "in_unit",
     "list_files",
     "load_yaml",
     "make_private_directory",
     "needs_yaml_quotes",
     "parse_document",
     "parse_documents",
+    "parse_duration",
     "parse_json",
+    "parse_percentage",
     "printable",
     "private_opener",
     "read_bytes",
@@ -76,6 +80,7 @@ __all__ = [
     "remove_tree",
     "shown",
     "trusting",
+    "unit_of",
     "write_private",
 ]
 

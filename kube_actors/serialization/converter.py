@@ -13,6 +13,7 @@ import attrs
 
 from kube_actors.serialization.errors import Malformed, Rename, refusal, unexpected
 from kube_actors.serialization.json_values import parse_json
+from kube_actors.serialization.units import in_unit, unit_of
 
 if TYPE_CHECKING:
     from cattrs import Converter
@@ -34,6 +35,7 @@ class StrictConverter:
         omit_defaults: Do not write a field that has its default value.
         complete: Require every field, even those with a default.
         foreign: Ignore unknown fields, because other programs write the data too.
+        units: Accept ``30s`` for a field named ``…_s``, and ``20%`` for a share.
     """
 
     def __init__(
@@ -44,6 +46,7 @@ class StrictConverter:
         omit_defaults: bool = False,
         complete: bool = False,
         foreign: bool = False,
+        units: bool = False,
     ) -> None:
         plainly: Rename = camel_case if camel else str
         known = dict(spelled or {})
@@ -51,6 +54,7 @@ class StrictConverter:
         self._omit_defaults = omit_defaults
         self._complete = complete
         self._foreign = foreign
+        self._units = units
 
     @cached_property
     def _quick(self) -> "Converter":
@@ -115,6 +119,11 @@ class StrictConverter:
         )
         names = [self._rename(field.name) for field in attrs.fields(kind)]
         least = len(names) if self._complete else 0
+        units = {
+            self._rename(field.name): unit_of(field.name, field.metadata.get("range"))
+            for field in attrs.fields(kind)
+            if self._units and field.type in (int, float, int | None, float | None)
+        }
 
         def read(value: Any, _: Any) -> Any:
             if type(value) is not dict:
@@ -124,6 +133,8 @@ class StrictConverter:
                 unknown = [name for name in value if name not in names]
                 if not unknown:
                     raise Malformed(missing[0], "it is missing")
+            if units:
+                value = {key: in_unit(item, units.get(key, ""), key) for key, item in value.items()}
             return generated(value, kind)
 
         return read

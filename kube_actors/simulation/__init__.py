@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     )
     from kube_actors.simulation.delta_debugging import Minimized, minimize
     from kube_actors.simulation.entry_point import run
+    from kube_actors.simulation.evidence import Evidence
     from kube_actors.simulation.mutant import (
         Caught,
         Mutant,
@@ -57,6 +58,7 @@ __all__ = [
     "Campaign",
     "CatalogueFault",
     "Caught",
+    "Evidence",
     "Fault",
     "FaultSchedule",
     "FaultSupport",
@@ -101,6 +103,7 @@ _FILES: Final = {
     "campaign": ("Campaign", "parse_seeds", "replay_command", "run_campaign"),
     "delta_debugging": ("Minimized", "minimize"),
     "entry_point": ("run",),
+    "evidence": ("Evidence",),
     "mutant": ("Caught", "Mutant", "Patch", "UnknownMutant", "find_mutants", "load_mutants"),
     "recording": ("Recording", "RecordingError"),
     "scenario": (

@@ -4,14 +4,15 @@ A run returns violations and crashes as findings and never raises them. Scenario
 themselves on import; ``load_scenarios`` imports the built-in ones.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from importlib import import_module
-from typing import Final, Protocol, cast
+from typing import Any, Final, Protocol, cast
 
-from attrs import field, frozen
+from attrs import asdict, field, frozen
 
 from kube_actors._dependencies import DependencyError
 from kube_actors.invariants import Violation
+from kube_actors.simulation.evidence import Evidence
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.schedule import FaultSchedule, ScheduleError
 
@@ -27,9 +28,10 @@ class UnknownScenario(ValueError):
 
 @frozen
 class Finding:
-    """A ``Violation`` together with the scenario and the seed that reproduce it.
+    """A ``Violation`` together with what reproduces it, as every campaign reports it.
 
-    ``property`` is the name of the invariant; the other fields are the violation's.
+    ``property`` is the name of the invariant, ``replay`` the command that repeats the run, and
+    ``details`` further lines, such as the shrunk schedule. The other fields are the violation's.
     """
 
     scenario: str
@@ -41,12 +43,36 @@ class Finding:
     # Outside the repr, which the digest of a Raft run covers.
     object: str = field(default="", repr=False)
     faults: tuple[str, ...] = field(default=(), repr=False)
+    replay: str = field(default="", repr=False)
+    details: tuple[str, ...] = field(default=(), repr=False)
 
     @classmethod
-    def of(cls, scenario: str, seed: int, found: Violation) -> "Finding":
+    def of(
+        cls,
+        scenario: str,
+        seed: int,
+        found: Violation,
+        replay: str = "",
+        details: Iterable[str] = (),
+    ) -> "Finding":
         """Attribute a violation to a run."""
         where = (found.step, found.time_s, found.object, found.faults)
-        return cls(scenario, seed, found.invariant, found.text, *where)
+        return cls(scenario, seed, found.invariant, found.text, *where, replay, tuple(details))
+
+    def lines(self) -> list[str]:
+        """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
+        where = f" by {self.object}" if self.object else ""
+        lines = [
+            f"{self.property}: violated at {self.time_s:.3f} s{where}: {self.text}",
+            f"active faults: {'; '.join(self.faults)}" if self.faults else "",
+            *self.details,
+            self.replay and f"replay: {self.replay}",
+        ]
+        return list(filter(None, lines))
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the finding as JSON data."""
+        return asdict(self) | {"faults": list(self.faults), "details": list(self.details)}
 
 
 @frozen
@@ -66,6 +92,7 @@ class Run:
     schedule: FaultSchedule
     withheld: tuple[str, ...] = ()
     events: tuple[tuple[str, int], ...] = ()
+    evidence: Evidence = field(factory=Evidence, eq=False, repr=False)
 
 
 class Scenario(Protocol):

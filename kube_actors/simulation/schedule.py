@@ -24,7 +24,7 @@ from kube_actors.serialization import (
 
 FAULTS_MAX: Final = 10_000
 FORMAT_VERSION: Final = 1
-_BOUNDARY: Final = StrictConverter(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 
 
 class ScheduleError(ValueError):

@@ -63,7 +63,7 @@ def from_boot(monkeypatch: pytest.MonkeyPatch) -> list[object]:
         made.append(arguments)
         return run_once(*arguments, **options)
 
-    monkeypatch.setattr(checkpoints, "_has_threads", lambda: False)
+    monkeypatch.setattr("kube_actors.simulation.runner.forks._has_threads", lambda: False)
     monkeypatch.setattr(checkpoints, "run_once", counted)
     if not can_fork(trial("kopf_twice")):
         pytest.skip("coverage or a debugger is running")

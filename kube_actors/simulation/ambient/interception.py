@@ -29,6 +29,7 @@ SIMULATOR: Final = (
     "kube_actors.host.",
     "kube_actors.machine.",
     "kube_actors.operators.",
+    "kube_actors.simulation.runner.fork_server",
     "kube_actors.simulation.workers",
 )
 """Callers that drive other processes in lockstep, with real sockets, locks and timeouts."""

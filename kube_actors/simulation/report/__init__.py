@@ -1,9 +1,43 @@
-"""Reports: a run as one HTML file or a Perfetto trace, a campaign as a grid, and JUnit XML.
+"""Reports: the page of a campaign, one run as a diagram or a Perfetto trace, and JUnit XML.
 
-``html.render(recording, title=…, command=…)``, ``perfetto.render(recording)``,
-``campaign.render(results, …)`` and ``junit.render(suite, cases)`` each return a file's content.
+Every campaign describes its result as a ``Report`` of blocks. All HTML comes from templates that
+escape by default. ``html.render``, ``perfetto.render`` and ``junit.render`` each return a file's
+content.
 """
 
 from kube_actors.simulation.report import campaign, html, junit, perfetto
+from kube_actors.simulation.report.page import (
+    Block,
+    Code,
+    Columns,
+    Event,
+    Events,
+    Grid,
+    Links,
+    Report,
+    Section,
+    Series,
+    Table,
+    Text,
+    Timeline,
+)
 
-__all__ = ["campaign", "html", "junit", "perfetto"]
+__all__ = [
+    "Block",
+    "Code",
+    "Columns",
+    "Event",
+    "Events",
+    "Grid",
+    "Links",
+    "Report",
+    "Section",
+    "Series",
+    "Table",
+    "Text",
+    "Timeline",
+    "campaign",
+    "html",
+    "junit",
+    "perfetto",
+]

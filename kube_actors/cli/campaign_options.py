@@ -1,0 +1,160 @@
+"""The options and the closing output that ``sim``, ``chaos run``, ``test`` and ``lab`` share."""
+
+import sys
+import time
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import nullcontext, redirect_stdout
+from functools import wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from kube_actors.cli.output import echo, echo_json
+from kube_actors.cli.parameters import JOBS, SEED, Duration
+
+if TYPE_CHECKING:
+    from kube_actors.simulation import Evidence, Finding
+
+Command = Callable[..., None]
+
+RUNS_MAX: Final = 10**8
+_OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
+    "seed": ("Run this seed; with --runs, begin at it.", {"type": SEED, "multiple": True}),
+    "runs": ("Run this many seeds.", {"type": click.IntRange(0, RUNS_MAX), "metavar": "N"}),
+    "seeds": ("Run these seeds, both ends included.", {"metavar": "A..B"}),
+    "time": ("Start no further run after this long, such as 5m.", {"type": Duration()}),
+    "jobs": ("The number of parallel runs.", {"type": JOBS, "metavar": "N"}),
+    "fault": ("Inject only these faults.", {"multiple": True, "metavar": "NAME"}),
+    "mutant": ("Run with this deliberate bug.", {"metavar": "NAME"}),
+    "report": (
+        "Write report.html and junit.xml to this directory.",
+        {"type": click.Path(file_okay=False, path_type=Path)},
+    ),
+    "json": ("Print the result as JSON, and all else to stderr.", {"is_flag": True}),
+}
+
+
+class CampaignOptions:
+    """The values of the shared options.
+
+    Attributes:
+        seeds: The seeds to run. With ``--time`` alone they go on for as long as it allows.
+        seeds_given: Whether ``--seed``, ``--runs`` or ``--seeds`` was given.
+        jobs: None if the command's default applies.
+    """
+
+    def __init__(self, given: dict[str, Any], runs: int, bare_is_count: bool) -> None:
+        self.time_s: float | None = given.get("time")
+        self.jobs: int | None = given.get("jobs")
+        self.faults = tuple(" ".join(given.get("fault", ())).replace(",", " ").split())
+        self.mutant: str | None = given.get("mutant")
+        self.report: Path | None = given.get("report")
+        self.json: bool = given.get("json", False)
+        chosen = _choose_seeds(given["seed"], given["runs"], given["seeds"], bare_is_count)
+        self.seeds_given = chosen is not None
+        self.seeds = range(RUNS_MAX if self.time_s else runs) if chosen is None else chosen
+        self._began_s, self._stdout = time.monotonic(), sys.stdout
+
+    def expired(self) -> bool:
+        """Return whether ``--time`` has passed."""
+        return self.time_s is not None and time.monotonic() - self._began_s >= self.time_s
+
+    def finish(
+        self,
+        evidence: "Evidence",
+        findings: "Iterable[Finding]",
+        *,
+        passed: bool,
+        runs: int,
+        **more: Any,
+    ) -> None:
+        """Print the evidence and, with ``--json``, the result; ``more`` adds fields to that."""
+        echo(*evidence.lines())
+        if self.json:
+            found = [finding.to_data() for finding in findings]
+            result = {"passed": passed, "runs": runs, "findings": found, **evidence.to_data()}
+            with redirect_stdout(self._stdout):
+                echo_json(result | more)
+
+
+def campaign_options(
+    *, runs: int, bare_is_count: bool = False, without: Sequence[str] = ("mutant",), **helps: str
+) -> Callable[[Command], Command]:
+    """Add the shared options to a command, which gets them as ``campaign: CampaignOptions``.
+
+    Args:
+        runs: The default number of seeds.
+        bare_is_count: ``--seeds 20`` means twenty runs, not seed 20, and there may be no runs.
+        without: The options that the command does not have.
+        **helps: Replaces the help text of the option with this name.
+    """
+    names = [name for name in _OPTIONS if name not in without]
+    helps = {"runs": f"Run this many seeds [default: {runs}]."} | helps
+
+    def decorate(command: Command) -> Command:
+        @wraps(command)
+        def invoke(**given: Any) -> None:
+            shared = {name: given.pop(name) for name in names}
+            campaign = CampaignOptions(shared, runs, bare_is_count)
+            if campaign.report:
+                _make_directory(campaign.report)
+            with redirect_stdout(sys.stderr) if campaign.json else nullcontext():
+                command(campaign=campaign, **given)
+
+        for name in reversed(names):
+            text, settings = _OPTIONS[name]
+            click.option(f"--{name}", help=helps.get(name, text), **settings)(invoke)
+        return invoke
+
+    return decorate
+
+
+def _choose_seeds(
+    seed: tuple[int, ...], runs: int | None, seeds: str | None, bare_is_count: bool
+) -> Sequence[int] | None:
+    if seeds is not None:
+        # With a count, `test` has always let --seed win.
+        if runs is not None or (seed and (".." in seeds or not bare_is_count)):
+            raise click.UsageError("--seeds names every seed: leave out --seed and --runs")
+        return seed or _parse_range(seeds, bare_is_count)
+    if runs is None:
+        return tuple(dict.fromkeys(seed)) or None
+    if len(seed) > 1:
+        raise click.UsageError("--runs counts from one --seed, not from several")
+    if not runs and not bare_is_count:
+        raise click.UsageError("--runs 0 would check nothing: give at least 1")
+    first = seed[0] if seed else 0
+    return range(first, first + runs)
+
+
+def _parse_range(text: str, bare_is_count: bool) -> range:
+    from kube_actors.simulation import parse_seeds
+
+    try:
+        seeds = parse_seeds(text)
+    except ValueError as error:
+        raise click.UsageError(f"--seeds: {error}") from None
+    if ".." in text:
+        return seeds
+    number = seeds[0]
+    if bare_is_count and number > RUNS_MAX:
+        raise click.UsageError(f"--seeds: {number:,} runs are too many, at most {RUNS_MAX:,}")
+    if number > 1:
+        span = f"0..{number - 1}"
+        meaning = f"only seed {number}; for {number} seeds, write --runs {number} or --seeds {span}"
+        if bare_is_count:
+            meaning = f"the {number} seeds {span}; for seed {number} alone, write --seed {number}"
+        echo(f"note: --seeds {number} runs {meaning}", err=True)
+    return range(number) if bare_is_count else seeds
+
+
+def _make_directory(path: Path) -> None:
+    """Fail before the campaign, so that its findings are not lost to a wrong path."""
+    from tempfile import TemporaryFile
+
+    try:
+        path.mkdir(parents=True, exist_ok=True)
+        TemporaryFile(dir=path).close()
+    except OSError as error:
+        raise click.UsageError(f"--report: {path} cannot be written: {error.strerror}") from None

@@ -1,0 +1,108 @@
+"""Runs that are forked from the start that they share.
+
+One process makes a run, and leaves a paused copy of itself at each checkpoint. A fork is only an
+optimization: whatever goes wrong with it, the caller makes the run from boot instead.
+"""
+
+import os
+import shutil
+import socket
+import sys
+import tempfile
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from pathlib import Path
+from typing import Generic, Self, TypeVar
+
+from kube_actors.simulation.runner.cluster_run import ClusterRun
+from kube_actors.simulation.runner.fork_server import ForkServer, ask
+
+R = TypeVar("R")
+
+
+class Forks(Generic[R]):
+    """A context manager that serves forks of one run. Forked workers may share it.
+
+    Args:
+        make_run: Returns the run, which must be on virtual time and asyncio. Its ``suspend`` must
+            end any process that it has started.
+        points: The checkpoints to keep. With none, nothing is forked.
+    """
+
+    def __init__(
+        self, make_run: Callable[[], ClusterRun[R]], points: Collection[int] = (0,)
+    ) -> None:
+        self._make_run, self._points = make_run, points
+        self._controls: dict[int, socket.socket] = {}
+        self._failed: set[int] = set()
+        self._pid = 0
+
+    def __enter__(self) -> Self:
+        if self._points and can_fork():
+            self._directory = Path(tempfile.mkdtemp(prefix="kube-actors-trial-"))
+            try:
+                self._start()
+            except OSError:
+                self.__exit__()
+                shutil.rmtree(self._directory, ignore_errors=True)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        while self._controls:
+            with self._controls.popitem()[1] as control:
+                control.shutdown(socket.SHUT_RDWR)  # Other processes may have a copy.
+        if self._pid:
+            with suppress(ChildProcessError):
+                os.waitpid(self._pid, 0)
+            shutil.rmtree(self._directory, ignore_errors=True)
+
+    def fork(self, request: object, latest: int = 0) -> R | None:
+        """Continue the run from its last checkpoint up to ``latest``, which returns ``request``.
+
+        The request and the outcome are pickled. Returns None if no fork gave an outcome.
+        """
+        for point in sorted(self._controls.keys() - self._failed, reverse=True):
+            if point <= latest:
+                outcome: R | None = ask(self._controls[point], request)
+                if outcome is not None:
+                    return outcome
+                self._failed.add(point)
+        return None
+
+    def _start(self) -> None:
+        theirs: dict[int, socket.socket] = {}
+        try:
+            for point in self._points:
+                self._controls[point], theirs[point] = socket.socketpair()
+            sys.stdout.flush()
+            self._pid = os.fork()
+            if not self._pid:
+                try:
+                    self._serve(theirs)
+                finally:
+                    os._exit(1)
+        finally:
+            for control in theirs.values():
+                control.close()
+
+    def _serve(self, controls: dict[int, socket.socket]) -> None:
+        for control in self._controls.values():
+            control.close()
+        # None of these processes unwinds its stack, so all their files go into one directory.
+        tempfile.tempdir = str(self._directory)
+        run = self._make_run()
+        if not run.real_time and run.backend == "asyncio":
+            run.serve(ForkServer(controls, self._directory, run.suspend))
+
+
+def can_fork() -> bool:
+    """Check that a fork is safe here, and hides nothing from a debugger or from coverage.py."""
+    measured = "coverage" in sys.modules and sys.modules["coverage"].Coverage.current()
+    return sys.platform == "linux" and not (measured or sys.gettrace() or _has_threads())
+
+
+def _has_threads() -> bool:
+    try:
+        return len(os.listdir("/proc/self/task")) > 1
+    except OSError:
+        return True

@@ -1,0 +1,75 @@
+"""The cluster runner: its phases, its record of faults, and forks of the ready cluster."""
+
+import anyio
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.faults import Entry, Kill, Schedule
+from kube_actors.simulation.runner import ClusterRun, Forks, can_fork, settle
+
+KILL = Schedule([Entry(1, Kill("node/node-1"), 2), Entry(2, Kill("node/node-9"))])
+ENDLESS = Schedule([Entry(2, Kill("node/node-1"))])
+
+
+class Played(ClusterRun):
+    def __init__(self, schedule=None, **options):
+        super().__init__(0, **options)
+        self.schedule, self.created = schedule, None
+
+    def make_cluster(self):
+        return Cluster(1, 1)
+
+    async def set_up(self):
+        await anyio.sleep(3)
+
+    async def disturb(self):
+        await self.play(self.checkpoint() or self.schedule, end_s=5)
+
+    async def recover(self):
+        config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "a-"}}
+        self.created = dict((await self.cluster.client.create(config))["metadata"])
+
+    def outcome(self):
+        spans = [(round(i.begin_s, 6), round(i.end_s, 6)) for i in self.injections.values()]
+        return spans, self.evidence("recovery"), self.created
+
+
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_faults_are_timed_from_the_end_of_the_set_up_and_counted(backend):
+    spans, evidence, _ = Played(KILL, backend=backend).execute()
+    assert spans == [(1, 3)]
+    assert evidence.lines()[::2] == ["injected: 1 fault (kill ×1); 1 withheld", "checked: recovery"]
+    assert evidence.targets == {"node/node-1": 1}
+
+
+def test_an_error_of_a_phase_is_raised_outside_any_group():
+    class Invalid(Played):
+        async def set_up(self):
+            raise ValueError("no such Service")
+
+    with pytest.raises(ValueError, match="no such Service"):
+        Invalid().execute()
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_a_fork_has_the_outcome_of_a_run_from_boot(monkeypatch):
+    monkeypatch.setattr("kube_actors.simulation.runner.forks._has_threads", lambda: False)
+    if not can_fork():
+        pytest.skip("coverage or a debugger is running")
+    with Forks(Played) as forks:
+        forked = [forks.fork(KILL), forks.fork(ENDLESS)]
+        assert forks.fork("not a schedule") is None
+    assert forked == [Played(KILL).execute(), Played(ENDLESS).execute()]
+    assert forked[1][0] == [(2, 5)]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(("polls", "expected"), [("x.x..", None), ("x.xx", "x"), ("..", None)])
+async def test_settle_waits_for_a_stable_period_or_the_timeout(polls, expected):
+    remaining = list(polls)
+
+    async def problem():
+        return remaining.pop(0).strip(".")
+
+    assert await settle(problem, timeout_s=3.5, stable_s=2) == expected
+    assert remaining == []
