@@ -10,7 +10,7 @@ import random
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from itertools import permutations
+from itertools import count, permutations
 
 import attrs
 
@@ -18,11 +18,13 @@ from kube_actors._frozen import define
 from kube_actors.actor.address import Address, prefixes
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.link_rules import NO_FAULT, Fault, Rules
-from kube_actors.actor.loop import Timers
+from kube_actors.actor.loop import Timer, Timers
 from kube_actors.actor.messaging import Envelope, Frame, undeliverable
 
 HELD_MAX = 65_536
 """Envelopes a held link keeps; the oldest are lost beyond that."""
+_DRAIN_S = 1e-6
+"""When a healed link delivers its backlog. Not 0, or new envelopes would overtake it."""
 
 
 @define
@@ -43,7 +45,7 @@ class NetworkStatistics:
 class _Link:
     """Current fault state of the one-way link between two addresses."""
 
-    __slots__ = ("cut", "fault", "free_s", "held", "queue", "random")
+    __slots__ = ("cut", "fault", "free_s", "held", "in_flight", "is_healthy", "queue", "random")
 
     def __init__(self, rng: random.Random) -> None:
         self.random = rng
@@ -51,6 +53,9 @@ class _Link:
         self.held = False
         self.fault = NO_FAULT
         self.free_s = 0.0
+        self.is_healthy = True
+        self.in_flight: dict[int, tuple[float, Timer, Envelope]] = {}
+        """The delayed envelopes by their numbers, each with its time of arrival."""
         self.queue: deque[Envelope] = deque()
 
     @property
@@ -80,10 +85,13 @@ class MemoryNetwork:
         self._faults: Rules[Fault] = Rules(NO_FAULT)
         self._policy: Callable[[str, str], tuple[bool, Fault]] | None = None
         self._under_way = 0
+        self._numbers = count()
         self._calm = True
         self._counts = NetworkStatistics()
         self.on_change: dict[Callable[[], None], None] = {}
         """An ordered set of callbacks that run after each change of the faults."""
+        self.on_effect: Callable[[str, str, str], None] = lambda source, target, effect: None
+        """Told of each effect on a message or packet, by its name in ``NetworkStatistics``."""
 
     # The Network interface.
 
@@ -213,19 +221,30 @@ class MemoryNetwork:
         link = self._link(source, target)
         fault, draw = link.fault, link.random.random
         if link.cut or link.held:
-            self._counts.cut += 1
+            self._count(source, target, "cut")
         elif fault.drop and draw() < fault.drop:
-            self._counts.dropped += 1
+            self._count(source, target, "dropped")
         elif fault.corrupt and draw() < fault.corrupt:
-            self._counts.corrupted += 1
+            self._count(source, target, "corrupted")
         else:
             delay_s = link.random.uniform(*fault.delay_s) if fault.delay_s[1] else 0.0
             if fault.reorder and draw() < fault.reorder:
                 delay_s += link.random.uniform(0, fault.reorder_s)
-                self._counts.reordered += 1
-            self._counts.delayed += delay_s > 0
+                self._count(source, target, "reordered")
+            if delay_s:
+                self._count(source, target, "delayed")
             return delay_s
         return None
+
+    def duplicates(self, source: Address, target: Address) -> bool:
+        """Decide whether a link duplicates a packet that travels outside this network."""
+        if self._calm:
+            return False
+        link = self._link(source, target)
+        if not link.fault.duplicate or link.random.random() >= link.fault.duplicate:
+            return False
+        self._count(source, target, "duplicated")
+        return True
 
     def is_reliable(self, addresses: Sequence[Address]) -> bool:
         """Check that messages among these addresses are delivered immediately and exactly once."""
@@ -261,14 +280,36 @@ class MemoryNetwork:
         """Bring the known links up to date with the rules."""
         ruled = bool(self._policy or len(self._cuts) or len(self._holds) or len(self._faults))
         self.lossy = self.lossy or ruled
+        faster = []
         for ends, link in list(self._links.items()):
+            longest_s = link.fault.delay_s[1]
             self._apply(ends, link)
+            if link.in_flight and link.fault.delay_s[1] < longest_s:
+                faster.append(link)
+        for link in faster:
+            self._expedite(link)
         for link in list(self._links.values()):
             while link.queue and not link.held:
                 self._pass(link, link.queue.popleft())
         self._settle()
         for callback in list(self.on_change):
             callback()
+
+    def _expedite(self, link: _Link) -> None:
+        """Cap the delay of what is in flight: later envelopes would have to wait behind it."""
+        delay_s = link.fault.delay_s[1]
+        for number in sorted(link.in_flight, key=lambda number: link.in_flight[number][0]):
+            due_s, timer, envelope = link.in_flight[number]
+            latest_s = timer.timers.now() + max(delay_s, _DRAIN_S)
+            if due_s > latest_s:
+                timer.cancel()
+                arrive = partial(self._arrive_late, link, number)
+                timer = timer.timers.after(max(delay_s, _DRAIN_S), arrive)
+                link.in_flight[number], link.free_s = (latest_s, timer, envelope), latest_s
+
+    def _count(self, source: Address, target: Address, effect: str) -> None:
+        setattr(self._counts, effect, getattr(self._counts, effect) + 1)
+        self.on_effect(source, target, effect)
 
     def _settle(self) -> None:
         ruled = self._policy or len(self._cuts) or len(self._holds) or len(self._faults)
@@ -282,6 +323,7 @@ class MemoryNetwork:
             cut, fault = self._policy(*ends)
             link.cut = link.cut or cut
             link.fault = fault if link.fault is NO_FAULT else link.fault.combined(fault)
+        link.is_healthy = not (link.cut or link.held) and link.fault == NO_FAULT
 
     def _link(self, source: Address, target: Address) -> _Link:
         ends = (source, target)
@@ -294,6 +336,9 @@ class MemoryNetwork:
 
     def _carry(self, envelope: Envelope) -> None:
         link = self._link(envelope.source, envelope.target)
+        if link.is_healthy and not link.in_flight and envelope.target in self._ports:
+            self._arrive(envelope)
+            return
         if not link.held or link.cut:
             self._pass(link, envelope)
             return
@@ -307,15 +352,15 @@ class MemoryNetwork:
         """Send an envelope over a link that is not held, applying the link's faults."""
         fault, draw = link.fault, link.random.random
         if link.cut:
-            self._counts.cut += 1
+            self._count(envelope.source, envelope.target, "cut")
         elif fault.drop and draw() < fault.drop:
-            self._counts.dropped += 1
+            self._count(envelope.source, envelope.target, "dropped")
         elif fault.corrupt and draw() < fault.corrupt and self._damaged(link, envelope):
-            self._counts.corrupted += 1
+            self._count(envelope.source, envelope.target, "corrupted")
         else:
             self._schedule(link, envelope)
             if fault.duplicate and draw() < fault.duplicate:
-                self._counts.duplicated += 1
+                self._count(envelope.source, envelope.target, "duplicated")
                 self._schedule(link, envelope)
 
     def _schedule(self, link: _Link, envelope: Envelope) -> None:
@@ -330,23 +375,25 @@ class MemoryNetwork:
             delay_s = link.random.uniform(*fault.delay_s)
         if fault.reorder and link.random.random() < fault.reorder:
             delay_s += link.random.uniform(0, fault.reorder_s)
-            self._counts.reordered += 1
+            self._count(envelope.source, envelope.target, "reordered")
         else:
             delay_s = max(delay_s, link.free_s - now_s)
             link.free_s = now_s + delay_s
         if delay_s <= 0:
             self._arrive(envelope)
             return
-        self._counts.delayed += 1
+        self._count(envelope.source, envelope.target, "delayed")
         self._under_way += 1
         self._calm = False
-        timers.after(delay_s, partial(self._arrive_late, envelope))
+        number = next(self._numbers)
+        timer = timers.after(delay_s, partial(self._arrive_late, link, number))
+        link.in_flight[number] = now_s + delay_s, timer, envelope
 
-    def _arrive_late(self, envelope: Envelope) -> None:
+    def _arrive_late(self, link: _Link, number: int) -> None:
         self._under_way -= 1
-        link = self._link(envelope.source, envelope.target)
+        envelope = link.in_flight.pop(number)[2]
         if link.cut:
-            self._counts.cut += 1
+            self._count(envelope.source, envelope.target, "cut")
         elif link.held:
             link.queue.append(envelope)
         else:

@@ -20,7 +20,7 @@ from kube_actors.client import Client
 from kube_actors.cluster.faults.clocks import Clocks
 from kube_actors.cluster.faults.disks import ERASING, Disks
 from kube_actors.cluster.faults.handle import FaultHandle
-from kube_actors.cluster.faults.links import link_state
+from kube_actors.cluster.faults.links import Links
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.operations import OPERATIONS, Operations
 from kube_actors.cluster.faults.pods import Pods, cached, extend_to
@@ -92,6 +92,8 @@ class Injector:
         self._random = Random(f"{system.seed}/faults")
         self._operations: Operations | None = None
         self._processes = Processes(system, root, self.machines)
+        self._processes.power_changed = partial(self._derive, "network")
+        self._links = Links(network)
         self._pods = Pods(self.machines)
         self.disks = Disks(system.seed, self._processes.restart)
         self.clocks = Clocks(system.clock, self._clock_stepped)
@@ -122,6 +124,11 @@ class Injector:
     def active(self) -> tuple[FaultHandle, ...]:
         """The faults that are in force, oldest first."""
         return tuple(self._active.values())
+
+    @property
+    def powered_off(self) -> frozenset[str]:
+        """The machines that are killed or shut down, and so send and answer nothing."""
+        return self._processes.powered_off
 
     def describe(self) -> dict[str, str]:
         """Return one line for each active fault, with the time that it has left, by id."""
@@ -391,7 +398,7 @@ class Injector:
     def _derive(self, group: str) -> None:
         active = self._of_group(group)
         if group == "network":
-            self._network.set_policy(partial(link_state, active) if active else None)
+            self._links.apply(active, self.powered_off)
             self.links_changed()
         elif group == "process":
             self._processes.apply(active)

@@ -1,12 +1,59 @@
 """The state of each link of a cluster under the active network faults."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import lru_cache
+from typing import Final
 
-from kube_actors.actor import LinkQuality
+from kube_actors.actor import LinkQuality, MemoryNetwork
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import machine_of, owners
-from kube_actors.faults import LinkEnd, link_between
+from kube_actors.faults import LinkEnd, covers, link_between
+
+_CAUSES: Final = {
+    "cut": "partition",
+    "dropped": "loss",
+    "delayed": "delay",
+    "duplicated": "duplicate",
+    "reordered": "reorder",
+    "corrupted": "corrupt",
+}
+
+
+class Links:
+    """Keeps a network's links as the active faults say, and counts what each fault affects."""
+
+    def __init__(self, network: MemoryNetwork) -> None:
+        self._network = network
+        self._active: list[FaultHandle] = []
+        self._powered_off: Collection[str] = ()
+        self._causes: dict[tuple[str, str, str], list[FaultHandle]] = {}
+
+    def apply(self, active: list[FaultHandle], powered_off: Collection[str]) -> None:
+        """Set the network faults, and the machines that are silent because they have no power."""
+        self._active, self._powered_off, self._causes = active, powered_off, {}
+        self._network.on_effect = self._count
+        self._network.set_policy(self._state if active or powered_off else None)
+
+    def _state(self, source: str, target: str) -> tuple[bool, LinkQuality]:
+        cut, quality = link_state(self._active, source, target)
+        if self._powered_off and not cut:
+            one, other = link_end(source), link_end(target)
+            # A client is refused at once, as by a load balancer in front of the masters.
+            cut = not (one.is_client or other.is_client) and (
+                one.within(self._powered_off) != other.within(self._powered_off)
+            )
+        return cut, quality
+
+    def _count(self, source: str, target: str, effect: str) -> None:
+        if (causes := self._causes.get((source, target, effect))) is None:
+            causes = self._causes[source, target, effect] = [
+                handle
+                for handle in self._active
+                if handle.fault.name == _CAUSES[effect]
+                and covers(handle, link_end(source), link_end(target))
+            ]
+        for handle in causes:
+            handle.affected += 1
 
 
 def link_state(active: Iterable[FaultHandle], source: str, target: str) -> tuple[bool, LinkQuality]:
@@ -14,9 +61,10 @@ def link_state(active: Iterable[FaultHandle], source: str, target: str) -> tuple
 
     Returns whether a partition cuts the link, and the link's quality (such as loss and delay).
     """
-    return link_between(active, _end(source), _end(target))
+    return link_between(active, link_end(source), link_end(target))
 
 
 @lru_cache(maxsize=1024)
-def _end(address: str) -> LinkEnd:
+def link_end(address: str) -> LinkEnd:
+    """Describe the actor or host at ``address`` as one end of a link."""
     return LinkEnd(owners(address), address.startswith("client/"), bool(machine_of(address)))

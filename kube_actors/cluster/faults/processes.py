@@ -1,6 +1,6 @@
 """Keeps actors and machines killed, paused or shut down as the active faults say."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import cast
 
@@ -26,6 +26,8 @@ class Processes:
         self._shut_down: dict[str, None] = {}
         self._draining: dict[str, None] = {}
         self._down: dict[str, None] = {}
+        self.powered_off: frozenset[str] = frozenset()
+        self.power_changed: Callable[[], None] = lambda: None
 
     def supervisors(self) -> Iterator[Supervisor]:
         """Yield every open supervisor, including the user's own."""
@@ -90,6 +92,11 @@ class Processes:
     def _apply_down(self) -> None:
         before = self._down
         self._down = self._killed | {n: None for n in self._shut_down if n not in self._draining}
+        # The links go first, so that nothing that the dying actors say leaves their machine.
+        powered_off = frozenset(name for name in self._down if machine_of(name) == name)
+        if powered_off != self.powered_off:
+            self.powered_off = powered_off
+            self.power_changed()
         for name in self._down:
             if name not in before and (supervisor := self.supervisor_of(name)):
                 self._halt_parts(name)

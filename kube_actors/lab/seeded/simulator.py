@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable
-from heapq import heappop, heappush
+from heapq import heapify, heappop, heappush
 from itertools import count
 from random import Random
 from typing import Any, Final
@@ -394,9 +394,21 @@ class Simulation:
         self.active.remove(healed)
         self._apply_faults()
 
+    def _expedite(self, pair: tuple[int, int], saved_s: float) -> None:
+        """Take a healed delay off an ordered link's packets, which later ones cannot overtake."""
+        self._arrivals_s[pair] -= saved_s
+        for index, (at_s, serial, action, arguments) in enumerate(self._heap):
+            if action == self._arrive and (arguments[0].source, arguments[0].target) == pair:
+                self._heap[index] = max(self.now_s, at_s - saved_s), serial, action, arguments
+        heapify(self._heap)
+
     def _apply_faults(self) -> None:
         """Derive the state of every link and node from the active faults."""
-        self.links = link_states(self.active, self.setup.ids)
+        earlier, self.links = self.links, link_states(self.active, self.setup.ids)
+        for pair in self._arrivals_s.keys() & earlier.keys():
+            old, new = earlier[pair], self.links.get(pair, _HEALTHY)
+            if (saved_s := old.delay_s + old.jitter_s - new.delay_s - new.jitter_s) > 0:
+                self._expedite(pair, saved_s)
         for host in self.hosts.values():
             before, host.state = host.state, node_state(self.active, host.id)
             if host.state.rate != before.rate:

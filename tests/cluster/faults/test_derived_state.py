@@ -75,7 +75,7 @@ def expected_arrivals(model: list[Fault], source: str, target: str) -> list[floa
         )
 
     faults = [each for each in model if each.spec.group == "network" and covers(each)]
-    if any(isinstance(each, Partition | Loss) for each in faults):
+    if on(model, Kill, source, target) or any(isinstance(f, Partition | Loss) for f in faults):
         return []
     delay_s = sum(each.delay_s for each in faults if isinstance(each, Delay))
     return [delay_s] * (2 if any(isinstance(each, Duplicate) for each in faults) else 1)
