@@ -19,6 +19,7 @@ nav:
       - plugins.md
       - faults.md
       - chaos-run.md
+      - real-pod-faults.md
       - virtual-time.md
       - operators.md
       - operator-verdicts.md

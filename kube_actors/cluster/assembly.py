@@ -315,6 +315,7 @@ class Assembly(Lifecycle):
             node = attrs.evolve(node, programs=self._programs_wiring())
         machine = Machine(node.name, labels=spec.labels, uses_cri=spec.runtime == "cri")
         machine.is_simulated = not node.real
+        machine.has_own_network = node.network is not None
         self.faults.machines[node.name] = machine
         run = partial(run_node, system, node, machine, self._files, self.config.images)
         root.start(Child(node.name, run, passivates=node.programs is None))

@@ -163,6 +163,8 @@ async def _open_runtime(
         return await CriRuntime.open(root, spec.cri_socket)
     from kube_actors.node.runtimes import ProcessRuntime
 
+    if plan.network is not None:
+        await plan.network.silence(False)
     return ProcessRuntime(
         root, images=images, isolation=spec.isolation, handler=spec.runtime, network=plan.network
     )

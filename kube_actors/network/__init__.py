@@ -8,9 +8,8 @@ socket from inside a namespace and refuse the fake address of a simulated pod, n
 
 from typing import TYPE_CHECKING
 
-from kube_actors._compat_hooks import old_names
+from kube_actors._lazy import lazy_exports
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
-from kube_actors.network.delays import forward_delayed
 from kube_actors.network.guard import SimulatedAddress, guard_addresses
 from kube_actors.network.http import (
     HttpConnection,
@@ -30,7 +29,14 @@ from kube_actors.network.routes import (
 from kube_actors.network.tools import NoNetwork
 from kube_actors.network.veth_link import tether
 
+if TYPE_CHECKING:
+    from kube_actors.network.interception import Interceptor, PacketRule, forward_delayed
+else:
+    __getattr__ = lazy_exports(__name__)
+
 __all__ = [
+    "Interceptor",
+    "PacketRule",
     "socket_family",
     "forward_delayed",
     "family_of",
@@ -53,6 +59,3 @@ __all__ = [
     "table",
     "tether",
 ]
-
-if not TYPE_CHECKING:
-    __getattr__ = old_names(__name__)

@@ -1,7 +1,6 @@
 """The network between a cluster's nodes: creates namespaces, runs ``ip`` and ``nft`` in them."""
 
 import errno
-import math
 import os
 import socket
 import subprocess
@@ -43,6 +42,8 @@ class ClusterNetwork:
         self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
         self.routes: dict[str, int] = {}
         """The namespace in which connections to each CIDR start."""
+        self.keeping_namespaces = anyio.Lock()
+        """No pod's namespace is dropped while this is held."""
         self._homes: dict[int, str] = {}
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         close_on_fork(self._orders)
@@ -142,20 +143,6 @@ class ClusterNetwork:
         """
         tool, *arguments = command.split()
         return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
-
-    async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
-        """Inject packet loss between nodes, replacing the previous loss rates.
-
-        ``losses`` maps (source, target) pairs to the share of packets to drop, from 0 to 1. Each
-        node is given as the name of the router's interface that leads to it.
-        """
-        rules = (
-            f"iifname {one} oifname {other} "
-            f"numgen random mod 1000 <= {math.ceil(loss * 1000) - 1} drop"
-            for (one, other), loss in losses.items()
-        )
-        hook = "type filter hook forward priority 0"
-        await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
         """Run nftables commands in the network namespace with the given number.

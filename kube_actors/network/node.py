@@ -1,7 +1,7 @@
 """A node's network namespace: the router between the node's pods and the other nodes."""
 
 import itertools
-from collections.abc import Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address
 from typing import NamedTuple
@@ -11,8 +11,8 @@ import anyio
 from kube_actors.api import ipv6_counterpart, stacked, with_port
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, table
 
-MAC = "02:00:00:00:00:02"
-"""The MAC address of the inner end (``eth0``) of every veth pair."""
+OUTER_MAC, INNER_MAC = bytes((2, 0, 0, 0, 0, 1)), bytes((2, 0, 0, 0, 0, 2))
+"""The MAC addresses of every veth pair; the inner end is ``eth0``."""
 _GATEWAY = "fe80::1"
 # What rp_filter does for IPv4: policies go by addresses.
 _OWN_SOURCES = (
@@ -63,10 +63,14 @@ class HostPort(NamedTuple):
         return ""
 
 
-class _Pod(NamedTuple):
+class AttachedPod(NamedTuple):
+    """A pod's network namespace; ``name`` is NAMESPACE/NAME, and ``link`` the node's interface."""
+
     number: int
     address: str
     ports: Sequence[HostPort]
+    name: str
+    link: str
 
 
 class NodeNetwork:
@@ -84,10 +88,19 @@ class NodeNetwork:
         self.pod_cidrs = self._both(pod_cidr)
         self.number = fabric.namespace(routes=True)
         self.link, self.path = f"node{self.number}", fabric.path(self.number)
-        self._pods: dict[str, _Pod] = {}
+        self._pods: dict[str, AttachedPod] = {}
         self._links = itertools.count(1)
         self._used: set[str] = set()
         self._changing = anyio.Lock()
+        self._is_silent = False
+        self.on_attach: Callable[[str], Awaitable[None]] | None = None
+        """Awaited with a pod's name once it is connected, before its containers start."""
+        self.on_detach: Callable[[], None] = lambda: None
+
+    @property
+    def pods(self) -> tuple[AttachedPod, ...]:
+        """The pods that have a network namespace of their own."""
+        return tuple(self._pods.values())
 
     async def open(self) -> None:
         """Connect the node to the cluster's router, and make its pods reachable for this
@@ -115,15 +128,18 @@ class NodeNetwork:
         with suppress(OSError):
             await self.fabric.run(self.number, f"conntrack -D {which}")
 
-    async def attach(self, uid: str, address: str, ports: Sequence[HostPort] = ()) -> str:
+    async def attach(
+        self, uid: str, address: str, ports: Sequence[HostPort] = (), name: str = ""
+    ) -> str:
         """Create a pod's network namespace, connect it to the node, and return its file path.
 
         The pod gets the IP ``address``, and its host ports (``ports``) are opened on the node.
         """
         await self.detach(uid)
-        pod = self._pods[uid] = _Pod(await self.fabric.namespace_aside(), address, ports)
+        number, link = await self.fabric.namespace_aside(), f"pod{next(self._links)}"
+        pod = self._pods[uid] = AttachedPod(number, address, ports, name, link)
         try:
-            await self._wire((self.number, self.address), f"pod{next(self._links)}", pod[:2])
+            await self._wire((self.number, self.address), link, pod[:2])
             # Flows of an earlier pod would pass this one's policies.
             for end in ("--orig-src", "--reply-src") * (address in self._used):
                 for each in self._both(address):
@@ -140,13 +156,17 @@ class NodeNetwork:
             await self.detach(uid)
             raise
         self.fabric.house(address, pod.number)
+        if self.on_attach is not None:
+            await self.on_attach(name)
         return self.fabric.path(pod.number)
 
     async def detach(self, uid: str) -> None:
         """Remove a pod's namespace, if it has one. Never raises."""
         if pod := self._pods.pop(uid, None):
             with suppress(OSError), anyio.CancelScope(shield=True):
-                self.fabric.drop(pod.number)
+                self.on_detach()
+                async with self.fabric.keeping_namespaces:
+                    self.fabric.drop(pod.number)
                 if pod.ports:
                     await self._open_ports()
 
@@ -155,14 +175,44 @@ class NodeNetwork:
         for uid in list(self._pods):
             await self.detach(uid)
 
+    async def silence(self, is_silent: bool) -> None:
+        """Drop the packets of the node and its pods, as if it had no power, or stop doing so.
+
+        Node ports keep forwarding for clients outside, whose load balancer has no health checks.
+        """
+        if is_silent == self._is_silent:
+            return
+        pods = [f"{family_of(cidr)} daddr {cidr} drop" for cidr in self.pod_cidrs]
+        routers = [(family_of(address), address) for address in self._both(self.fabric.address)]
+        chains = {
+            "in": (
+                "type filter hook prerouting priority -90",
+                'iifname "pod*" drop',
+                *pods,
+                *(
+                    f'iifname "eth0" ct direction original {ip} saddr != {router} drop'
+                    for ip, router in routers
+                ),
+            ),
+            "out": (
+                "type filter hook output priority 0",
+                *(
+                    f'oifname "eth0" ct direction reply {ip} daddr != {router} drop'
+                    for ip, router in routers
+                ),
+            ),
+        }
+        await self.nft(table("inet power", chains if is_silent else {}))
+        self._is_silent = is_silent
+
     def _both(self, address: str) -> tuple[str, ...]:
         return stacked(address, self.fabric.dual_stack)
 
     async def _wire(
         self, above: tuple[int, str], link: str, below: tuple[int, str], *more: str
     ) -> None:
-        peer = f"name eth0 address {MAC} netns {self.fabric.path(below[0])}"
-        outside = [f"link add name {link} up type veth peer {peer}"]
+        peer = f"name eth0 address {INNER_MAC.hex(':')} netns {self.fabric.path(below[0])}"
+        outside = [f"link add name {link} address {OUTER_MAC.hex(':')} up type veth peer {peer}"]
         inside = ["link set lo up", "link set eth0 up"]
         if family_of(self.address) == "ip":
             outside.append(f"route replace {below[1]} dev {link} src {above[1]}")

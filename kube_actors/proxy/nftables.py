@@ -3,6 +3,7 @@
 from itertools import chain
 
 from kube_actors.actor.loop import run_aside
+from kube_actors.api import stacked
 from kube_actors.network import NodeNetwork, NoNetwork, family_of
 from kube_actors.proxy import rules
 from kube_actors.proxy.routing import Frontend, Route
@@ -28,7 +29,8 @@ class Nftables:
         frontends = [f for f in rules.changed(old, routes) if family_of(f.address) in families]
 
         def script() -> list[str]:
-            first = map(rules.empty, self._network.pod_cidrs) if self._routes is None else []
+            own = stacked(self._network.address, self._network.fabric.dual_stack)
+            first = map(rules.empty, self._network.pod_cidrs, own) if self._routes is None else []
             changes = (rules.change(each, old.get(each), routes.get(each)) for each in frontends)
             return list(map("\n".join, chain(first, changes)))
 
@@ -54,14 +56,17 @@ async def try_nftables(node: NodeNetwork) -> None:
     for cidr in node.pod_cidrs:
         address = cidr.partition("/")[0]
         route = Route("", "", ((address, 1), (address, 2)), affinity_s=1)
-        commands += (*rules.empty(cidr), *rules.change(Frontend(address, 1, "TCP"), None, route))
+        commands += (
+            *rules.empty(cidr, address),
+            *rules.change(Frontend(address, 1, "TCP"), None, route),
+        )
     number = await node.fabric.namespace_aside()
     try:
         await node.fabric.nft(number, commands)
     except OSError as error:
         raise NoNetwork(
             "the kernel rejects a node's rules; they need nf_tables with the families ip, "
-            f"ip6 and inet, and its nat, masq, ct, numgen and reject ({str(error)[:100]})"
+            f"ip6 and inet, and its nat, ct, numgen and reject ({str(error)[:100]})"
         ) from None
     finally:
         node.fabric.drop(number)

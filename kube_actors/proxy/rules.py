@@ -17,18 +17,20 @@ _TYPES = {"ip": "ipv4_addr", "ip6": "ipv6_addr"}
 _IN_NAMES = str.maketrans(":", "-", "[]")
 
 
-def empty(pod_cidr: str) -> list[str]:
+def empty(pod_cidr: str, node_address: str) -> list[str]:
     """Return the commands that create a node's empty Service table for ``pod_cidr``'s family."""
     ip = family_of(pod_cidr)
     ours, key = f"{ip} kube-proxy", f"{ip} daddr . meta l4proto . th dport"
     key_type = f"{_TYPES[ip]} . inet_proto . inet_service"
     hairpins = ", ".join(f"{each} . {each}" for each in ip_network(pod_cidr))
     # Replies must return through this node: hairpin traffic, and traffic between remote peers.
+    # Masquerading would forget a connection when a network fault changes its outgoing interface.
+    snat = f"snat to {node_address}"
     chains = {
         "postrouting": [
             "type nat hook postrouting priority 100",
-            f"ct status dnat {ip} saddr . {ip} daddr {{ {hairpins} }} masquerade",
-            f"ct status dnat {ip} saddr != {pod_cidr} {ip} daddr != {pod_cidr} masquerade",
+            f"ct status dnat {ip} saddr . {ip} daddr {{ {hairpins} }} {snat}",
+            f"ct status dnat {ip} saddr != {pod_cidr} {ip} daddr != {pod_cidr} {snat}",
         ]
     }
     for hook in ("prerouting", "output"):

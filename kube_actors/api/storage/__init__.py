@@ -14,6 +14,7 @@ from kube_actors.api.storage.claims import (
     size_of,
 )
 from kube_actors.api.storage.classes import (
+    DISK_PROVISIONER,
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
     PROVISIONED_BY,
@@ -24,6 +25,7 @@ from kube_actors.api.storage.volumes import Volume, project_volume, smallest
 
 __all__ = [
     "Claim",
+    "DISK_PROVISIONER",
     "LOCAL_PROVISIONER",
     "NO_PROVISIONER",
     "PROVISIONED_BY",

@@ -7,6 +7,8 @@ from kube_actors.api.selectors import NodeTerm, node_term
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 LOCAL_PROVISIONER = "kube-actors.io/local"
 """The built-in provisioner: a directory on the first consumer's node."""
+DISK_PROVISIONER = "kube-actors.io/disk"
+"""Like the local provisioner, but each volume is a file system that can fill up and lose power."""
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 

@@ -5,7 +5,6 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from functools import partial
 from ipaddress import ip_address
-from itertools import permutations
 
 import anyio
 from anyio.abc import SocketListener, TaskGroup
@@ -21,7 +20,7 @@ from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
-from kube_actors.network import ClusterNetwork, NodeNetwork, forward_delayed
+from kube_actors.network import ClusterNetwork, NodeNetwork
 from kube_actors.proxy import (
     on_loopback,
     run_load_balancer,
@@ -107,12 +106,16 @@ class PodNetwork:
         """Start cluster DNS and the controller for LoadBalancer Services.
 
         With network namespaces, also enforce NetworkPolicies and apply injected network faults to
-        the traffic between nodes.
+        the pods' traffic.
         """
         self.start_services(tasks, root, client)
         if self.fabric is not None:
+            from kube_actors.cluster.faults import RealNetworkFaults
+
             tasks.start_soon(self._start_policies, root, client)
-            root.start(Child("links", partial(self._follow, self.fabric, faults)))
+            dns = self.plan.dns_address
+            links = RealNetworkFaults(faults, self.fabric, self.nodes, _API_PORT, dns)
+            root.start(Child("links", links.run))
 
     @property
     def runs_dns(self) -> bool:
@@ -157,32 +160,6 @@ class PodNetwork:
             Child("network-policies", partial(known, apiservers=client.transport.apiservers))
         )
         self._enforcing.set()
-
-    async def _follow(self, fabric: ClusterNetwork, faults: Faults, actor: Actor) -> None:
-        def delay_s(source: str, target: str) -> float:
-            loss, late_s = links.get((source, target), (0.0, 0.0))
-            return late_s if actor.random.random() >= loss else 0.0
-
-        while True:
-            changed = anyio.Event()
-            faults.links_changed = changed.set
-            pairs = permutations(self.nodes.items(), 2)
-            links = {
-                (a.link, b.link): faults.between(f"node/{m}", f"node/{n}")
-                for (m, a), (n, b) in pairs
-            }
-            async with anyio.create_task_group() as tasks:
-                if any(late_s for _, late_s in links.values()):
-                    tasks.start_soon(forward_delayed, fabric, list(self.nodes.values()), delay_s)
-                await fabric.disturb(
-                    {
-                        way: 1 if late_s else loss
-                        for way, (loss, late_s) in links.items()
-                        if loss or late_s
-                    }
-                )
-                await changed.wait()
-                tasks.cancel_scope.cancel()
 
 
 @asynccontextmanager

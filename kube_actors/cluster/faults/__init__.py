@@ -5,6 +5,9 @@ derives the state of every process, link, disk, clock and pod from it. So faults
 restarts and heal one by one. A fault is validated whole before anything changes.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._lazy import lazy_exports
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
 from kube_actors.cluster.faults.machines import Machine, machine_of
@@ -14,7 +17,13 @@ from kube_actors.cluster.faults.requests import change_faults, run_verb
 from kube_actors.cluster.faults.shared import RULE_IDS, FaultSet, Inventory, SharedFaults
 from kube_actors.faults import UnknownTarget
 
+if TYPE_CHECKING:
+    from kube_actors.cluster.faults.real_network import RealNetworkFaults
+else:
+    __getattr__ = lazy_exports(__name__)
+
 __all__ = [
+    "RealNetworkFaults",
     "RULE_IDS",
     "FaultSet",
     "Inventory",

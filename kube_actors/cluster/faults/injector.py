@@ -25,6 +25,7 @@ from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.operations import OPERATIONS, Operations
 from kube_actors.cluster.faults.pods import Pods, cached, extend_to
 from kube_actors.cluster.faults.processes import Processes
+from kube_actors.cluster.faults.real_pods import warn_of_unreached_pods
 from kube_actors.debug import FaultRule
 from kube_actors.faults import (
     BUILTIN_FAULTS,
@@ -174,6 +175,7 @@ class Injector:
                 handle = self._begin(fault, *self._resolve(fault), for_s)
             finally:
                 self._pods.known.clear()
+            warn_of_unreached_pods(handle, self.machines)
         return self._expire(handle, for_s)
 
     def _expire(self, handle: FaultHandle, for_s: float | None) -> FaultHandle:

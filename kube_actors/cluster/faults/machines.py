@@ -28,6 +28,7 @@ class Machine:
         cache: The watch cache of a master's latest API server.
         kubelet_started: Whether a node's kubelet has reported its Node and listed its pods.
         is_simulated: Whether it is a simulated node of a cluster that runs in one process.
+        has_own_network: Whether it is a node of the namespace network.
     """
 
     name: str
@@ -41,6 +42,7 @@ class Machine:
     cache: WatchCache | None = None
     kubelet_started: bool = False
     is_simulated: bool = False
+    has_own_network: bool = False
 
     def addresses(self) -> tuple[str, ...]:
         """Return the addresses of this machine's actors, including killed ones.

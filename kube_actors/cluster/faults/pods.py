@@ -7,6 +7,7 @@ from kube_actors.api import Object, containers_of
 from kube_actors.apiserver.cache import Entry
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
+from kube_actors.cluster.faults.real_pods import real_pod_obstacle
 from kube_actors.faults import (
     ContainerExit,
     ContainerFault,
@@ -67,11 +68,10 @@ class Pods:
             return ""
         if node and f"node/{node}" not in self._machines:
             return f"its node {node} has no kubelet in this cluster"
-        if fault.spec.group != "pod" and self.is_real(pod):
-            return (
-                "it is a real pod, and this fault reaches only pods on simulated nodes; "
-                f"target node/{node} instead"
-            )
+        if self.is_real(pod) and (
+            problem := real_pod_obstacle(fault, pod, self._machines[f"node/{node}"])
+        ):
+            return problem
         names = [container["name"] for container in containers_of(pod["spec"])]
         if isinstance(fault, ContainerFault | IoFault) and fault.container not in ("", *names):
             return f"it has no container {fault.container!r}, only {', '.join(names)}"

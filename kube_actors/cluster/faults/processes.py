@@ -7,6 +7,7 @@ from typing import cast
 from kube_actors.actor import ActorSystem, Supervisor
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine, machine_of, owners
+from kube_actors.cluster.faults.real_pods import cut_power, pause_real_pods
 from kube_actors.faults import Fault, Kill, Pause, Shutdown
 from kube_actors.node.runtimes import RunsPrograms
 
@@ -59,6 +60,7 @@ class Processes:
     def crash(self, address: str) -> None:
         """Crash the actor or machine at ``address``; its supervisor restarts it."""
         if supervisor := self.supervisor_of(address):
+            cut_power(self._machines.get(address))
             supervisor.crash(address)
             if address not in self._system.ports:
                 self._halt_parts(address)
@@ -99,6 +101,8 @@ class Processes:
             self.power_changed()
         for name in self._down:
             if name not in before and (supervisor := self.supervisor_of(name)):
+                if name in self._killed:
+                    cut_power(self._machines.get(name))
                 self._halt_parts(name)
                 supervisor.kill(name)
         for name in before:
@@ -106,6 +110,7 @@ class Processes:
                 supervisor.revive(name)
 
     def _apply_pauses(self, before: Mapping[str, None]) -> None:
+        pause_real_pods(self._machines.values(), self._paused)
         for name in (*before, *self._paused):
             if (name in before) != (name in self._paused) and name in self._machines:
                 self._pause_pods(self._machines[name])
@@ -141,6 +146,8 @@ class Processes:
             # The node lost power while it was ending its pods.
             del self._draining[address]
             self._apply_down()
+        if self._paused and address.startswith("kubelet/"):  # Its node may have a new runtime.
+            pause_real_pods(self._machines.values(), self._paused)
         supervisor = self.supervisor_of(address)
         if supervisor is None:
             return

@@ -12,6 +12,7 @@ from typing import Any
 from kube_actors._frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.storage import (
+    DISK_PROVISIONER,
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
     PROVISIONED_BY,
@@ -169,7 +170,7 @@ def _kept_bound(
 
 def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
     provisioner = found.storage_class.provisioner
-    if provisioner != LOCAL_PROVISIONER:
+    if provisioner not in (LOCAL_PROVISIONER, DISK_PROVISIONER):
         if record.provisioner != provisioner:
             body = {"metadata": {"annotations": dict.fromkeys(PROVISIONER_ASKED, provisioner)}}
             return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
@@ -207,6 +208,9 @@ def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
     if not volume.made_here:
         text = "waiting for an external controller to expand this PVC"
         return (Emit(_reference(record), "ExternalExpanding", text),)
+    if volume.provisioner == DISK_PROVISIONER:
+        text = f"{DISK_PROVISIONER} cannot expand a volume; create a larger claim"
+        return (Emit(_reference(record), "VolumeResizeFailed", text, "Warning"),)
     if volume.volume.size < size:
         return (
             Patch("PersistentVolume", "", volume.name, {"spec": {"capacity": capacity_of(size)}}),
@@ -281,7 +285,8 @@ def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
     }
     here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [claim.selected_node]}
     spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}
-    metadata = {"name": f"pvc-{record.uid}", "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
+    annotations = {PROVISIONED_BY: storage_class.storage_class.provisioner}
+    metadata = {"name": f"pvc-{record.uid}", "annotations": annotations}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
 
 

@@ -3,6 +3,7 @@
 from kube_actors._frozen import frozen
 from kube_actors.api import Object
 from kube_actors.api.storage import (
+    DISK_PROVISIONER,
     LOCAL_PROVISIONER,
     PROVISIONED_BY,
     Claim,
@@ -61,7 +62,7 @@ class VolumeRecord(Record):
     @property
     def made_here(self) -> bool:
         """Check whether the built-in local provisioner created the volume."""
-        return self.provisioner == LOCAL_PROVISIONER
+        return self.provisioner in (LOCAL_PROVISIONER, DISK_PROVISIONER)
 
 
 @frozen

@@ -7,12 +7,13 @@ manually created volume resolves to its ``hostPath`` or ``local`` path.
 from pathlib import Path
 from typing import Any
 
-from kube_actors.api import Object
-from kube_actors.api.storage import LOCAL_PROVISIONER, PROVISIONED_BY
+from kube_actors.api import Object, parse_quantity
+from kube_actors.api.storage import DISK_PROVISIONER, LOCAL_PROVISIONER, PROVISIONED_BY
 from kube_actors.node.confinement import segment
 from kube_actors.node.env import Reference
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
+from kube_actors.node.runtimes import ProvidesDisks
 from kube_actors.node.volumes import make_volume
 
 
@@ -30,7 +31,7 @@ def claim_of(pod: Object, volume: dict[str, Any]) -> str:
 
 
 async def claim_directory(
-    entry: PodEntry, claim: str, referenced: ReferencedObjects, root: Path
+    entry: PodEntry, claim: str, referenced: ReferencedObjects, root: Path, runtime: object
 ) -> Path:
     """Return the directory backing a claim; provisioned volumes are created below ``root``.
 
@@ -46,11 +47,26 @@ async def claim_directory(
     if volume is None:
         raise Unclaimed(f'persistentvolumeclaim "{claim}" is not bound to a volume')
     annotations = volume["metadata"].get("annotations") or {}
-    if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER:
+    if annotations.get(PROVISIONED_BY) in (LOCAL_PROVISIONER, DISK_PROVISIONER):
         place = root / "claims" / segment(name)
         make_volume(place)
+        if annotations[PROVISIONED_BY] == DISK_PROVISIONER:
+            await _provide_disk(runtime, place, volume)
         return place
     source = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:
         raise Unclaimed(f'persistentvolume "{name}" is of a kind that this node cannot mount')
     return Path(source["path"])
+
+
+async def _provide_disk(runtime: object, place: Path, volume: Object) -> None:
+    size_bytes = parse_quantity(volume["spec"]["capacity"]["storage"]).value()
+    try:
+        if not isinstance(runtime, ProvidesDisks):
+            raise OSError("it needs the runtime process or oci")
+        await runtime.provide_disk(place, size_bytes)
+    except OSError as error:
+        raise Unclaimed(
+            f"this node cannot provide a volume of {DISK_PROVISIONER}: {error}; "
+            'the StorageClass "standard" works everywhere'
+        ) from error

@@ -150,7 +150,9 @@ class VolumeMounter:
             if not claim or name in known or self._root is None:
                 continue
             try:
-                known[name] = await claim_directory(entry, claim, self._referenced, self._root)
+                known[name] = await claim_directory(
+                    entry, claim, self._referenced, self._root, self._config.runtime
+                )
             except Unclaimed as error:
                 raise _not_set_up(name, error) from error
             self._claimed[entry.uid] = known

@@ -5,9 +5,11 @@ from typing import TYPE_CHECKING
 from kube_actors._lazy import lazy_exports
 from kube_actors.node.runtimes.capabilities import (
     ExternalRuntime,
+    HaltsProcesses,
     HostProcesses,
     ImageLister,
     Limiting,
+    ProvidesDisks,
     RunsPrograms,
 )
 from kube_actors.node.runtimes.protocol import (
@@ -53,6 +55,7 @@ __all__ = [
     "ContainerStats",
     "ContainerStatus",
     "ExecResult",
+    "HaltsProcesses",
     "HostProcesses",
     "ImageSpec",
     "ImageState",
@@ -71,6 +74,7 @@ __all__ = [
     "Properties",
     "Property",
     "PropertyViolation",
+    "ProvidesDisks",
     "RunsPrograms",
     "RuntimeRefused",
     "SandboxConfig",

@@ -1,6 +1,7 @@
 """Optional container runtime interfaces beyond ``ContainerRuntime``."""
 
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from anyio.abc import ByteStream
@@ -42,6 +43,25 @@ class HostProcesses(Protocol):
 
     def pid(self, container_id: str) -> int | None:
         """Return the PID of a running container's first process, or None."""
+
+
+@runtime_checkable
+class HaltsProcesses(Protocol):
+    """A runtime that can stop the processes of its pods, for fault injection."""
+
+    def pause_pods(self, names: frozenset[str]) -> None:
+        """Keep exactly these pods stopped, each given as NAMESPACE/NAME."""
+
+    def cut_power(self) -> None:
+        """Halt all pods and discard their unsynced writes, before the runtime is closed."""
+
+
+@runtime_checkable
+class ProvidesDisks(Protocol):
+    """A runtime that can give a volume a file system of its own."""
+
+    async def provide_disk(self, place: Path, size_bytes: int) -> None:
+        """Show that file system to containers that mount ``place``. Raises OSError."""
 
 
 @runtime_checkable

@@ -9,7 +9,7 @@ next start cleans up any process that a PID file still names.
 
 import signal
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import cache, partial
 from importlib.util import find_spec
 from pathlib import Path
@@ -21,6 +21,7 @@ from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
+from kube_actors.node.runtimes.process.disks import DiskVolumes
 from kube_actors.node.runtimes.process.exec import ProcessExec
 from kube_actors.node.runtimes.process.group import kill_marked
 from kube_actors.node.runtimes.process.leftovers import Stragglers, clear_leftovers
@@ -100,7 +101,10 @@ class ProcessRuntime:
         self._watch, self._stragglers = GroupWatch(), Stragglers()
         # Many threads that delete files at once would starve the event loop of the GIL.
         self._deleting = anyio.CapacityLimiter(1)
-        self._closed = self._paused = False
+        self._closed = self._paused = self._lost_power = False
+        self._paused_pods: frozenset[str] = frozenset()
+        self._disks = DiskVolumes(self._isolation)
+        self.provide_disk = self._disks.provide
         self._faked_exits: dict[str, tuple[int, str]] = {}
         clear_leftovers(root_dir)
 
@@ -112,7 +116,13 @@ class ProcessRuntime:
 
     async def aclose(self) -> None:
         """Kill and reap all containers, and detach the pods from the network."""
-        self.close()
+        try:
+            if self._network and self._lost_power:
+                # First, because the kernel resets the connections of a killed process.
+                with suppress(OSError):
+                    await self._network.silence(True)
+        finally:
+            self.close()
         if self._network:
             await self._network.detach_all()
 
@@ -189,7 +199,8 @@ class ProcessRuntime:
             raise OSError(f"OCI images and pod networking need namespaces: {why}")
         network = self._network.path if self._network else ""
         if self._network and "net" not in config.of_node:
-            network = await self._network.attach(config.pod_uid, config.ip, config.ports)
+            name = f"{config.namespace}/{config.name}"
+            network = await self._network.attach(config.pod_uid, config.ip, config.ports, name)
         if oci:
             # Ignore hostPID: only a PID namespace ends a container whose runtime is killed.
             config = evolve(config, of_node=tuple(set(config.of_node) - {"pid"}))
@@ -244,6 +255,7 @@ class ProcessRuntime:
             )
         if pod.namespaces:
             await anyio.to_thread.run_sync(pod.namespaces.forget)
+        await self._disks.release(pod_uid)
         pod.release()
         for container in pod.containers:
             self._containers.pop(container.status.id, None)
@@ -278,8 +290,8 @@ class ProcessRuntime:
         with anyio.CancelScope(shield=True):
             await self._start(container)
         await container.begin(now, partial(self._changed, container.config.pod_uid))
-        if self._paused:
-            self.pause(True)
+        if (pod := self._pods.get(container.config.pod_uid)) and self._is_paused(pod):
+            self._signal_pause(pod)
 
     async def _start(self, container: ProcessContainer) -> None:
         pod = self._pods[container.config.pod_uid]
@@ -291,6 +303,7 @@ class ProcessRuntime:
             if earlier.config.name == container.config.name and earlier.status.finished_at:
                 await anyio.to_thread.run_sync(earlier.place.remove)
         try:
+            await self._disks.mount(container.config.pod_uid, container.config.mounts)
             # In a thread: on a busy machine, spawning would block the event loop too long.
             group = await anyio.to_thread.run_sync(container.spawn)
         except (RuntimeRefused, OSError) as error:
@@ -390,9 +403,32 @@ class ProcessRuntime:
     def pause(self, paused: bool) -> None:
         """Fault injection: stop every process of every container, or continue them."""
         self._paused = paused
-        for container in self._containers.values():
+        for pod in self._pods.values():
+            self._signal_pause(pod)
+
+    def pause_pods(self, names: frozenset[str]) -> None:
+        """Fault injection: keep exactly these pods stopped, each given as NAMESPACE/NAME."""
+        before = [(pod, self._is_paused(pod)) for pod in self._pods.values()]
+        self._paused_pods = names
+        for pod, was_paused in before:
+            if was_paused != self._is_paused(pod):
+                self._signal_pause(pod)
+
+    def cut_power(self) -> None:
+        """Fault injection: halt all pods and discard unsynced writes, before ``aclose``."""
+        self._lost_power = True
+        self.pause(True)
+        self._disks.cut_power()
+
+    def _is_paused(self, pod: ProcessPod) -> bool:
+        name = f"{pod.config.namespace}/{pod.config.name}"
+        return self._paused or self._lost_power or name in self._paused_pods
+
+    def _signal_pause(self, pod: ProcessPod) -> None:
+        number = signal.SIGSTOP if self._is_paused(pod) else signal.SIGCONT
+        for container in pod.containers:
             if container.group is not None:
-                container.group.signal_family(signal.SIGSTOP if paused else signal.SIGCONT)
+                container.group.signal_family(number)
 
     # Main loop and shutdown
 
@@ -414,6 +450,7 @@ class ProcessRuntime:
             kill_marked(f"KUBE_ACTORS_NODE_DIR={self.root_dir}")
         self._watch.close()
         self._isolation.close()
+        self._disks.close()
         for pod in self._pods.values():
             pod.release()
 

@@ -93,6 +93,12 @@ class Launcher:
         """Where writable layers are kept: ``disk-layer``, ``memory-layer``, or "" for nowhere."""
         return next((feature for feature in self.can if feature.endswith("-layer")), "")
 
+    def path_inside(self, path: Path) -> str:
+        """Return the path by which we see ``path`` with the launcher's mounts. Raises OSError."""
+        if self._popen is None:
+            raise OSError("the launcher of this node's containers has ended")
+        return f"/proc/{self._popen.pid}/root{path.resolve()}"
+
     def _read_greeting(self, orders: socket.socket) -> str:
         answer = orders.recv(4096).decode("utf-8", "replace")
         self._clear_scratch()

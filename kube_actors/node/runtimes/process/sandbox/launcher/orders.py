@@ -117,6 +117,10 @@ def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> 
         place, options = order["memory"]
         mount("tmpfs", place, "tmpfs", MS_NOSUID | MS_NODEV, options)
         return []
+    if "disk" in order:
+        device, place, options = order["disk"]
+        mount(device, place, "ext4", MS_NOSUID | MS_NODEV, options)
+        return []
     if "forget" in order:
         unmount(order["forget"])
         return []

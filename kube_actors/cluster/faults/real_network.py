@@ -1,0 +1,167 @@
+"""The actor that keeps the namespace network's packet rules in step with the active faults."""
+
+from collections.abc import Iterator, Mapping
+
+import anyio
+from anyio.abc import TaskGroup, TaskStatus
+
+from kube_actors.actor import Actor
+from kube_actors.cluster.faults.handle import FaultHandle
+from kube_actors.cluster.faults.injector import Injector
+from kube_actors.cluster.faults.machines import owners
+from kube_actors.cluster.faults.pods import cached
+from kube_actors.cluster.faults.real_links import CLIENT, Endpoint, RealLinks
+from kube_actors.network import (
+    ClusterNetwork,
+    Interceptor,
+    NodeNetwork,
+    PacketRule,
+    forward_delayed,
+)
+
+_Namespace = tuple[int, str]
+"""A namespace's number, which is reused, and the links that lead to it, which are not."""
+_RULES_S_MAX = 30.0
+_THROUGH_PORT = 'iifname "eth0" ct status dnat ct direction original'
+
+
+class RealNetworkFaults:
+    """Applies network faults to the traffic of real pods and their nodes."""
+
+    def __init__(
+        self,
+        faults: Injector,
+        fabric: ClusterNetwork,
+        nodes: Mapping[str, NodeNetwork],
+        api_port: int,
+        dns_address: str,
+    ) -> None:
+        self._faults, self._fabric, self._nodes = faults, fabric, nodes
+        self._api_port = api_port
+        self._on_router = (Endpoint(dns_address, owners("dns")), Endpoint(fabric.address, CLIENT))
+        self._changed, self._applied = anyio.Event(), anyio.Event()
+        self._interceptors: dict[_Namespace, tuple[Interceptor, anyio.CancelScope]] = {}
+        faults.links_changed = self._wake
+        for node in nodes.values():
+            node.on_attach, node.on_detach = self._pod_attached, self._wake
+
+    def _wake(self) -> None:
+        self._changed.set()
+
+    def _active(self) -> list[FaultHandle]:
+        return [handle for handle in self._faults.active if handle.fault.spec.group == "network"]
+
+    async def _pod_attached(self, name: str) -> None:
+        """Hold a new pod back until the faults that cover it are in place."""
+        if not self._active():
+            return
+        for entry in cached(self._faults.machines, "pods"):
+            if f"{entry.namespace}/{entry.name}" == name:
+                self._faults.pod_started(entry.decode())
+        self._wake()
+        with anyio.move_on_after(_RULES_S_MAX):
+            await self._applied.wait()
+
+    async def run(self, actor: Actor) -> None:
+        """Update the rules after each change of the faults or the pods, until cancelled."""
+        links = RealLinks(actor.random)
+        async with anyio.create_task_group() as tasks:
+            for key in self._interceptors.keys() & self._namespaces():
+                await tasks.start(self._intercept, key)  # An earlier run has left rules there.
+            while True:
+                applied = self._applied
+                self._changed, self._applied = anyio.Event(), anyio.Event()
+                links.update(self._active())
+                if self._active() or self._interceptors:
+                    for key, rules in self._rules(links):
+                        await self._apply(tasks, key, rules)
+                    for key in self._interceptors.keys() - self._namespaces():
+                        self._interceptors.pop(key)[1].cancel()
+                applied.set()
+                await self._changed.wait()
+
+    def _namespaces(self) -> set[_Namespace]:
+        nodes = self._nodes.values()
+        pods = ((pod.number, node.link + pod.link) for node in nodes for pod in node.pods)
+        return {(self._fabric.number, ""), *((node.number, node.link) for node in nodes), *pods}
+
+    async def _apply(self, tasks: TaskGroup, key: _Namespace, rules: list[PacketRule]) -> None:
+        await anyio.lowlevel.checkpoint()
+        rules = rules if any(rule.impairment for rule in rules) else []
+        if not (rules or key in self._interceptors):
+            return
+        try:
+            # The number of a dropped namespace goes to the next one, which must not get its rules.
+            async with self._fabric.keeping_namespaces:
+                if key not in self._namespaces():
+                    return
+                if key not in self._interceptors:
+                    await tasks.start(self._intercept, key)
+                await self._interceptors[key][0].apply(rules, self._interfaces(key[0]))
+        except OSError as error:
+            for handle in self._active():
+                handle.warn(f"it may not reach the pods' traffic: {error}")
+
+    def _interfaces(self, number: int) -> dict[str, str]:
+        """Return a namespace's interface for each address below it."""
+        found = {}
+        for node in self._nodes.values():
+            if number == node.number:
+                return {pod.address: pod.link for pod in node.pods}
+            if number == self._fabric.number:
+                found[node.address] = node.link
+                found.update((pod.address, node.link) for pod in node.pods)
+        return found
+
+    async def _intercept(self, key: _Namespace, *, task_status: TaskStatus[None]) -> None:
+        known = self._interceptors.get(key)
+        interceptor = known[0] if known else Interceptor(self._fabric, key[0])
+        try:
+            with anyio.CancelScope() as scope:
+                self._interceptors[key] = (interceptor, scope)
+                await forward_delayed(interceptor, task_status=task_status)
+        except OSError:
+            self._interceptors.pop(key, None)
+            raise
+
+    def _rules(self, links: RealLinks) -> Iterator[tuple[_Namespace, list[PacketRule]]]:
+        """Yield the rules of every namespace."""
+        pods = {name: node.pods for name, node in self._nodes.items()}
+        hosted = {
+            name: [
+                Endpoint(node.address, frozenset({f"node/{name}"})),
+                *(
+                    Endpoint(pod.address, frozenset({f"node/{name}", f"pod/{pod.name}"}))
+                    for pod in pods[name]
+                ),
+            ]
+            for name, node in self._nodes.items()
+        }
+        everyone = [endpoint for endpoints in hosted.values() for endpoint in endpoints]
+        responses: list[PacketRule] = []
+        for name, node in self._nodes.items():
+            rules: list[PacketRule] = []
+            host, *guests = hosted[name]
+            for sender in hosted[name]:
+                api = self._api_for(links, sender)
+                rules += links.rules(sender, (api, *self._on_router, *everyone))
+                responses += links.rules(api, (sender,))
+            # What comes in through a node port or host port travels on as if from this node.
+            remote = [endpoint for endpoint in everyone if not host.names <= endpoint.names]
+            forwarder = host._replace(address="")
+            rules += links.rules(forwarder, remote, 'iifname "eth0"')
+            rules += links.rules(forwarder, guests, _THROUGH_PORT)
+            yield (node.number, node.link), rules
+            for pod, sender in zip(pods[name], guests, strict=True):
+                yield (pod.number, node.link + pod.link), list(links.rules(sender, (host,)))
+        for sender in self._on_router:
+            responses += links.rules(sender, everyone)
+        yield (self._fabric.number, ""), responses
+
+    def _api_for(self, links: RealLinks, client: Endpoint) -> Endpoint:
+        off = self._faults.powered_off
+        masters = {
+            name: name not in off for name in self._faults.machines if name.startswith("master/")
+        }
+        names = links.serving_master(client.names, masters)
+        return Endpoint(self._fabric.address, names, self._api_port)

@@ -1,0 +1,71 @@
+"""Which faults reach real pods, and the pauses and power cuts of their processes."""
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from kube_actors.api import Object
+from kube_actors.api.storage import DISK_PROVISIONER
+from kube_actors.cluster.faults.handle import FaultHandle
+from kube_actors.cluster.faults.machines import Machine
+from kube_actors.faults import Fault, Pause
+from kube_actors.node.runtimes import HaltsProcesses
+
+_NEEDS_NAMESPACES: Final = 'the pod network "namespaces", on process or oci nodes in one process'
+
+
+def real_pod_obstacle(fault: Fault, pod: Object, machine: Machine) -> str:
+    """Return why a pod on a node that is not simulated cannot have a fault; "" if it can."""
+    group, instead = fault.spec.group, f"target {machine.name} instead"
+    if group == "pod":
+        return ""
+    if isinstance(fault, Pause):
+        if machine.uses_cri:
+            return "its node uses a CRI runtime, which cannot pause pods"
+        if _processes(machine) is None:
+            return f"its node is down or runs in another process; {instead}"
+        return ""
+    if group == "network":
+        if not machine.has_own_network:
+            return f"it is a real pod, whose traffic has faults only in {_NEEDS_NAMESPACES}"
+        return f"it uses hostNetwork; {instead}" if pod["spec"].get("hostNetwork") else ""
+    problem = "it is a real pod, and this fault reaches only pods on simulated nodes"
+    if group in ("disk", "io"):
+        return f"{problem}; a volume of {DISK_PROVISIONER} can fill up and lose unsynced writes"
+    return problem
+
+
+def warn_of_unreached_pods(handle: FaultHandle, machines: Mapping[str, Machine]) -> None:
+    """Warn if a node's network or clock fault misses the real pods that run on it."""
+    group = handle.fault.spec.group
+    for name in (*handle.targets, *handle.peers) if group in ("network", "clock") else ():
+        machine = machines.get(name)
+        if machine is None or machine.is_simulated or not name.startswith("node/"):
+            continue
+        if machine.runtime is not None and not machine.runtime.sandboxes():
+            continue
+        if group == "clock":
+            handle.warn("it cannot reach the clocks of real pods, only the node's components")
+        elif not machine.has_own_network:
+            handle.warn(
+                "it cannot reach the pods' traffic, only the node's components: "
+                f"that needs {_NEEDS_NAMESPACES}"
+            )
+
+
+def pause_real_pods(machines: Iterable[Machine], paused: Iterable[str]) -> None:
+    """Keep exactly the pods among the target names ``paused`` stopped."""
+    pods = frozenset(name.removeprefix("pod/") for name in paused if name.startswith("pod/"))
+    for machine in machines:
+        if runtime := _processes(machine):
+            runtime.pause_pods(pods)
+
+
+def cut_power(machine: Machine | None) -> None:
+    """Halt the real pods of a node that is about to stop, so that they save and say nothing."""
+    if machine and (runtime := _processes(machine)):
+        runtime.cut_power()
+
+
+def _processes(machine: Machine) -> HaltsProcesses | None:
+    runtime: object = machine.runtime
+    return runtime if not machine.is_simulated and isinstance(runtime, HaltsProcesses) else None
