@@ -1,134 +1,162 @@
-"""``kube-actors chaos run``: the user's manifests under generated or written faults."""
+"""``kube-actors chaos run``: the user's manifests under load and faults, and a verdict."""
 
 import shlex
+import shutil
 import sys
+import textwrap
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing
-from functools import partial
-from pathlib import Path
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import InputPath, Limit
+from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.chaos_plan import plan_options, plan_words, read_plan
+from kube_actors.cli.output import echo, echo_report, is_terminal
 from kube_actors.cli.progress import ProgressBar
 
 if TYPE_CHECKING:
-    from kube_actors.soak import Plan, Result
+    from kube_actors.soak import Plan, Result, Row
 
-_INPUT = InputPath(dir_okay=True)
-_REPLAYED = ("filename", "always", "expect", "probe", "masters", "nodes", "duration", "recover")
+_LOG_COLUMNS = 180
+_COLUMN_MIN = 12
 
 
 @click.command("run", context_settings={"show_default": True})
-@click.option("-f", "--filename", multiple=True, required=True, type=_INPUT, help="Manifests.")
-@click.option("--always", multiple=True, type=_INPUT, help="Checks that hold after every change.")
-@click.option("--expect", multiple=True, type=_INPUT, help="Checks that hold after recovery.")
-@click.option("--schedule", multiple=True, type=InputPath(), help="Schedule or Chaos Mesh file.")
-@click.option("--fault", multiple=True, help="Generate only these faults or groups of faults.")
-@click.option("--seeds", default="0", help="One seed, or a range such as 0..19.")
-@click.option("--masters", default=3, help="1, 3 or 5.")
-@click.option("--nodes", default=3, type=click.IntRange(1), help="The number of nodes.")
-@click.option("--duration", default=120.0, type=Limit(), help="Seconds of generated faults.")
-@click.option("--recover", default=600.0, type=Limit(), help="Seconds to start, and to recover.")
-@click.option("--real-time", is_flag=True, help="Run real pods on the machine's clock.")
+@plan_options
 @click.option(
-    "--pod-network",
-    type=click.Choice(["loopback", "namespaces"]),
-    default="loopback",
-    help="With --real-time, namespaces lets network faults reach the traffic between pods.",
+    "--sweep/--no-sweep",
+    default=None,
+    help="First try each single fault [default: unless --schedule or --real-time].",
 )
-@click.option("--probe", multiple=True, help="With --real-time: GET [NS/]SERVICE:PORT[/PATH].")
+@click.option(
+    "--remedies/--no-remedies",
+    default=None,
+    help="Apply the remedies and run again [default: unless --real-time].",
+)
 @click.option("--shrink/--no-shrink", default=True, help="Minimize the faults of a failure.")
-@click.option("--jobs", default=1, type=click.IntRange(1), help="Seeds to run at once.")
-@click.option("--report", type=click.Path(file_okay=False, path_type=Path), help="A directory.")
-def chaos_run(**options: Any) -> None:
-    """Run manifests in a new cluster under faults; the workloads must recover.
+@campaign_options(runs=1, fault="Inject only these faults or groups of faults.")
+def chaos_run(campaign: CampaignOptions, **options: Any) -> None:
+    """Run manifests under load and faults, and say what each Service suffers, and why.
 
     Exit codes: 0 passed, 1 failed, 2 invalid input, 130 interrupted.
     """
-    from kube_actors import simulation, soak
+    from kube_actors import soak
     from kube_actors.api import StatusError, UnknownKind
 
-    results: list[Result] = []
-    replays: dict[int, str] = {}
-    report = options["report"]
+    test = _Test(campaign, options)
     try:
-        plan, seeds = _plan(options), simulation.parse_seeds(options["seeds"])
-        if report:
-            report.mkdir(parents=True, exist_ok=True)
-        one = partial(soak.run_seed, plan, shrink=options["shrink"])
-        runs = simulation.run_in_order(one, seeds, jobs=options["jobs"])
-        with closing(runs), ProgressBar(len(seeds), "seeds") as bar:
-            for done, seed in enumerate(seeds):
-                bar.update(done)
-                if isinstance(result := next(runs), simulation.Lost):
-                    raise click.ClickException(f"seed {seed}: {result.reason}")
-                bar.clear()
-                replays[seed] = _replay(result, options)
-                results.append(result)
-                _print(result, replays[seed])
+        test.run(read_plan(options, campaign.faults))
     except BrokenPipeError:
         raise  # The reader left, as `head` does; click exits quietly.
+    except ChildProcessError as error:
+        raise click.ClickException(str(error)) from None
     except (ValueError, OSError, StatusError, UnknownKind) as error:
         raise click.UsageError(str(error)) from None
     finally:
-        if report and results:
-            echo(f"report: {soak.write_report(results, replays, report)}")
-    failed = sum(each.violation is not None for each in results)
-    echo(f"{len(results) - failed} of {len(results)} seeds passed")
-    sys.exit(1 if failed else 0)
+        if campaign.report and test.results:
+            page = soak.write_report(test.results, test.replays, campaign.report, test.rows)
+            echo(f"report: {page}")
+    sys.exit(0 if test.conclude() else 1)
 
 
-def _plan(options: dict[str, Any]) -> "Plan":
-    from kube_actors import operators, soak
-    from kube_actors.client import read_manifest
+class _Test:
+    """Makes the runs of one command, and prints them."""
 
-    if options["probe"] and not options["real_time"]:
-        raise ValueError("--probe needs --real-time: simulated pods serve no traffic")
-    if options["pod_network"] != "loopback" and not options["real_time"]:
-        raise ValueError("--pod-network needs --real-time: simulated pods send no packets")
-    if options["fault"] and options["schedule"]:
-        raise ValueError("--fault selects generated faults and cannot be used with --schedule")
-    return soak.Plan(
-        read_manifest(options["filename"]),
-        always=operators.read_checks(options["always"]),
-        expect=operators.read_checks(options["expect"]),
-        schedule=soak.read_faults(options["schedule"]) if options["schedule"] else None,
-        faults=options["fault"],
-        probes=[soak.Probe.parse(each) for each in options["probe"]],
-        masters=options["masters"],
-        nodes=options["nodes"],
-        duration_s=options["duration"],
-        recover_s=options["recover"],
-        real_time=options["real_time"],
-        pod_network=options["pod_network"],
-    )
+    def __init__(self, campaign: CampaignOptions, options: dict[str, Any]) -> None:
+        self._campaign, self._options = campaign, options
+        self.results: list[Result] = []
+        self.replays: dict[str, str] = {}
+        self.rows: list[Row] | None = None
+        self._shown: set[tuple[str, str]] = set()
+
+    def run(self, plan: "Plan") -> None:
+        from kube_actors import soak
+
+        campaign, jobs = self._campaign, self._campaign.jobs or 1
+        if self._is_on("sweep", not (plan.real_time or plan.schedule)):
+            self._collect(soak.run_sweep(plan, campaign.seeds[0], jobs=jobs), 0)
+        if not (self.results and (self.results[0].violation or campaign.expired())):
+            runs = soak.run_seeds(plan, campaign.seeds, jobs=jobs, shrink=self._options["shrink"])
+            self._collect(runs, len(campaign.seeds) * (campaign.seeds_given or not campaign.time_s))
+        self.rows = soak.worst_rows(self.results)
+        count = sum(row.weakness.remedy.patch is not None for row in self.rows)
+        if count and self._is_on("remedies", not plan.real_time):
+            echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
+            self.rows = soak.try_remedies(plan, self.rows, jobs=jobs)
+
+    def _is_on(self, name: str, default: bool) -> bool:
+        return default if self._options[name] is None else bool(self._options[name])
+
+    def _collect(self, runs: "Generator[Result, None, None]", total: int) -> None:
+        with closing(runs), ProgressBar(total, "seeds") as bar:
+            for done, result in enumerate(runs, 1):
+                bar.clear()
+                self.results.append(result)
+                self._print(result)
+                if self._campaign.expired() and result.injected:
+                    echo(*["warning: --time ended the sweep"] * bool(result.group))
+                    break
+                if total:
+                    bar.update(done)
+
+    def _print(self, result: "Result") -> None:
+        found, count = result.violation, len(result.injected)
+        extent = f" after {count} fault{'s' * (count != 1)} in {result.end_s:.0f} s"
+        verdict = "FAILED" if found else "recovered" if result.group and count else "passed"
+        echo(f"{result.name}: {verdict}{'' if result.group else extent}")
+        echo(*(f"  not injected: {text}" for text in result.skipped))
+        if found:
+            replay = self.replays[result.name] = self._replay(result)
+            if not result.group or (found.invariant, found.object) not in self._shown:
+                echo_report(found)
+                echo(*(f"  {entry}" for entry in result.schedule.entries), f"replay: {replay}")
+            self._shown.add((found.invariant, found.object))
+
+    def _replay(self, result: "Result") -> str:
+        """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
+        words = ["kube-actors", "chaos", "run", *plan_words(self._options)]
+        words += ["--seed", str(result.seed), "--no-shrink", "--no-remedies"]
+        text = result.schedule.to_text()
+        if self._campaign.report is None:
+            line = text.replace("\n", "")
+            return f"echo {shlex.quote(line)} | {shlex.join(words)} --schedule -"
+        stem = f"sweep-{len(self.results) - 1}" if result.group else f"seed-{result.seed}"
+        path = self._campaign.report / f"{stem}.json"
+        path.write_text(text, encoding="utf-8")
+        return shlex.join([*words, "--schedule", str(path)])
+
+    def conclude(self) -> bool:
+        """Print the verdict, and return whether every run passed."""
+        from kube_actors import soak
+
+        results, rows = self.results, self.rows or []
+        if rows:
+            width = shutil.get_terminal_size().columns if is_terminal() else _LOG_COLUMNS
+            echo("", *_aligned([soak.HEAD, *soak.table(rows)], width), "")
+        echo(*(remarks := soak.remarks(results, rows)))
+        for noun, is_sweep in (("runs of the sweep", True), ("seeds", False)):
+            if runs := [result for result in results if bool(result.group) == is_sweep]:
+                echo(f"{sum(not run.violation for run in runs)} of {len(runs)} {noun} passed")
+        found = [soak.finding_of(run, self.replays[run.name]) for run in results if run.violation]
+        self._campaign.finish(
+            soak.total_evidence(results),
+            found,
+            passed=not found,
+            runs=len(results),
+            verdict=[row.to_data() for row in rows],
+            remarks=remarks,
+        )
+        return not found
 
 
-def _replay(result: "Result", options: dict[str, Any]) -> str:
-    """Return the command that repeats a failure, with its schedule in a file or in a pipe."""
-    if result.violation is None:
-        return ""
-    words = ["kube-actors", "chaos", "run", "--seeds", str(result.seed), "--no-shrink"]
-    words += ["--real-time", "--pod-network", options["pod_network"]] * options["real_time"]
-    for name in _REPLAYED:
-        for value in options[name] if isinstance(options[name], tuple) else [options[name]]:
-            words += [f"--{name}", str(value)]
-    text = result.schedule.to_text()
-    if options["report"] is None:
-        line = text.replace("\n", "")
-        return f"echo {shlex.quote(line)} | {shlex.join(words)} --schedule -"
-    path = options["report"] / f"seed-{result.seed}.json"
-    path.write_text(text, encoding="utf-8")
-    return shlex.join([*words, "--schedule", str(path)])
-
-
-def _print(result: "Result", replay: str) -> None:
-    verdict = "FAILED" if result.violation else "passed"
-    count = f"{len(result.injected)} fault{'s' * (len(result.injected) != 1)}"
-    echo(f"seed {result.seed}: {verdict} after {count} in {result.end_s:.0f} s")
-    echo(*(f"  not injected: {each}" for each in result.skipped))
-    if result.violation:
-        echo_report(result.violation)
-        echo(*(f"  {entry}" for entry in result.schedule.entries), f"replay: {replay}")
+def _aligned(rows: Sequence[Sequence[str]], width: int) -> Iterator[str]:
+    """Lay out a table, and wrap the cells of its widest columns until it fits."""
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    while sum(widths) + 2 * len(widths) > width and max(widths) > _COLUMN_MIN:
+        widths[widths.index(max(widths))] -= 1
+    for row in rows:
+        cells = (textwrap.wrap(cell, size) for cell, size in zip(row, widths, strict=True))
+        for parts in zip_longest(*cells, fillvalue=""):
+            yield "  ".join(map(str.ljust, parts, widths)).rstrip()

@@ -10,6 +10,7 @@ from kube_actors.cli.output import echo
 
 EXAMPLES: Final = {
     "asgi_mount.py": "the Kubernetes API inside your own ASGI application",
+    "chaos": "six chaos tests for `kube-actors chaos run`, each broken and fixed",
     "chaos_test.py": "a controller, and a test that breaks the cluster under it (needs pytest)",
     "embed.py": "a cluster with real pods inside an async program",
     "gang_scheduler.py": "a scheduler plugin that binds a group of pods together",

@@ -20,7 +20,12 @@ from kube_actors.cluster.config import (
     RuntimeName,
     Timings,
 )
-from kube_actors.cluster.config_file import cluster_schema, expand_groups, read_cluster_file
+from kube_actors.cluster.config_file import (
+    cluster_arguments,
+    cluster_schema,
+    expand_groups,
+    read_cluster_file,
+)
 from kube_actors.cluster.directory import DataDirectoryError, record_master_count, sweep_scratch
 from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED, fork_with_loop
@@ -64,6 +69,7 @@ __all__ = [
     "UnknownTarget",
     "claim_block",
     "cluster_number",
+    "cluster_arguments",
     "cluster_schema",
     "expand_groups",
     "fork_with_loop",

@@ -61,6 +61,7 @@ from kube_actors.store import Store, StoreClient
 
 if TYPE_CHECKING:
     from kube_actors.cluster.programs import ProgramWiring
+    from kube_actors.machine.network import Host
     from kube_actors.node.runtimes import Properties
     from kube_actors.node.runtimes.programs import Program
 
@@ -259,6 +260,13 @@ class Assembly(Lifecycle):
                 properties=self.properties,
             )
         return self._programs
+
+    def outside_host(self, address: str) -> "Host":
+        """Return a simulated host beside the cluster, which faults know by ``address``.
+
+        Unlike the host of ``cluster.http``, it is cut off from whatever a partition isolates.
+        """
+        return self._programs_wiring().outside_host(address)
 
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))

@@ -1,12 +1,35 @@
-"""Soak tests (``kube-actors chaos run``): run a user's manifests while faults are injected.
+"""Chaos tests (``kube-actors chaos run``): a user's manifests under load and faults.
 
-The faults are generated at random or read from files. ``run_once`` runs a test's configuration, a
-``Plan``, with one seed, on virtual time or with real pods. ``run_seed`` also minimizes the fault
-schedule of a failing run. ``write_report`` writes the results as HTML and JUnit XML.
+``run_once`` runs a ``Plan`` with one seed, on virtual time or with real pods, and ``run_seed`` also
+minimizes the faults of a failure. ``run_sweep`` tries each single fault. ``worst_rows`` says what
+the runs cost each Service, and ``try_remedies`` whether the proposed patches help.
 """
 
+from kube_actors.soak.campaign import run_seeds, run_sweep, try_remedies
 from kube_actors.soak.chaos_mesh import read_faults
-from kube_actors.soak.report import write_report
-from kube_actors.soak.runner import Plan, Probe, Result, run_once, run_seed
+from kube_actors.soak.plan import Limits, Plan, Probe
+from kube_actors.soak.report import finding_of, total_evidence, write_report
+from kube_actors.soak.result import Result
+from kube_actors.soak.runner import run_once, run_seed
+from kube_actors.soak.verdict import HEAD, Row, remarks, table, worst_rows
 
-__all__ = ["Plan", "Probe", "Result", "read_faults", "run_once", "run_seed", "write_report"]
+__all__ = [
+    "HEAD",
+    "Limits",
+    "Plan",
+    "Probe",
+    "Result",
+    "Row",
+    "finding_of",
+    "read_faults",
+    "remarks",
+    "run_once",
+    "run_seed",
+    "run_seeds",
+    "run_sweep",
+    "table",
+    "total_evidence",
+    "try_remedies",
+    "worst_rows",
+    "write_report",
+]

@@ -1,93 +1,123 @@
-"""The report of a soak run: one HTML file with plots and no scripts, and JUnit XML."""
+"""The report of a chaos test: the verdict, then each run's faults, requests and pod logs."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from html import escape
 from pathlib import Path
 from typing import Final
 
-from kube_actors.simulation.report import html, junit
-from kube_actors.soak.runner import Result
-
-_LEFT: Final = 50
-_WIDTH: Final = 900
-_HEIGHT: Final = 60
-_STYLE: Final = (
-    "svg{max-width:1000px;display:block}text{fill:var(--ink);font-size:11px}"
-    "rect{fill:var(--fault-paper)}.fault{fill:var(--fault)}path{fill:none;stroke:var(--accent)}"
-    ".axis{stroke:var(--line)}.bad{stroke:var(--bad)}pre{white-space:pre-wrap}"
-    "details{margin-top:14px}summary{font-weight:600;cursor:pointer}"
+from kube_actors.api.manifest import dump_yaml
+from kube_actors.simulation import Evidence, Finding
+from kube_actors.simulation.report import junit
+from kube_actors.simulation.report.page import (
+    Block,
+    Code,
+    Report,
+    Section,
+    Series,
+    Table,
+    Text,
+    Timeline,
 )
+from kube_actors.soak.result import Result
+from kube_actors.soak.traffic import Traffic, seconds
+from kube_actors.soak.verdict import HEAD, Row, patches_of, remarks, table, worst_rows
+
+_DETAILED_MAX: Final = 200
+"""Beyond this many runs, a passing one is shown only if the verdict refers to it."""
 
 
-def write_report(results: Sequence[Result], replays: Mapping[int, str], directory: Path) -> Path:
-    """Write a chaos test's results to ``junit.xml`` and ``report.html`` in ``directory``.
+def finding_of(result: Result, replay: str) -> Finding:
+    """Return a failed run's violation, with its schedule and the command that repeats it."""
+    assert result.violation is not None
+    entries = (f"  {entry}" for entry in result.schedule.entries)
+    return Finding.of(result.name, result.seed, result.violation, replay, entries)
 
-    ``replays`` has the command that reproduces each failed seed. Returns the path of the HTML file.
-    Raises OSError.
+
+def total_evidence(results: Sequence[Result]) -> Evidence:
+    """Add up what the runs injected, hit and checked."""
+    evidence = Evidence()
+    for result in results:
+        evidence.add(result.evidence)
+    return evidence
+
+
+def write_report(
+    results: Sequence[Result],
+    replays: Mapping[int, str] | Mapping[str, str],
+    directory: Path,
+    rows: Sequence[Row] | None = None,
+) -> Path:
+    """Write ``report.html``, ``junit.xml`` and the remedies that helped, as ``remedies.yaml``.
+
+    ``replays`` has the command that reproduces each failed run, by its seed or name. ``rows`` is
+    the verdict, if remedies were tried. Returns the path of the HTML file. Raises OSError.
     """
-    failed = sum(each.violation is not None for each in results)
-    cases = []
-    parts = [
-        '<!doctype html><html lang="en"><meta charset="utf-8"><title>Chaos run</title>',
-        f"<style>{(html.ASSETS / 'page.css').read_text('utf-8')}{_STYLE}</style>",
-        f'<div class="headline"><h1>Chaos run</h1><span class="pill {"bad" if failed else "good"}">'
-        f"{len(results) - failed} of {len(results)} seeds passed</span></div>",
+    rows = worst_rows(results) if rows is None else rows
+    commands = {
+        f"seed {key}" if isinstance(key, int) else key: text for key, text in replays.items()
+    }
+    anchors = {result.name: f"run-{number}" for number, result in enumerate(results)}
+    cells: list[Sequence[str | Text]] = [
+        (*line[:2], Text(line[2], href=f"#{anchors[row.result.name]}"), *line[3:])
+        for row, line in zip(rows, table(rows), strict=True)
     ]
-    for index, result in enumerate(sorted(results, key=lambda each: each.violation is None)):
-        name, found = f"seed {result.seed}", result.violation
-        lines = [f"not injected: {each}" for each in result.skipped]
-        if found:
-            lines = [*str(found).split("\n"), *lines, f"replay: {replays[result.seed]}"]
-        cases.append(junit.Case(name, found.text if found else None, details=lines))
-        text = escape("\n".join([*lines, *(f"logged: {each}" for each in result.log)]))
-        parts.append(
-            f"<details {'open' * (not index or bool(found))}><summary>{name}: "
-            f"{'failed' if found else 'passed'}</summary><pre>{text}</pre>"
-            f"{''.join(_plots(result))}</details>"
-        )
-    (directory / "junit.xml").write_text(junit.render("chaos run", cases), encoding="utf-8")
-    (directory / "report.html").write_text("\n".join(parts), encoding="utf-8")
-    return directory / "report.html"
+    blocks: list[Block] = [Table(HEAD, cells), *remarks(results, rows)]
+    patches = "---\n".join(map(dump_yaml, patches_of([row for row in rows if row.helps])))
+    if patches:
+        blocks.append(Section("The patches that helped", [Code(patches, copy=True)], folded=True))
+    cases, cited = [], {row.result.name for row in rows}
+    for index, result in enumerate(sorted(results, key=lambda run: run.violation is None)):
+        found = finding_of(result, commands.get(result.name, "")) if result.violation else None
+        skipped = [f"not injected: {text}" for text in result.skipped]
+        details = [*(found.lines() if found else ()), *skipped]
+        cases.append(junit.Case(result.name, found.text if found else None, details=details))
+        if found or index < _DETAILED_MAX or result.name in cited:
+            title = f"{result.name}: {'failed' if found else 'passed'}"
+            parts = [found or "", *skipped, *_observations(result)]
+            is_open = index == 0 if found else result.name == (rows and rows[0].result.name)
+            blocks.append(
+                Section(title, parts, anchors[result.name], not is_open, "failed" * bool(found))
+            )
+    passed = sum(result.violation is None for result in results)
+    verdict = f"{passed} of {len(results)} runs passed"
+    report = Report("Chaos run", verdict, passed == len(results), blocks, total_evidence(results))
+    page = report.write(directory, cases, "chaos run")
+    if patches:
+        (directory / "remedies.yaml").write_text(patches, encoding="utf-8")
+    return page
 
 
-def _x(result: Result, time_s: float) -> float:
-    return round(_LEFT + _WIDTH * time_s / max(result.end_s, 1), 1)
-
-
-def _band(result: Result, begin_s: float, end_s: float) -> str:
-    left = _x(result, begin_s)
-    return f'x="{left}" width="{max(_x(result, end_s) - left, 2):.1f}"'
-
-
-def _plots(result: Result) -> Iterator[str]:
-    for begin_s, end_s, text in result.injected:
-        yield (
-            f'<svg viewBox="0 0 1000 22"><text x="{_LEFT}" y="11">{begin_s:g} s: {escape(text)}'
-            f'</text><rect class="fault" {_band(result, begin_s, end_s)} y="15" height="5"/></svg>'
-        )
+def _observations(result: Result) -> Iterator[Block]:
+    hurt = {name: traffic for name, traffic in result.traffic.items() if traffic.failed}
+    series = [Series(f"Failed requests a second to {name}", _steps(hurt[name])) for name in hurt]
     for name, counts in result.ready.items():
-        yield _plot(result, f"Ready replicas of {name}", counts, [])
+        if len(counts) > 1 or len(result.ready) == 1:
+            series.append(Series(f"Ready replicas of {name}", counts))
     for name, requests in result.requests.items():
         errors = [at_s for at_s, _, succeeded in requests if not succeeded]
         title = f"{name}: latency in ms; {len(errors)} of {len(requests)} requests failed (red)"
-        yield _plot(result, title, [(at_s, 1000 * s) for at_s, s, _ in requests], errors)
+        series.append(
+            Series(title, [(at_s, 1000 * took_s) for at_s, took_s, _ in requests], errors)
+        )
+    yield Timeline(result.end_s, result.injected, series)
+    yield Table(
+        ("Requests to", "sent", "failed", "longest outage"),
+        [
+            (name, found.sent, f"{count:,} {reason}", seconds(found.outage_s))
+            for name, found in hurt.items()
+            for reason, count in found.reasons.most_common()
+        ],
+    )
+    lines = [(begin_s, "FAULT", text) for begin_s, _, text in result.injected] + result.pod_logs
+    lines.sort(key=lambda line: line[0])
+    if result.pod_logs:
+        yield Code("\n".join(f"{at:8.2f} s  {who}  {text}" for at, who, text in lines), "Pod logs")
+    if result.log:
+        yield Code("\n".join(result.log), "Errors of the cluster's components")
 
 
-def _plot(
-    result: Result, title: str, points: Sequence[tuple[float, float]], errors: Sequence[float]
-) -> str:
-    top, base = max([1.0, *(value for _, value in points)]), 24 + _HEIGHT
-    steps = "".join(f"H{_x(result, t)}V{base - _HEIGHT * v / top:.1f}" for t, v in points)
-    parts = [f'<svg viewBox="0 0 1000 {base + 20}"><text x="{_LEFT}" y="16">{escape(title)}</text>']
-    parts += (
-        f'<rect {_band(result, a, b)} y="24" height="{_HEIGHT}"/>' for a, b, _ in result.injected
-    )
-    parts += (f'<path class="bad" d="M{_x(result, t)} {base}v-{_HEIGHT // 3}"/>' for t in errors)
-    for time_s in (result.end_s * quarter / 4 for quarter in range(5)):
-        parts.append(f'<text x="{_x(result, time_s)}" y="{base + 14}">{time_s:.0f} s</text>')
-    parts += (
-        f'<text x="10" y="30">{top:.0f}</text><text x="10" y="{base}">0</text>',
-        f'<path class="axis" d="M{_LEFT} 24V{base}h{_WIDTH}"/>',
-        f'<path d="M{_LEFT} {base}{steps}H{_LEFT + _WIDTH}"/></svg>',
-    )
-    return "".join(parts)
+def _steps(traffic: Traffic) -> list[tuple[float, float]]:
+    counts = traffic.failures
+    times = sorted({0, *counts, *(second + 1 for second in counts)})
+    return [
+        (at, counts.get(at, 0)) for at in times if not at or counts.get(at) != counts.get(at - 1)
+    ]

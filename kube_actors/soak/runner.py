@@ -1,124 +1,47 @@
-"""One soak run: apply the manifests, inject the faults, heal them, and wait for recovery."""
+"""One run of a chaos test: apply the manifests, inject faults under load, and await recovery."""
 
-import logging
-import re
-from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
+from contextlib import suppress
 from random import Random
 from typing import Any, Final
 
 import anyio
-from attrs import Factory, define, evolve, frozen
+from anyio.abc import TaskStatus
+from attrs import evolve
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
-from kube_actors.cluster import Cluster, PodNetworkName, RuntimeName, Timings
-from kube_actors.faults import (
-    Entry,
-    Schedule,
-    Topology,
-    UnknownTarget,
-    UnsupportedFault,
-    generate,
-)
+from kube_actors.client import objects_of
+from kube_actors.cluster import Cluster, Timings
+from kube_actors.faults import Drain, Entry, RolloutRestart, Schedule
 from kube_actors.invariants import Violation
-from kube_actors.network import connect_tcp
 from kube_actors.operators import Check, check_failure, find_unknown_name
-from kube_actors.simulation import minimize, run
-from kube_actors.soak.pod_targets import on_nodes, require_pod_traffic
-from kube_actors.soak.workloads import pod_selectors, replicas
+from kube_actors.simulation import minimize
+from kube_actors.simulation.runner import ClusterRun, settle
+from kube_actors.soak import application
+from kube_actors.soak.application import READY, WORKLOAD_PLURALS, Application, Objects
+from kube_actors.soak.checks import (
+    changed_object,
+    check_history,
+    exceeded_limits,
+    offender,
+    violated_properties,
+)
+from kube_actors.soak.diagnosis import describe_state
+from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
+from kube_actors.soak.experiments import combination
+from kube_actors.soak.load import Load, require_port
+from kube_actors.soak.plan import Plan
+from kube_actors.soak.pod_logs import PodLogs
+from kube_actors.soak.result import Hit, Holdup, Result
 
 _PERIOD_S: Final = 1.0
-_REQUEST_S: Final = 2.0
 _STABLE_S: Final = 10.0
+_AUTOSCALER_S: Final = 20.0
+_RATE: Final = 10.0
 _SHRINK_RUNS_MAX: Final = 20
-_LOG_LINES_MAX: Final = 50
 _CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "chaos-run"}}
-
-
-@frozen
-class Probe:
-    """An HTTP GET through a Service, which must respond with a status of 2xx or 3xx."""
-
-    namespace: str
-    service: str
-    port: int
-    path: str
-
-    @classmethod
-    def parse(cls, text: str) -> "Probe":
-        """Parse ``[NAMESPACE/]SERVICE:PORT[/PATH]``. Raises ValueError."""
-        found = re.fullmatch(r"(?:([a-z0-9-]+)/)?([a-z0-9-]+):([0-9]{1,5})(/[!-~]*)?", text)
-        if found is None:
-            raise ValueError(f"{text!r} is not a probe: write [NAMESPACE/]SERVICE:PORT[/PATH]")
-        return cls(found[1] or "default", found[2], int(found[3]), found[4] or "/")
-
-    def __str__(self) -> str:
-        return f"{self.namespace}/{self.service}:{self.port}{self.path}"
-
-
-@frozen
-class Plan:
-    """The configuration of a chaos test: manifests, checks, faults and cluster size.
-
-    The fields are the arguments of ``kube-actors chaos run``. Without a ``schedule``, random faults
-    are generated.
-    """
-
-    manifests: Sequence[Any]
-    always: Sequence[Check] = ()
-    expect: Sequence[Check] = ()
-    schedule: Schedule | None = None
-    faults: Sequence[str] = ()
-    probes: Sequence[Probe] = ()
-    masters: int = 3
-    nodes: int = 3
-    duration_s: float = 120.0
-    recover_s: float = 600.0
-    real_time: bool = False
-    pod_network: PodNetworkName = "loopback"
-    backend: str = "asyncio"
-
-
-@define
-class Result:
-    """The outcome and timeline of one chaos test run.
-
-    Times are seconds since the workloads were first ready.
-
-    Attributes:
-        injected: The begin, end and description of each fault.
-        skipped: The faults that had no target when they were due, with the reason.
-        ready: Each workload's ready replicas, as (time, count) at each change.
-        requests: The API's and each probe's requests, as (time, latency, succeeded).
-        log: The first errors that the cluster's components logged.
-    """
-
-    seed: int
-    schedule: Schedule = Factory(Schedule)
-    violation: Violation | None = None
-    injected: list[tuple[float, float, str]] = Factory(list)
-    skipped: list[str] = Factory(list)
-    ready: dict[str, list[tuple[float, int]]] = Factory(dict)
-    requests: dict[str, list[tuple[float, float, bool]]] = Factory(dict)
-    end_s: float = 0.0
-    log: list[str] = Factory(list)
-
-
-class _Errors(logging.Handler):
-    """A logging handler that collects errors for the report, instead of printing them.
-
-    Injected faults are expected to make the cluster's components log errors.
-    """
-
-    def __init__(self) -> None:
-        super().__init__(logging.ERROR)
-        self.lines: list[str] = []
-
-    def emit(self, record: logging.LogRecord) -> None:
-        line = record.getMessage()
-        if len(self.lines) < _LOG_LINES_MAX and line not in self.lines:
-            self.lines.append(line)
+_APPLICATION_TARGETS: Final = ("node/", "pod/", "deployment/", "statefulset/", "daemonset/")
 
 
 def run_once(plan: Plan, seed: int) -> Result:
@@ -126,36 +49,7 @@ def run_once(plan: Plan, seed: int) -> Result:
 
     Raises ValueError or StatusError if the plan is invalid.
     """
-    for entry in plan.schedule.entries if plan.schedule else ():
-        require_pod_traffic(entry.fault, carried=plan.pod_network == "namespaces")
-
-    async def main() -> Result | Exception:
-        runtime: RuntimeName = "process" if plan.real_time else "simulated"
-        cluster = Cluster(
-            plan.masters,
-            plan.nodes,
-            runtime=runtime,
-            pod_network=plan.pod_network,
-            timings=Timings(lazy_leases=not plan.real_time),
-        )
-        async with cluster:
-            try:
-                return await _Run(plan, seed, cluster).run()
-            except Exception as error:  # Raised outside, where no task group wraps it.
-                return error
-
-    virtual = not plan.real_time
-    logger, errors = logging.getLogger("kube_actors"), _Errors()
-    logger.addHandler(errors)
-    try:
-        seeded = seed if virtual else None
-        result = run(main, virtual_time=virtual, seed=seeded, backend=plan.backend)
-    finally:
-        logger.removeHandler(errors)
-    if isinstance(result, Exception):
-        raise result
-    result.log = errors.lines
-    return result
+    return ChaosRun(plan, seed).execute()
 
 
 def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
@@ -182,137 +76,241 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
     return minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX).failure
 
 
-class _Run:
-    def __init__(self, plan: Plan, seed: int, cluster: Cluster) -> None:
-        self._plan, self._cluster, self._result = plan, cluster, Result(seed)
-        self._mirror = cluster.mirror()
-        self._began_s = anyio.current_time()
-        self._random = Random(f"{seed}/hosts")
-        self._failing: dict[str, bool] = {}
-        self._scope = anyio.CancelScope()
+class ChaosRun(ClusterRun[Result]):
+    """The run of a plan. A fork from its checkpoint takes a schedule as its request.
 
-    @property
-    def _now_s(self) -> float:
-        return anyio.current_time() - self._began_s
+    With ``may_miss``, a written fault may find no target, as a generated one may.
+    """
 
-    async def run(self) -> Result:
-        plan, result = self._plan, self._result
-        await self._cluster.client.apply(plan.manifests)
-        requests = {"API": self._write} | {str(p): await self._http(p) for p in plan.probes}
-        async with self._mirror.following() as self._scope, anyio.create_task_group() as tasks:
-            await self._mirror.catch_up()
-            if misspelt := find_unknown_name((*plan.always, *plan.expect), self._mirror.objects()):
-                tasks.cancel_scope.cancel()
-            await self._settle("start", plan.always)
-            self._began_s = anyio.current_time()
-            names = tuple(node.name for node in self._cluster.config.nodes)
-            topology = Topology(plan.masters, names, pod_selectors(self._mirror.objects()))
-            result.schedule = plan.schedule or generate(
-                result.seed, topology, plan.duration_s, plan.faults
-            )
-            self._mirror.on_change = self._changed
-            self._changed(set())
-            for name, request in requests.items():
-                tasks.start_soon(self._measure, name, request)
-            await self._inject_all()
-            await self._settle("recovery", plan.expect)
-            tasks.cancel_scope.cancel()
-        if misspelt:
+    def __init__(self, plan: Plan, seed: int, *, may_miss: bool = False) -> None:
+        super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
+        self._plan, self._result = plan, Result(seed)
+        self._may_miss = may_miss
+        self._before: Objects = {}
+
+    def make_cluster(self) -> Cluster:
+        """Return the plan's cluster."""
+        plan = self._plan
+        arguments: dict[str, Any] = {"masters": plan.masters, "nodes": plan.nodes}
+        arguments |= {"pod_network": plan.pod_network, "timings": Timings(), **plan.cluster}
+        arguments["timings"] = evolve(arguments["timings"], lazy_leases=not plan.real_time)
+        return Cluster(**arguments)
+
+    async def set_up(self) -> None:
+        """Apply the manifests, and wait until they are ready."""
+        plan, cluster, result = self._plan, self.cluster, self._result
+        self._mirror, dialer = cluster.mirror(), Dialer(cluster)
+        rate, lag_s = (
+            plan.rate or (1 if plan.real_time else _RATE),
+            cluster.config.timings.endpoint_lag_s,
+        )
+        self._load = Load(dialer, rate, lag_s, Random(f"{self.seed}/load"))
+        self._logs = PodLogs(cluster.faults.machines, self.tasks)
+        cluster.faults.listeners.append(self._load.wake)
+        await self._apply()
+        await self.tasks.start(self._follow)
+        objects = self._mirror.objects()
+        if misspelt := find_unknown_name((*plan.always, *plan.expect), objects):
             raise ValueError(misspelt)
-        result.end_s = self._now_s
-        result.injected = [(a, min(b, result.end_s), text) for a, b, text in result.injected]
+        self._mirror.on_change = self._follow_logs
+        if objects.get("horizontalpodautoscalers"):  # It may not have set its minimum yet.
+            await anyio.sleep(_AUTOSCALER_S)
+        await self._settle("start", plan.always)
+        result.application = Application.of(objects := self._mirror.objects())
+        result.warnings += await self._load.aim(result.application, plan.probes, objects)
+        result.scripted = {
+            container["image"]
+            for pod in objects.get("pods", ())
+            for container in pod["spec"]["containers"]
+            if dialer.kind_of(pod, container["image"]) == SCRIPTED
+        }
+
+    async def _apply(self) -> None:
+        """Apply the manifests, after the namespaces that they use and do not define."""
+        plan, client = self._plan, self.cluster.client
+        manifests = objects_of(plan.manifests)
+        used = {(obj.get("metadata") or {}).get("namespace") or plan.namespace for obj in manifests}
+        for name in sorted(used - {"default"}, key=str):
+            await client.apply(
+                {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+            )
+        await client.apply(plan.manifests, namespace=plan.namespace)
+        for probe in plan.probes:
+            require_port(probe, await client.get("services", probe.service, probe.namespace))
+
+    async def _follow(self, task_status: TaskStatus[None]) -> None:
+        async with self._mirror.following():
+            await self._mirror.catch_up()
+            task_status.started()
+            await anyio.sleep_forever()
+
+    async def disturb(self) -> None:
+        """Inject the faults while the load runs, and heal them."""
+        plan, result = self._plan, self._result
+        schedule: Schedule | None = self.checkpoint() or plan.schedule
+        if schedule is None:
+            masters, self._may_miss = self.cluster.config.masters, True
+            schedule = combination(plan, self.seed, result.application, masters, result.scripted)
+        result.schedule = schedule
+        self._mirror.on_change = self._changed
+        self._changed({"pods"})
+        self.tasks.start_soon(self._load.run, self.tasks)
+        self.tasks.start_soon(self._write_canary)
+        if any(isinstance(entry.fault, Drain) for entry in schedule.entries):
+            self.tasks.start_soon(self._watch_drains)
+        endless = any(
+            entry.for_s is None and entry.fault.spec.lasting for entry in schedule.entries
+        )
+        await self.play(schedule, schedule.end_s + (plan.duration_s if endless else _PERIOD_S))
+
+    async def recover(self) -> None:
+        """Wait for the rollouts that the faults began, and until all is well."""
+        result = self._result
+
+        async def rolling() -> list[str]:
+            names = application.rolling(self._mirror.objects())
+            return [name for name in names if name in result.pods]
+
+        if any(isinstance(entry.fault, RolloutRestart) for entry in result.schedule.entries):
+            result.unfinished = (
+                await settle(rolling, timeout_s=self._plan.recover_s, stable_s=0) or []
+            )
+        await self._settle("recovery", self._plan.expect)
+
+    def outcome(self) -> Result:
+        """Collect the observations, and make the checks that need the whole run."""
+        plan, result = self._plan, self._result
+        result.end_s, result.skipped, result.log = self.now_s, self.skipped, self.errors
+        for injection in self.injections.values():
+            handle = injection.handle
+            span = injection.begin_s, result.end_s if injection.end_s is None else injection.end_s
+            result.injected.append((round(span[0], 6), round(span[1], 6), str(handle)))
+            result.hits.append(Hit(*span, handle.fault, (*handle.targets, *handle.peers)))
+            if not self._may_miss:  # A generated fault may well miss.
+                remarks = filter(None, (*handle.warnings, handle.error))
+                result.warnings += (f"{handle.fault}: {text}" for text in remarks)
         # A generated fault may find its target down; a written one must not be left out.
-        if result.skipped and (plan.schedule or not result.injected) and not result.violation:
-            raise ValueError(f"a fault could not be injected: {result.skipped[0]}")
+        if self.skipped and not (self._may_miss and result.injected) and not result.violation:
+            raise ValueError(f"a fault could not be injected: {self.skipped[0]}")
+        result.traffic, result.properties = self._load.traffic(), self.cluster.properties.results
+        result.requests |= self._load.probe_requests()
+        result.pod_logs = self._logs.lines(anyio.current_time() - result.end_s)
+        result.evidence = self.evidence(*self._checked())
+        found = [*violated_properties(result, self.cluster.system.clock.now() - result.end_s)]
+        if history := self.cluster.properties.history():
+            found += check_history(result, history, plan.model)
+        elif plan.model and not result.violation:
+            raise ValueError("--model has nothing to check: no pod wrote to $KUBE_ACTORS_HISTORY")
+        found += exceeded_limits(result, plan.limits)
+        result.violation = result.violation or next(iter(found), None)
         return result
 
-    def _violate(self, invariant: str, text: str, obj: str = "") -> None:
+    def _checked(self) -> list[str]:
+        plan, limits = self._plan, self._plan.limits
+        checks = {
+            "recovery": self._result.ready or self.injections,
+            "always": plan.always,
+            "expect": plan.expect,
+            "probes": plan.probes,
+            "the pods' properties": self._result.properties,
+            "max-outage": limits.outage_s is not None,
+            "max-errors": (limits.errors, limits.error_share) != (None, None),
+            "max-drain": limits.drain_s is not None and self._result.holdups,
+        }
+        return ["start", *(name for name, is_checked in checks.items() if is_checked)]
+
+    def _violate(self, invariant: str, text: str, obj: str) -> None:
         if self._result.violation is None:
-            faults = self._cluster.faults.suspects()
-            revision = self._mirror.revision
-            self._result.violation = Violation(invariant, text, self._now_s, revision, obj, faults)
-        self._scope.cancel()
+            faults, revision = self.cluster.faults.suspects(), self._mirror.revision
+            self._result.violation = Violation(invariant, text, self.now_s, revision, obj, faults)
+        self.stop()
 
     def _changed(self, plurals: set[str]) -> None:
-        objects = self._mirror.objects()
-        for name, (ready, _) in replicas(objects).items():
-            series = self._result.ready.setdefault(name, [])
-            if not series or series[-1][1] != ready:
-                series.append((self._now_s, ready))
+        objects, result = self._mirror.objects(), self._result
+        if not plurals.isdisjoint(WORKLOAD_PLURALS):
+            for name, (ready, _) in application.replicas(objects).items():
+                self._append(result.ready.setdefault(name, []), ready)
+        if "pods" in plurals:
+            self._load.pods_changed(objects)
+            self._follow_logs(plurals)
+            pods = application.pods_by_workload(objects)
+            for name in result.application.workloads:
+                states = tuple(map(application.state_of, pods.get(name, ())))
+                self._append(result.pods.setdefault(name, []), states)
+        if "endpointslices" in plurals:
+            self._load.endpoints_changed(objects)
         if text := check_failure(self._plan.always, objects):
-            self._violate("always", text)
+            self._violate("always", text, changed_object(self._before, objects))
+        self._before = objects
 
-    def _problem(self, checks: Sequence[Check]) -> tuple[str, str]:
+    def _follow_logs(self, plurals: set[str]) -> None:
+        if "pods" in plurals:
+            self._logs.follow(self._mirror.resources.get(("", "pods"), {}).values())
+
+    def _append(self, series: list[tuple[float, Any]], value: object) -> None:
+        if not series or series[-1][1] != value:
+            series.append((self.now_s, value))
+
+    async def _settle(self, invariant: str, checks: Sequence[Check]) -> None:
+        async def problem() -> tuple[str, str] | None:
+            return self._problem(checks)
+
+        timeout_s = self._plan.recover_s
+        if found := await settle(problem, timeout_s=timeout_s, stable_s=_STABLE_S):
+            obj = found[1] or offender(checks, self._mirror.objects())
+            self._violate(invariant, f"{found[0]} after {timeout_s:g} s", obj)
+            await anyio.sleep_forever()
+
+    def _problem(self, checks: Sequence[Check]) -> tuple[str, str] | None:
+        """Return what is not well, and with which object."""
         objects = self._mirror.objects()
-        counts = replicas(objects)
+        counts = application.replicas(objects)
         for name in {**self._result.ready, **counts}:
             ready, desired = counts.get(name, (0, 1))
             if ready < desired:
-                return f"{ready} of {desired} replicas are ready", name
-        for name in (name for name, failing in self._failing.items() if failing):
+                pods = map(
+                    application.state_of, application.pods_by_workload(objects).get(name, ())
+                )
+                why = (
+                    f"{pod.name} is {describe_state(pod)}: " for pod in pods if pod.state != READY
+                )
+                return f"{next(why, '')}{ready} of {desired} replicas are ready", name
+        writes = self._result.requests.get("API")
+        if name := "API" if writes and not writes[-1][2] else self._load.failing_probe():
             return "requests fail", name
-        return check_failure(checks, objects), ""
+        return (text, "") if (text := check_failure(checks, objects)) else None
 
-    async def _settle(self, invariant: str, checks: Sequence[Check]) -> None:
-        """Wait until all has been well for ``_STABLE_S``: a status lags behind the last fault."""
-        deadline_s, bad_s = self._now_s + self._plan.recover_s, self._now_s
-        while self._now_s - bad_s < _STABLE_S:
-            await anyio.sleep(_PERIOD_S)
-            text, obj = self._problem(checks)
-            bad_s = self._now_s if text else bad_s
-            if text and bad_s >= deadline_s:
-                self._violate(invariant, f"{text} after {self._plan.recover_s:g} s", obj)
-
-    async def _inject_all(self) -> None:
-        schedule = self._result.schedule
-        endless = any(each.for_s is None and each.fault.spec.lasting for each in schedule.entries)
-        end_s = schedule.end_s + (self._plan.duration_s if endless else _PERIOD_S)
-        for entry in schedule.entries:
-            await anyio.sleep_until(self._began_s + entry.at_s)
-            try:
-                fault = on_nodes(entry.fault, self._mirror.objects().get("pods", ()), self._random)
-                handle = self._cluster.faults.inject(fault, entry.for_s)
-            except (UnknownTarget, UnsupportedFault) as error:
-                self._result.skipped.append(f"{entry}: {error}")
-            else:
-                self._result.injected.append((entry.at_s, min(entry.end_s, end_s), str(handle)))
-        await anyio.sleep_until(self._began_s + end_s)
-        self._cluster.faults.heal()
-
-    async def _measure(self, name: str, request: Callable[[], Awaitable[bool]]) -> None:
-        series = self._result.requests[name] = []
+    async def _write_canary(self) -> None:
+        """Time a write each second; each tenth second while no fault has hit the control plane."""
+        series = self._result.requests["API"] = []
         while True:
-            began_s, succeeded = self._now_s, False
-            with anyio.move_on_after(_REQUEST_S):
-                succeeded = await request()
-            series.append((began_s, self._now_s - began_s, succeeded))
-            self._failing[name] = not succeeded
+            began_s, succeeded = self.now_s, False
+            canary = {**_CANARY, "data": {"time": f"{began_s:.3f}"}}
+            with anyio.move_on_after(REQUEST_S), suppress(StatusError, ActorError):
+                await self.cluster.client.apply(canary, namespace="kube-system")
+                succeeded = True
+            series.append((began_s, self.now_s - began_s, succeeded))
+            for _ in range(10 if succeeded else 1):
+                await anyio.sleep(_PERIOD_S)
+                hit = (name for found in self.injections.values() for name in found.handle.targets)
+                if not all(name.startswith(_APPLICATION_TARGETS) for name in hit):
+                    break
+
+    async def _watch_drains(self) -> None:
+        result = self._result
+        while True:
             await anyio.sleep(_PERIOD_S)
-
-    async def _write(self) -> bool:
-        canary = {**_CANARY, "data": {"time": f"{self._now_s:.3f}"}}
-        try:
-            await self._cluster.client.apply(canary, namespace="kube-system")
-        except (StatusError, ActorError):
-            return False
-        return True
-
-    async def _http(self, probe: Probe) -> Callable[[], Awaitable[bool]]:
-        spec = (await self._cluster.client.get("services", probe.service, probe.namespace))["spec"]
-        address, ports = spec.get("clusterIP", "None"), spec.get("ports", ())
-        if address == "None" or probe.port not in [each["port"] for each in ports]:
-            raise ValueError(f"probe {probe}: the Service has no cluster IP, or not that port")
-        return partial(_get, address, probe)
-
-
-async def _get(address: str, probe: Probe) -> bool:
-    request = f"GET {probe.path} HTTP/1.1\r\nHost: {probe.service}\r\nConnection: close\r\n\r\n"
-    try:
-        async with await connect_tcp(address, probe.port) as stream:
-            await stream.send(request.encode())
-            head = b""
-            while len(head) < len(b"HTTP/1.1 200"):
-                head += await stream.receive()
-    except (OSError, anyio.BrokenResourceError, anyio.EndOfStream):
-        return False
-    return re.match(rb"HTTP/1\.[01] [23]", head) is not None
+            for injection in self.injections.values():
+                handle = injection.handle
+                if not (handle.active and isinstance(handle.fault, Drain)):
+                    continue
+                for name, changes in result.pods.items():
+                    waits = [
+                        handle.pending[p.name] for p in changes[-1][1] if p.name in handle.pending
+                    ]
+                    known = result.holdups.get(name, Holdup("", 0.0, ""))
+                    waited_s = self.now_s - injection.begin_s
+                    if waits and waited_s > known.duration_s:
+                        result.holdups[name] = Holdup(str(handle.fault), waited_s, max(waits))
+                    elif not waits and known.drain in ("", str(handle.fault)):
+                        result.holdups[name] = known._replace(refusal="")

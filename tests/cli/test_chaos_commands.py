@@ -32,7 +32,7 @@ def test_run_does_not_report_a_closed_pipe_as_a_usage_error(
     def closed(_: object) -> None:
         raise BrokenPipeError(errno.EPIPE, "Broken pipe")
 
-    monkeypatch.setattr("kube_actors.cli.chaos_run._plan", closed)
+    monkeypatch.setattr("kube_actors.cli.chaos_run.read_plan", closed)
     result = CliRunner().invoke(main, ["chaos", "run", "-f", str(tmp_path)])
     assert (result.exit_code, result.output) == (1, "")
 

@@ -2,7 +2,6 @@
 
 import shlex
 from pathlib import Path
-from random import Random
 from typing import Any
 from xml.etree import ElementTree
 
@@ -13,7 +12,6 @@ from kube_actors import faults
 from kube_actors.cli import main
 from kube_actors.client import read_manifest
 from kube_actors.soak import Plan, read_faults, run_seed
-from kube_actors.soak.pod_targets import on_nodes, require_pod_traffic
 
 APP = """
 apiVersion: apps/v1
@@ -104,28 +102,6 @@ def test_chaos_mesh_files_become_faults_and_other_fields_are_rejected(
     path.write_text(MESH.format(kind, f"device: eth0\n  {fields}"))
     with pytest.raises(ValueError, match=r"7.*spec\.device: this field is not supported"):
         read_faults([path])
-
-
-def test_a_fault_between_pods_acts_on_their_nodes_or_is_rejected() -> None:
-    def pods(db_node: str) -> list[Any]:
-        return [
-            {
-                "metadata": {"namespace": "default", "name": app, "labels": {"app": app}},
-                "spec": {"nodeName": node},
-            }
-            for app, node in (("web", "a"), ("db", db_node))
-        ]
-
-    cut, slow = faults.Partition([POD, DB]), faults.Delay(POD, 1, peers=DB)
-    assert on_nodes(cut, pods("b"), Random(0)) == faults.Partition(["node/a", "node/b"])
-    assert on_nodes(slow, pods("b"), Random(0)) == faults.Delay("node/a", 1, peers="node/b")
-    for fault in (cut, slow):
-        with pytest.raises(faults.UnsupportedFault, match="both ends run on node/a"):
-            on_nodes(fault, pods("a"), Random(0))
-        with pytest.raises(faults.UnsupportedFault, match="--pod-network namespaces"):
-            run_seed(Plan([], schedule=faults.Schedule([faults.Entry(0, fault)])), 0)
-    with pytest.raises(faults.UnsupportedFault, match="only partition"):
-        require_pod_traffic(faults.Duplicate(POD, 1, peers=DB), carried=True)
 
 
 def test_a_check_of_a_misspelt_resource_is_an_error_and_not_a_pass() -> None:

@@ -145,6 +145,11 @@ class ProgramWiring:
             self._network, ip, actor.address, services, lambda: port is not None and not port.closed
         )
 
+    def outside_host(self, address: str) -> Host:
+        """Add a client that is on no node and dials pods directly, as a load balancer does."""
+        ip = self._in_family(next(self._spare_ips))
+        return ClientHost(self._network, ip, address, lambda frontend: None, Random(0), 0.0)
+
     def add_pod(self, node: NodeHost, pod: Object, ip: str, address: str) -> Host:
         """Put a pod on the network; ``address`` is that of its actor."""
         if pod["spec"].get("hostNetwork"):

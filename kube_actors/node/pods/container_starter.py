@@ -42,6 +42,7 @@ from kube_actors.node.runtimes import (
     RuntimeRefused,
     runs_to_completion,
 )
+from kube_actors.node.runtimes.simulated import sleep_of
 
 HOOK_S_MAX = 365 * 86400.0
 """The hook timeout: the kubelet does not limit hooks, but runtimes need a finite value."""
@@ -215,11 +216,14 @@ class ContainerStarter:
     def hook(self, pod: Object, name: str, which: str) -> dict[str, Any] | None:
         """Return a container's ``postStart`` or ``preStop`` hook, or None if there is none to run.
 
-        Simulated containers run only ``sleep`` hooks.
+        Simulated containers run only ``sleep`` hooks, and the ``sleep`` that begins a command.
         """
         container = container_of(pod, name)
         hook: dict[str, Any] | None = (container.get("lifecycle") or {}).get(which) or None
-        return hook if self._volumes.is_real(container) or "sleep" in (hook or ()) else None
+        if hook is None or self._volumes.is_real(container) or "sleep" in hook:
+            return hook
+        sleep_s = sleep_of((hook.get("exec") or {}).get("command") or ())
+        return {"sleep": {"seconds": sleep_s}} if sleep_s else None
 
     async def run_hook(
         self,

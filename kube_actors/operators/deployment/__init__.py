@@ -8,6 +8,14 @@ run.
 
 from kube_actors.operators.deployment.deployment import Deployment, read_deployment, with_namespaces
 from kube_actors.operators.deployment.pod import Pod
-from kube_actors.operators.deployment.rendering import render
+from kube_actors.operators.deployment.rendering import find_chart, is_rendered, render
 
-__all__ = ["Deployment", "Pod", "read_deployment", "render", "with_namespaces"]
+__all__ = [
+    "Deployment",
+    "Pod",
+    "find_chart",
+    "is_rendered",
+    "read_deployment",
+    "render",
+    "with_namespaces",
+]

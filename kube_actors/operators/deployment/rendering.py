@@ -47,7 +47,7 @@ def render(
         MalformedManifest: A manifest cannot be parsed.
     """
     if isinstance(source, list | tuple):
-        if not any(map(_is_rendered, source)):
+        if not any(map(is_rendered, source)):
             return objects_of(source)
         parts = (
             render(each, namespace=namespace, values=values, settings=settings) for each in source
@@ -79,7 +79,8 @@ def find_chart(source: object) -> Path | None:
     return _find_folder(source, (_CHART,))
 
 
-def _is_rendered(source: object) -> bool:
+def is_rendered(source: object) -> bool:
+    """Check whether ``source`` names a Helm chart or a kustomization."""
     return bool(find_chart(source) or _find_folder(source, _KUSTOMIZATIONS))
 
 

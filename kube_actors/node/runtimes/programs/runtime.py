@@ -2,7 +2,6 @@
 
 import errno
 import logging
-import re
 import traceback
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
@@ -39,7 +38,13 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.protocol import Listener as PodListener
 from kube_actors.node.runtimes.session import Session, SessionConfig
-from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, SimulatedSession, Stage
+from kube_actors.node.runtimes.simulated import (
+    Script,
+    SimulatedRuntime,
+    SimulatedSession,
+    Stage,
+    sleep_of,
+)
 from kube_actors.node.timestamps import format_log_timestamp
 
 if TYPE_CHECKING:
@@ -52,10 +57,6 @@ LINE_CHARACTERS_MAX: Final = 16_384
 _EXEC_BYTES_MAX: Final = 10_240
 _MESSAGE_LINES, _MESSAGE_CHARACTERS = 80, 2048
 _KILLED: Final = 137
-_SLEEP: Final = re.compile(
-    r"(?:\S*sh -\w*c +(?:exec +)?)?(?:\S*/)?sleep +(\d*\.?\d+)([smh]?)\s*(?:$|;|&&)"
-)
-_UNIT_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
 @frozen
@@ -393,8 +394,8 @@ class ProgramRuntime(SimulatedRuntime):
                 code, output = await self._exec_python(run, argv)
                 return ExecResult(code, output[:_EXEC_BYTES_MAX].decode(errors="replace"))
             if not isinstance(run.container, Container) or run.container.on_exec is None:
-                if found := _SLEEP.match(" ".join(argv)):
-                    await anyio.sleep(float(found[1]) * _UNIT_S[found[2]])
+                if sleep_s := sleep_of(argv):
+                    await anyio.sleep(sleep_s)
                 return ExecResult(0)
             try:
                 return ExecResult(await run.container.on_exec(argv))

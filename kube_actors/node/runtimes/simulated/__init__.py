@@ -8,9 +8,11 @@ from kube_actors.node.runtimes.simulated.script import (
     runs_to_completion,
 )
 from kube_actors.node.runtimes.simulated.session import SimulatedSession
+from kube_actors.node.runtimes.simulated.sleep import sleep_of
 from kube_actors.node.runtimes.simulated.usage import simulated_usage
 
 __all__ = [
+    "sleep_of",
     "ANNOTATION_PREFIX",
     "Script",
     "SimulatedRuntime",

@@ -1,0 +1,156 @@
+"""The options of ``chaos run`` that describe the test, and the ``Plan`` that they make."""
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+import click
+from click.core import ParameterSource
+
+from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share
+
+if TYPE_CHECKING:
+    from kube_actors.soak import Limits, Plan
+
+_RATE_MAX = 1000
+_MANY: dict[str, Any] = {"multiple": True}
+_PATHS = _MANY | {"type": InputPath(dir_okay=True)}
+_FILE: dict[str, Any] = {"type": InputPath()}
+_LIMIT = {"type": Duration(zero_okay=True)}
+_OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
+    "-f --filename": ("Manifests, a Helm chart or a kustomization.", _PATHS | {"required": True}),
+    "-n --namespace": ("The namespace of objects that name none.", {"default": "default"}),
+    "--values": ("A values file for the chart.", _MANY | _FILE),
+    "--set": ("A value for the chart.", _MANY | {"metavar": "KEY=VALUE"}),
+    "--config": ("A cluster file, with zones, runtimes and images.", _FILE),
+    "--images": ("An image catalogue: the programs that the pods run.", _FILE),
+    "--masters": ("1, 3 or 5.", {"default": 3}),
+    "--nodes": ("The number of nodes.", {"default": 3, "type": NODES}),
+    "--real-time": ("Run real pods on the machine's clock.", {"is_flag": True}),
+    "--pod-network": (
+        "With --real-time, namespaces lets network faults reach the pods' traffic.",
+        {"type": click.Choice(["loopback", "namespaces"]), "default": "loopback"},
+    ),
+    "--probe": ("Send GET requests to [NS/]SERVICE:PORT[/PATH].", _MANY),
+    "--rate": ("Requests a second to each Service [default: 10; real time: 1].", {"type": Limit()}),
+    "--max-outage": ("Fail if a Service is down for longer, such as 30s.", _LIMIT),
+    "--max-errors": ("Fail if more of a Service's requests fail in a run.", {"metavar": "N|N%"}),
+    "--max-drain": ("Fail if a pod holds up a drain for longer.", _LIMIT),
+    "--always": ("Checks that hold after every change.", _PATHS),
+    "--expect": ("Checks that hold after recovery.", _PATHS),
+    "--model": ("The model of the pods' history [default: the first that fits].", {}),
+    "--schedule": ("A schedule or Chaos Mesh file, in place of generated faults.", _MANY | _FILE),
+    "--duration": ("The length of a seed's faults.", {"default": 120.0, "type": Duration()}),
+    "--recover": ("The time to start, and to recover.", {"default": 600.0, "type": Duration()}),
+}
+
+
+def plan_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options that ``read_plan`` reads."""
+    for flags, (text, settings) in reversed(_OPTIONS.items()):
+        command = click.option(*flags.split(), help=text, **settings)(command)
+    return command
+
+
+def _is_given(name: str) -> bool:
+    return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
+
+
+def plan_words(options: dict[str, Any]) -> list[str]:
+    """Return the arguments that give the same plan, but for its faults."""
+    words = []
+    for flag in (flags.split()[-1] for flags in _OPTIONS):
+        name = flag[2:].replace("-", "_")
+        if _is_given(name) and name != "schedule":
+            for value in options[name] if isinstance(options[name], tuple) else [options[name]]:
+                words += [flag] if value is True else [flag, str(value)]
+    return words
+
+
+def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
+    """Read every file that the options name. Raises ValueError, OSError or StatusError."""
+    from kube_actors import operators, soak
+    from kube_actors.simulation.linearizability import MODELS
+
+    if options["pod_network"] != "loopback" and not options["real_time"]:
+        raise ValueError("--pod-network needs --real-time: simulated pods have their own network")
+    if faults and options["schedule"]:
+        raise ValueError("--fault selects generated faults and cannot be used with --schedule")
+    if options["model"] not in (None, *MODELS):
+        raise ValueError(f"--model: choose from {', '.join(MODELS)}")
+    if not 0.1 <= (options["rate"] or 1) <= _RATE_MAX:
+        raise ValueError(f"--rate: expected 0.1 to {_RATE_MAX:,} requests a second")
+    files, namespace = options["schedule"], options["namespace"]
+    return soak.Plan(
+        _read_manifests(options),
+        always=operators.read_checks(options["always"]),
+        expect=operators.read_checks(options["expect"]),
+        schedule=soak.read_faults(files) if files else None,
+        faults=faults,
+        probes=[soak.Probe.parse(text, namespace) for text in options["probe"]],
+        masters=options["masters"],
+        nodes=options["nodes"],
+        duration_s=options["duration"],
+        recover_s=options["recover"],
+        real_time=options["real_time"],
+        pod_network=options["pod_network"],
+        cluster=_read_cluster(options),
+        namespace=namespace,
+        limits=_read_limits(options),
+        rate=options["rate"],
+        model=options["model"] or "",
+    )
+
+
+def _read_manifests(options: dict[str, Any]) -> list[Any]:
+    from kube_actors.client import read_manifest
+    from kube_actors.operators.deployment import find_chart, is_rendered, render
+
+    paths, values, settings = options["filename"], options["values"], options["set"]
+    if (values or settings) and not any(map(find_chart, paths)):
+        raise ValueError("--values and --set configure a Helm chart, and -f names none")
+    if not any(map(is_rendered, paths)):
+        return read_manifest(paths)  # These remember their lines, for error messages.
+    return render(paths, namespace=options["namespace"], values=values, settings=settings)
+
+
+def _read_cluster(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the cluster's arguments. A flag overrides the cluster file."""
+    from kube_actors.cli.image_catalogue import read_images
+    from kube_actors.cluster import cluster_arguments, read_cluster_file
+
+    arguments: dict[str, Any] = {}
+    if path := options["config"]:
+        given = {
+            name: options[name] for name in filter(_is_given, ("masters", "nodes", "pod_network"))
+        }
+        in_file = read_cluster_file(path)
+        for name in sorted(in_file.keys() & {"data_dir", "listen", "seed"}):
+            field = name.replace("_d", "D")
+            raise ValueError(f"{path}: remove {field}, because each run has a cluster of its own")
+        if not options["real_time"]:
+            runtimes = {
+                in_file.get("runtime"),
+                *(g.runtime for g in in_file.get("node_groups", ())),
+            }
+            for runtime in sorted(runtimes - {None, "simulated"}, key=str):
+                raise ValueError(f"{path}: the runtime {runtime} needs --real-time")
+            given |= {"runtime": "simulated", "pod_network": "loopback"}
+        arguments = cluster_arguments(path, given)
+    return arguments | {"images": arguments.get("images", {}) | read_images(options["images"])}
+
+
+def _read_limits(options: dict[str, Any]) -> "Limits":
+    from kube_actors.soak import Limits
+
+    errors = share = None
+    if (text := options["max_errors"]) is not None:
+        try:
+            if text.isdecimal():
+                errors = int(text)
+            else:
+                share = Share().convert(text, None, None)
+        except click.BadParameter:
+            raise ValueError(
+                f"--max-errors: expected a count or a share such as 1%, got {text!r}"
+            ) from None
+    return Limits(options["max_outage"], errors, share, options["max_drain"])

@@ -1,0 +1,211 @@
+"""The application under test, as its API objects describe it. Pure."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from attrs import Factory, frozen
+
+from kube_actors.api import Object
+from kube_actors.api.selectors import from_label_selector, from_labels
+
+Objects = Mapping[str, list[Object]]
+WORKLOAD_PLURALS: Final = ("deployments", "statefulsets", "daemonsets", "replicasets", "pods")
+ZONE: Final = "topology.kubernetes.io/zone"
+READY, STARTING, TERMINATING, UNSCHEDULABLE = "ready", "not ready", "terminating", "unschedulable"
+
+
+class PodState(NamedTuple):
+    """A pod at one moment. ``state`` is a constant of this module, or why a container waits."""
+
+    name: str
+    node: str
+    state: str
+    message: str = ""
+
+
+@frozen
+class Workload:
+    """A workload that has no owner, with its pods and the objects that govern it."""
+
+    object: Object
+    pods: Sequence[Object] = ()
+    budgets: Sequence[Object] = ()
+    autoscaler: Object | None = None
+
+    @property
+    def name(self) -> str:
+        """Its name as a fault target, such as ``deployment/shop/web``."""
+        return name_of(self.object)
+
+    @property
+    def kind(self) -> str:
+        """Its kind, such as ``Deployment``."""
+        return str(self.object["kind"])
+
+    @property
+    def template(self) -> Object:
+        """Its pod template; a bare pod is its own."""
+        template: Object = self.object["spec"].get("template", self.object)
+        return template
+
+    @property
+    def selector(self) -> str:
+        """The target selector of its pods."""
+        if self.kind == "Pod":
+            return self.name
+        labels = ",".join(f"{key}={value}" for key, value in _labels(self.template).items())
+        metadata = self.object["metadata"]
+        # Several workloads may have the same labels. A generated name keeps 58 characters.
+        glob = f"{metadata['name']}-"[:58]
+        return f"pod/{metadata['namespace']}/{glob}*{labels and f'[{labels}]'}"
+
+
+@frozen
+class Application:
+    """The application when it was first ready.
+
+    Attributes:
+        workloads: Those that have pods, by name.
+        services: The names of the workloads behind each Service that has a selector.
+        zones: The zone of each node, or "", by ``node/NAME``.
+    """
+
+    workloads: Mapping[str, Workload] = Factory(dict)
+    services: Mapping[str, tuple[str, ...]] = Factory(dict)
+    zones: Mapping[str, str] = Factory(dict)
+
+    @classmethod
+    def of(cls, objects: Objects) -> "Application":
+        """Describe the application that consists of these objects."""
+        pods = pods_by_workload(objects)
+        workloads = {
+            name_of(obj): _describe(obj, pods[name_of(obj)], objects)
+            for obj in sorted(_workloads(objects), key=name_of)
+            if name_of(obj) in pods
+        }
+        services = {
+            name_of(service): tuple(
+                name for name, found in workloads.items() if _selects(service, found.pods)
+            )
+            for service in sorted(objects.get("services", ()), key=name_of)
+            if service["spec"].get("selector")
+        }
+        zones = {name_of(node): _labels(node).get(ZONE, "") for node in objects.get("nodes", ())}
+        return cls(workloads, services, dict(sorted(zones.items())))
+
+    @property
+    def hosts(self) -> list[str]:
+        """The nodes that run its pods."""
+        pods = (pod for workload in self.workloads.values() for pod in workload.pods)
+        return sorted({state_of(pod).node for pod in pods} - {""})
+
+
+def name_of(obj: Object) -> str:
+    """Return ``kind/NAMESPACE/NAME``, or ``kind/NAME``."""
+    metadata = obj["metadata"]
+    parts = (obj["kind"].lower(), metadata.get("namespace"), metadata["name"])
+    return "/".join(filter(None, parts))
+
+
+def _labels(obj: Object) -> Mapping[str, str]:
+    return obj["metadata"].get("labels") or {}
+
+
+def _workloads(objects: Objects) -> Iterator[Object]:
+    for obj in (obj for plural in WORKLOAD_PLURALS for obj in objects.get(plural, ())):
+        if obj["apiVersion"] in ("v1", "apps/v1") and not obj["metadata"].get("ownerReferences"):
+            yield obj
+
+
+def _selects(obj: Object, pods: Sequence[Object]) -> bool:
+    parse = from_labels if obj["kind"] == "Service" else from_label_selector
+    selector, namespace = parse(obj["spec"].get("selector")), obj["metadata"]["namespace"]
+    return any(
+        pod["metadata"]["namespace"] == namespace and selector.matches(_labels(pod)) for pod in pods
+    )
+
+
+def _describe(obj: Object, pods: Sequence[Object], objects: Objects) -> Workload:
+    def scales(autoscaler: Object) -> bool:
+        target, namespace = (
+            autoscaler["spec"]["scaleTargetRef"],
+            autoscaler["metadata"]["namespace"],
+        )
+        return f"{target['kind'].lower()}/{namespace}/{target['name']}" == name_of(obj)
+
+    budgets = [found for found in objects.get("poddisruptionbudgets", ()) if _selects(found, pods)]
+    autoscalers = filter(scales, objects.get("horizontalpodautoscalers", ()))
+    return Workload(obj, pods, budgets, next(autoscalers, None))
+
+
+def pods_by_workload(objects: Objects) -> dict[str, list[Object]]:
+    """Group the pods that have not ended by the name of their topmost owner."""
+
+    def owner(obj: Object) -> str:
+        references = obj["metadata"].get("ownerReferences") or [obj["metadata"]]
+        return str(references[0]["uid"])
+
+    names = {obj["metadata"]["uid"]: name_of(obj) for obj in _workloads(objects)}
+    parents = {obj["metadata"]["uid"]: owner(obj) for obj in objects.get("replicasets", ())}
+    grouped: dict[str, list[Object]] = {}
+    for pod in objects.get("pods", ()):
+        name = names.get(parents.get(uid := owner(pod), uid))
+        if name and pod["status"].get("phase") not in ("Succeeded", "Failed"):
+            grouped.setdefault(name, []).append(pod)
+    return grouped
+
+
+def state_of(pod: Object) -> PodState:
+    """Say whether a pod is ready, and if not, what it waits for."""
+    status, node = pod["status"], pod["spec"].get("nodeName", "")
+    conditions = {condition["type"]: condition for condition in status.get("conditions", ())}
+    found = PodState(name_of(pod), node and f"node/{node}", STARTING)
+    if pod["metadata"].get("deletionTimestamp"):
+        return found._replace(state=TERMINATING)
+    if conditions.get("Ready", {}).get("status") == "True":
+        return found._replace(state=READY)
+    if not node and (message := conditions.get("PodScheduled", {}).get("message")):
+        return found._replace(state=UNSCHEDULABLE, message=message.split(". ")[0].rstrip("."))
+    for container in (
+        *status.get("initContainerStatuses", ()),
+        *status.get("containerStatuses", ()),
+    ):
+        waiting = container["state"].get("waiting", {})
+        if waiting.get("reason") not in (None, "ContainerCreating", "PodInitializing"):
+            return found._replace(state=waiting["reason"], message=waiting.get("message", ""))
+    return found
+
+
+def replicas(objects: Objects) -> dict[str, tuple[int, int]]:
+    """Return the ready and the desired replicas of each workload that has no owner."""
+    found = {}
+    for obj in _workloads(objects):
+        status = obj.get("status", {})
+        counts = status.get("readyReplicas", 0), obj["spec"].get("replicas", 1)
+        if obj["kind"] == "DaemonSet":
+            counts = status.get("numberReady", 0), status.get("desiredNumberScheduled", 0)
+        if obj["kind"] == "Pod":
+            counts = int(state_of(obj).state == READY or status.get("phase") == "Succeeded"), 1
+        found[name_of(obj)] = counts
+    return found
+
+
+def can_roll(obj: Object) -> bool:
+    """Check whether a change of the workload's template replaces all of its pods."""
+    strategy = obj["spec"].get("updateStrategy", {})
+    is_held = strategy.get("type") == "OnDelete" or strategy.get("rollingUpdate", {}).get(
+        "partition"
+    )
+    return obj["kind"] not in ("Pod", "ReplicaSet") and not (is_held or obj["spec"].get("paused"))
+
+
+def rolling(objects: Objects) -> list[str]:
+    """Return the workloads that still have pods of an earlier template."""
+    found = []
+    for obj in filter(can_roll, _workloads(objects)):
+        status = obj.get("status", {})
+        updated = status.get("updatedReplicas", status.get("updatedNumberScheduled", 0))
+        total = status.get("replicas", status.get("desiredNumberScheduled", 0))
+        if updated < total or status.get("observedGeneration", 0) < obj["metadata"]["generation"]:
+            found.append(name_of(obj))
+    return found

@@ -1,0 +1,88 @@
+"""The checks at the end of a run: limits, and the pods' own properties and history."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+from kube_actors.invariants import Violation
+from kube_actors.operators import Check, check_failure
+from kube_actors.simulation import linearizability
+from kube_actors.simulation.linearizability import MODELS, HistoryError, Verdict
+from kube_actors.soak.application import Objects, name_of
+from kube_actors.soak.plan import Limits
+from kube_actors.soak.result import Result
+from kube_actors.soak.traffic import seconds
+
+
+def _violation(result: Result, invariant: str, text: str, time_s: float, obj: str) -> Violation:
+    faults = tuple(text for begin_s, _, text in result.injected if begin_s <= time_s)
+    return Violation(invariant, text, time_s, 0, obj, faults)
+
+
+def exceeded_limits(result: Result, limits: Limits) -> Iterator[Violation]:
+    """Yield a violation for each limit that a subject exceeded, the worst subject first."""
+    ranked = sorted(result.traffic.items(), key=lambda item: (-item[1].outage_s, -item[1].failed))
+    for name, traffic in ranked:
+        if limits.outage_s is not None and traffic.outage_s > limits.outage_s:
+            text = f"it was down for {seconds(traffic.outage_s)}; {limits.outage_s:g} s are allowed"
+            yield _violation(result, "max-outage", text, traffic.worst[1], name)
+        share = None if limits.error_share is None else int(limits.error_share * traffic.sent)
+        for allowed in (limits.errors, share) if name.startswith("service/") else ():
+            if allowed is not None and traffic.failed > allowed:
+                text = f"{traffic.failed:,} of {traffic.sent:,} requests failed; {allowed:,} may"
+                yield _violation(result, "max-errors", text, max(traffic.failures) + 1, name)
+    for name, holdup in result.holdups.items():
+        if limits.drain_s is not None and holdup.duration_s > limits.drain_s:
+            text = f"it held up {holdup.drain} for {seconds(holdup.duration_s)}. {holdup.refusal}"
+            yield _violation(result, "max-drain", text.strip(), result.end_s, name)
+
+
+def violated_properties(result: Result, epoch_s: float) -> Iterator[Violation]:
+    """Yield the pods' violated properties. ``epoch_s`` is the Unix time of the run's time 0."""
+    for found in result.properties:
+        if found.violated and (seen := found.counterexample):
+            time_s = min(max(seen.time - epoch_s, 0), result.end_s)
+            pod = f"pod/{seen.namespace}/{seen.pod}"
+            yield _violation(result, "property", str(found), time_s, pod)
+
+
+def check_history(result: Result, history: str, model_name: str) -> Iterator[Violation]:
+    """Check the pods' history for linearizability, and note in ``result`` what was checked.
+
+    Raises ValueError if it does not fit the named model or, without a name, any model.
+    """
+    events = linearizability.read_history(history)
+    models = [MODELS[model_name]] if model_name else MODELS.values()
+    for model in models:
+        with suppress(*() if model_name else (HistoryError,)):
+            operations = linearizability.operations(events, model)
+            break
+    else:
+        raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
+    judgement = linearizability.check_operations(operations, model)
+    if judgement.verdict is Verdict.UNKNOWN or not any(found.known for found in operations):
+        result.warnings.append("a history was not judged: it is too hard, or nothing completed")
+        return
+    result.evidence.checked.add(f"linearizability ({model.name})")
+    if judgement.verdict is not Verdict.LINEARIZABLE:
+        text = linearizability.explain(judgement, model)
+        yield _violation(result, "linearizability", text, result.end_s, f"the {model.name}")
+
+
+def changed_object(before: Objects, after: Objects) -> str:
+    """Name the objects that one revision changed. The others are the same Python objects."""
+    old, new = (
+        {id(obj): obj for some in side.values() for obj in some} for side in (before, after)
+    )
+    return ", ".join(sorted({name_of((old | new)[key]) for key in old.keys() ^ new.keys()})[:3])
+
+
+def offender(checks: Sequence[Check], objects: Objects) -> str:
+    """Name an object on which a check's failure depends, or "the cluster" if one is missing."""
+    check = next(check for check in checks if check_failure([check], objects))
+    failure = check_failure([check], objects)
+    for plural, some in objects.items():
+        if check_failure([check], {**objects, plural: []}) != failure:
+            for count in range(1, len(some) + 1):
+                if check_failure([check], {**objects, plural: some[:count]}) == failure:
+                    return name_of(some[count - 1])
+    return "the cluster"

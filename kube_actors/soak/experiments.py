@@ -1,0 +1,165 @@
+"""The faults of a chaos test: a sweep of single faults, and seeded combinations. Pure."""
+
+from collections.abc import Callable, Collection, Iterator, Mapping
+from difflib import get_close_matches
+from random import Random
+from typing import Final, NamedTuple
+
+from kube_actors import faults
+from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
+from kube_actors.soak.application import ZONE, Application, can_roll
+from kube_actors.soak.plan import Plan
+
+_BEGIN_S: Final = 1.0
+_KILL_S: Final = 420.0
+"""Long enough for a node's pods to be evicted, after 50 + 300 s, and to start elsewhere."""
+_DRAIN_S: Final = 120.0
+_PAST_LIMIT_S: Final = 10.0
+_DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
+
+
+class Experiment(NamedTuple):
+    """A run of the sweep. Those of one ``group`` differ only in which nodes they hit."""
+
+    group: str
+    schedule: Schedule
+
+
+def _is_wanted(name: str, wanted: Collection[str]) -> bool:
+    return not wanted or name in wanted or CATALOGUE[name].group in wanted
+
+
+def _zones(app: Application) -> list[str]:
+    """Return a selector for each zone that has pods, unless the whole cluster is in one."""
+    used = {app.zones[node] for node in app.hosts} - {""}
+    return [f"node[{ZONE}={zone}]" for zone in sorted(used) if {zone} != set(app.zones.values())]
+
+
+def sweep(plan: Plan, app: Application) -> list[Experiment]:
+    """Return one experiment for each node, zone, drain, rollout and workload."""
+    # A fault must outlast a limit, or the limit could never be exceeded.
+    kill_s = max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S)
+    drain_s = max(_DRAIN_S, (plan.limits.drain_s or 0) + _PAST_LIMIT_S)
+
+    def candidates() -> Iterator[tuple[str, Fault, float | None]]:
+        yield from (("node", faults.Kill(node), kill_s) for node in app.hosts)
+        yield from (("zone", faults.Kill(zone), kill_s) for zone in _zones(app))
+        yield from (("drain", faults.Drain(node), drain_s) for node in app.hosts)
+        for name, workload in app.workloads.items():
+            if can_roll(workload.object):
+                yield f"rollout {name}", faults.RolloutRestart(name), None
+            yield f"pod of {name}", faults.PodKill(f"1 of {workload.selector}"), None
+
+    return [
+        Experiment(group, Schedule([Entry(_BEGIN_S, fault, for_s)]))
+        for group, fault, for_s in candidates()
+        if _is_wanted(fault.name, plan.faults)
+    ]
+
+
+class _Aim:
+    """Picks targets among an application's pods and the nodes that run them."""
+
+    def __init__(self, app: Application, scripted: Collection[str], random: Random) -> None:
+        self._app, self._random, self.pick = app, random, random.choice
+        workloads = list(app.workloads.values())
+        self._pods = [workload.selector for workload in workloads]
+        self._rollable = [workload.name for workload in workloads if can_roll(workload.object)]
+        programs = [
+            workload
+            for workload in workloads
+            if any(
+                found["image"] not in scripted for found in workload.pods[0]["spec"]["containers"]
+            )
+        ]
+        self._programs = [workload.selector for workload in programs]
+        self._writers = [
+            workload.selector
+            for workload in programs
+            if any(
+                volume.keys() & {"emptyDir", "persistentVolumeClaim"}
+                for volume in workload.pods[0]["spec"].get("volumes", ())
+            )
+        ]
+
+    def _one(self, selectors: list[str]) -> str:
+        return f"1 of {self.pick(selectors)} seed {self._random.randrange(1000)}"
+
+    def generators(self, *, inside_pods: bool) -> Mapping[str, Callable[[], Fault]]:
+        """Return a generator for each fault that can hit the application."""
+        pick, one, hosts, pods = self.pick, self._one, self._app.hosts, self._pods
+
+        def host_or_pod() -> str:
+            return one(pods) if inside_pods and self._random.random() < 0.7 else pick(hosts)
+
+        def partition() -> Fault:
+            if inside_pods and len(self._programs) > 1 and self._random.random() < 0.5:
+                return faults.Partition(self._random.sample(self._programs, 2))
+            return faults.Partition(host_or_pod(), one_way=self._random.random() < 0.25)
+
+        found: dict[str, Callable[[], Fault]] = {
+            "kill": lambda: faults.Kill(pick([*hosts, *_zones(self._app)])),
+            "shutdown": lambda: faults.Shutdown(pick(hosts)),
+            "drain": lambda: faults.Drain(pick(hosts)),
+            "pod-kill": lambda: faults.PodKill(one(pods)),
+            "container-exit": lambda: faults.ContainerExit(one(pods), pick((1, 137))),
+            "oom-kill": lambda: faults.OomKill(one(pods)),
+            "pause": lambda: faults.Pause(host_or_pod()),
+            "partition": partition,
+            "loss": lambda: faults.Loss(host_or_pod(), pick((0.05, 0.2, 0.5))),
+            "delay": lambda: faults.Delay(host_or_pod(), pick((0.02, 0.1, 0.5))),
+        }
+        if self._rollable:
+            found["rollout-restart"] = lambda: faults.RolloutRestart(pick(self._rollable))
+        if inside_pods and (programs := self._programs):
+            found |= {
+                "clock-skew": lambda: faults.ClockSkew(one(programs), pick((-60, -5, 5, 60))),
+                "dns-error": lambda: faults.DnsError(one(programs)),
+                "http-abort": lambda: faults.HttpAbort(
+                    one(programs), phase="response", probability=0.3
+                ),
+            }
+        if inside_pods and (writers := self._writers):
+            found["disk-slow"] = lambda: faults.DiskSlow(one(writers), pick((0.05, 0.3, 2.0)))
+            found["disk-full"] = lambda: faults.DiskFull(one(writers))
+        return found if hosts else {}
+
+
+def combination(
+    plan: Plan, seed: int, app: Application, masters: int, scripted: Collection[str]
+) -> Schedule:
+    """Generate overlapping faults, of which most hit the application and some the cluster.
+
+    Unless ``plan.faults`` excludes it, at least one of them takes out a pod.
+
+    Raises:
+        UnsupportedFault: One of ``plan.faults`` cannot be generated for this application.
+    """
+    random, wanted, duration_s = Random(f"{seed}/application"), plan.faults, plan.duration_s
+    aimed = _Aim(app, scripted, random).generators(inside_pods=not plan.real_time)
+    nodes = tuple(node.removeprefix("node/") for node in app.hosts or app.zones)
+    topology = Topology(masters, nodes, tuple(found.selector for found in app.workloads.values()))
+    general = faults.generated_faults(topology)
+    _require_known(wanted, sorted({*aimed, *general}))
+    names = [name for name in aimed if _is_wanted(name, wanted)]
+    others = [name for name in general if _is_wanted(name, wanted)]
+    background = faults.generate(seed, topology, duration_s, others).entries
+    if not names:
+        return Schedule(background)
+    entries = random.sample(background, len(background) // 3 if others else 0)
+    enabled = random.sample(names, random.randint(1, min(4, len(names))))
+    chosen = [random.choice([name for name in names if name in _DISRUPTIVE] or names)]
+    chosen += random.choices(enabled, k=random.randint(1, 3 + min(int(duration_s / 30), 1000)))
+    for name in chosen:
+        fault, at_s = aimed[name](), round(random.uniform(0, 0.8 * duration_s), 2)
+        for_s = min(random.uniform(1, random.choice((15, 120))), 0.9 * (duration_s - at_s))
+        entries.append(Entry(at_s, fault, round(for_s, 2) if fault.spec.lasting else None))
+    return Schedule(entries)
+
+
+def _require_known(wanted: Collection[str], possible: list[str]) -> None:
+    for word in wanted:
+        if not any(_is_wanted(name, [word]) for name in possible):
+            close = [] if word in CATALOGUE else get_close_matches(word, possible, 1)
+            advice = f"did you mean {close[0]}?" if close else f"choose from {', '.join(possible)}"
+            raise UnsupportedFault(f"cannot generate {word!r} for this application; {advice}")

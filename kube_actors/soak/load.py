@@ -1,0 +1,238 @@
+"""A steady load on every Service, balanced over endpoints that lag as a kube-proxy's do."""
+
+import math
+from collections import deque
+from collections.abc import Sequence
+from random import Random
+from typing import Final
+
+import anyio
+from anyio.abc import TaskGroup
+from attrs import Factory, define
+
+from kube_actors.api import Object
+from kube_actors.proxy import draw_lag_s
+from kube_actors.soak.application import (
+    READY,
+    Application,
+    Objects,
+    name_of,
+    pods_by_workload,
+    state_of,
+)
+from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Backend, Dialer
+from kube_actors.soak.plan import Probe
+from kube_actors.soak.traffic import (
+    NO_ENDPOINT,
+    NODE_DOWN,
+    NOT_LISTENING,
+    TIMED_OUT,
+    Failure,
+    Traffic,
+)
+
+_RECHECK_S: Final = 1.0
+"""How often a steady load looks for changes that the API has not reported."""
+
+
+@define
+class _Target:
+    """A Service's port or, without ``service``, a workload that must have a working pod."""
+
+    workloads: tuple[str, ...]
+    service: str = ""
+    port_name: str | None = None
+    cluster_ip: str = ""
+    probe: Probe | None = None
+    backends: tuple[Backend, ...] = ()
+    updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
+    failed: dict[int, Failure] = Factory(dict)
+    requests: list[tuple[float, float, bool]] = Factory(list)
+
+
+def require_port(probe: Probe, service: Object) -> None:
+    """Raise ValueError unless a probe can be sent to the Service."""
+    ports = [port["port"] for port in service["spec"].get("ports", ())]
+    if service["spec"].get("clusterIP", "None") == "None" or probe.port not in ports:
+        raise ValueError(f"probe {probe}: the Service has no cluster IP, or not that port")
+
+
+class Load:
+    """Sends ``rate`` requests a second to each target, without waiting for earlier ones."""
+
+    def __init__(self, dialer: Dialer, rate: float, lag_s: float, random: Random) -> None:
+        self._dialer, self._rate, self._lag_s, self._random = dialer, rate, lag_s, random
+        self._targets: dict[str, _Target] = {}
+        self._pods: dict[str, Object] = {}
+        self._sent, self._changed_s, self._idle = 0, 0.0, anyio.CancelScope()
+
+    async def aim(self, app: Application, probes: Sequence[Probe], objects: Objects) -> list[str]:
+        """Choose the targets. Returns a warning for each Service that is down before any fault."""
+        services = {name_of(service): service["spec"] for service in objects["services"]}
+        probed = [(f"service/{probe.namespace}/{probe.service}", probe) for probe in probes]
+        plain = [(name, None) for name in app.services if name not in dict(probed)]
+        self.pods_changed(objects)
+        warnings = []
+        for name, probe in (*probed, *plain):
+            ports = (
+                port.get("name", "")
+                for port in services[name].get("ports", ())
+                if port["protocol"] == "TCP" and (probe is None or port["port"] == probe.port)
+            )
+            ip = services[name].get("clusterIP", "")
+            target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
+            target.backends = self._endpoints(target, _slices(objects))
+            if not probe and (reason := await self._first_failure(target)):
+                warnings.append(f"{name} is not measured: before any fault, requests {reason}")
+            else:
+                self._targets[f"service/{probe}" if probe else name] = target
+        served = {name for target in self._targets.values() for name in target.workloads}
+        for name, workload in app.workloads.items():
+            if name not in served and workload.template["spec"]["restartPolicy"] == "Always":
+                self._targets[name] = _Target((name,))
+        self.pods_changed(objects)
+        return warnings
+
+    async def _first_failure(self, target: _Target) -> str:
+        reason = NO_ENDPOINT
+        for backend in target.backends:
+            if not self._dialer.sends_packets(backend, None):
+                reason = reason and self._dialer.decide(backend)[0]
+            elif reason:
+                reason = await self._dialer.send(backend, None, "")
+        return reason
+
+    def pods_changed(self, objects: Objects) -> None:
+        """Follow the pods. A deleted one is remembered, since it may still be an endpoint."""
+        self.wake()
+        self._pods |= {pod["metadata"]["uid"]: pod for pod in objects.get("pods", ())}
+        grouped = pods_by_workload(objects)
+        for name, target in self._targets.items():
+            if not target.service:
+                ready = (pod for pod in grouped.get(name, ()) if state_of(pod).state == READY)
+                target.backends = tuple(self._dialer.backend(pod, 0) for pod in ready)
+
+    def endpoints_changed(self, objects: Objects) -> None:
+        """Take over each Service's new endpoints after a lag."""
+        self.wake()
+        slices = _slices(objects)
+        for target in self._targets.values():
+            latest = target.updates[-1][1] if target.updates else target.backends
+            if target.service and (backends := self._endpoints(target, slices)) != latest:
+                due_s = anyio.current_time() + draw_lag_s(self._random, self._lag_s)
+                target.updates.append((due_s, backends))
+
+    def _endpoints(self, target: _Target, slices: Objects) -> tuple[Backend, ...]:
+        """Return the ready endpoints or, as kube-proxy does, else those that are still serving."""
+        found: dict[str, set[Backend]] = {"ready": set(), "serving": set()}
+        for part in slices.get(target.service, ()):
+            ports = {port.get("name", ""): port.get("port") for port in part.get("ports") or ()}
+            port = 0 if target.port_name is None else ports.get(target.port_name)
+            for endpoint in part.get("endpoints") or ():
+                pod = self._pods.get(endpoint.get("targetRef", {}).get("uid"))
+                for condition, backends in found.items():
+                    if pod and port is not None and endpoint["conditions"].get(condition):
+                        backends.add(self._dialer.backend(pod, port))
+        return tuple(sorted(found["ready"] or found["serving"]))
+
+    def wake(self, *_: object) -> None:
+        """Note a change of faults, pods or endpoints, after which requests may fare differently."""
+        self._changed_s = anyio.current_time()
+        self._idle.cancel()
+
+    async def run(self, tasks: TaskGroup) -> None:
+        """Send requests until cancelled."""
+        began_s = anyio.current_time()
+        while True:
+            await anyio.sleep_until(now_s := began_s + self._sent / self._rate)
+            for target in self._targets.values():
+                while target.updates and target.updates[0][0] <= now_s:
+                    target.backends = target.updates.popleft()[1]
+                self._request(target, self._sent, tasks)
+            self._sent += 1
+            if (
+                now_s > self._changed_s + self._lag_s
+                and (outcomes := self._steady_outcomes()) is not None
+            ):
+                await self._fast_forward(began_s, outcomes)
+
+    def _steady_outcomes(self) -> list[tuple[_Target, list[str]]] | None:
+        """Return the failure, or "", of each endpoint; None if chance or a program decides it."""
+        targets, dialer = self._targets.values(), self._dialer
+        kinds = {backend.kind for target in targets for backend in target.backends}
+        if dialer.has_real_proxy or dialer.has_link_faults or kinds - {SCRIPTED}:
+            return None
+        outcomes = [(target, self._outcomes(target)) for target in targets]
+        return None if any(NOT_LISTENING in reasons for _, reasons in outcomes) else outcomes
+
+    def _outcomes(self, target: _Target) -> list[str]:
+        reasons = [self._dialer.decide(backend)[0] for backend in target.backends]
+        return reasons if reasons and target.service else [NO_ENDPOINT if all(reasons) else ""]
+
+    async def _fast_forward(
+        self, began_s: float, outcomes: list[tuple[_Target, list[str]]]
+    ) -> None:
+        """Sleep until something changes, and count the requests of that time."""
+        try:
+            with anyio.CancelScope() as self._idle:
+                await anyio.sleep(_RECHECK_S)
+        finally:
+            numbers = range(self._sent, math.ceil((anyio.current_time() - began_s) * self._rate))
+            self._sent += len(numbers)
+            for target, reasons in outcomes:
+                for number in numbers if target.probe or any(reasons) else ():
+                    reason = reasons[number % len(reasons)]
+                    self._record(
+                        target, number, reason, REQUEST_S * (reason in (NODE_DOWN, TIMED_OUT))
+                    )
+
+    def _request(self, target: _Target, number: int, tasks: TaskGroup) -> None:
+        backends, dialer = target.backends, self._dialer
+        if target.probe and dialer.has_real_proxy:
+            tasks.start_soon(self._send, target, number, None)
+        elif not (backends and target.service):
+            self._record(target, number, self._outcomes(target)[0], 0.0)
+        elif dialer.sends_packets(backend := backends[number % len(backends)], target.probe):
+            tasks.start_soon(self._send, target, number, backend)
+        else:
+            self._record(target, number, *dialer.decide(backend))
+
+    async def _send(self, target: _Target, number: int, backend: Backend | None) -> None:
+        began_s = anyio.current_time()
+        reason = await self._dialer.send(backend, target.probe, target.cluster_ip)
+        self._record(target, number, reason, anyio.current_time() - began_s)
+
+    def _record(self, target: _Target, number: int, reason: str, latency_s: float) -> None:
+        if reason:
+            target.failed[number] = Failure(reason, len(target.backends) if target.service else 0)
+        if target.probe:
+            target.requests.append((number / self._rate, latency_s, not reason))
+
+    def failing_probe(self) -> str:
+        """Return the name of a probe that has failed among its last second of requests, or ""."""
+        recent = max(1, round(self._rate))
+        for name, target in self._targets.items():
+            if not all(succeeded for _, _, succeeded in target.requests[-recent:]):
+                return name.removeprefix("service/")
+        return ""
+
+    def traffic(self) -> dict[str, Traffic]:
+        """Return the figures of each target so far."""
+        return {
+            name: Traffic.of(target.workloads, self._sent, self._rate, target.failed)
+            for name, target in self._targets.items()
+        }
+
+    def probe_requests(self) -> dict[str, list[tuple[float, float, bool]]]:
+        """Return each probe's requests, as (time, latency, succeeded)."""
+        targets = self._targets.values()
+        return {str(target.probe): sorted(target.requests) for target in targets if target.probe}
+
+
+def _slices(objects: Objects) -> Objects:
+    grouped: dict[str, list[Object]] = {}
+    for found in objects.get("endpointslices", ()):
+        metadata = found["metadata"]
+        service = metadata.get("labels", {}).get("kubernetes.io/service-name")
+        grouped.setdefault(f"service/{metadata['namespace']}/{service}", []).append(found)
+    return grouped

@@ -1,0 +1,83 @@
+"""What a chaos test runs, and the limits by which it judges."""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from attrs import Factory, frozen
+
+from kube_actors.cluster import PodNetworkName
+from kube_actors.faults import Schedule
+from kube_actors.operators import Check
+
+
+@frozen
+class Probe:
+    """An HTTP GET through a Service, which must respond with a status of 2xx or 3xx."""
+
+    namespace: str
+    service: str
+    port: int
+    path: str
+
+    @classmethod
+    def parse(cls, text: str, namespace: str = "default") -> "Probe":
+        """Parse ``[NAMESPACE/]SERVICE:PORT[/PATH]``. Raises ValueError."""
+        found = re.fullmatch(r"(?:([a-z0-9-]+)/)?([a-z0-9-]+):([0-9]{1,5})(/[!-~]*)?", text)
+        if found is None:
+            raise ValueError(f"{text!r} is not a probe: write [NAMESPACE/]SERVICE:PORT[/PATH]")
+        return cls(found[1] or namespace, found[2], int(found[3]), found[4] or "/")
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.service}:{self.port}{self.path}"
+
+
+@frozen
+class Limits:
+    """What one run may cost each Service. None sets no limit.
+
+    Attributes:
+        outage_s: The longest time in which no request succeeds.
+        errors: The number of failed requests.
+        error_share: Their share of all requests, from 0 to 1.
+        drain_s: The time for which a pod may hold up a drain.
+    """
+
+    outage_s: float | None = None
+    errors: int | None = None
+    error_share: float | None = None
+    drain_s: float | None = None
+
+
+@frozen
+class Plan:
+    """The configuration of a chaos test: manifests, checks, faults and cluster.
+
+    The fields are the arguments of ``kube-actors chaos run``. Without a ``schedule``, faults are
+    generated.
+
+    Attributes:
+        cluster: Further arguments of ``Cluster``, such as ``images``. They override the fields.
+        namespace: The namespace of manifests that name none.
+        rate: The requests per second to each Service: by default 10, or 1 in real time.
+        model: The name of the model for the pods' history; by default the first that fits it.
+    """
+
+    manifests: Sequence[Any]
+    always: Sequence[Check] = ()
+    expect: Sequence[Check] = ()
+    schedule: Schedule | None = None
+    faults: Sequence[str] = ()
+    probes: Sequence[Probe] = ()
+    masters: int = 3
+    nodes: int = 3
+    duration_s: float = 120.0
+    recover_s: float = 600.0
+    real_time: bool = False
+    pod_network: PodNetworkName = "loopback"
+    backend: str = "asyncio"
+    cluster: Mapping[str, Any] = Factory(dict)
+    namespace: str = "default"
+    limits: Limits = Factory(Limits)
+    rate: float | None = None
+    model: str = ""

@@ -1,0 +1,126 @@
+"""Remedies for an application's weaknesses, as strategic merge patches of its manifests. Pure."""
+
+from collections.abc import Iterable, Sequence, Set
+from typing import Any, Final, NamedTuple
+
+from kube_actors.api import BUILTIN, Object
+from kube_actors.api.patches import strategic_merge_patch
+from kube_actors.soak.application import ZONE, Workload, name_of
+
+_PRE_STOP_S: Final = 5
+_PERSISTENT: Final = frozenset({"persistentVolumeClaim", "hostPath"})
+
+
+class Remedy(NamedTuple):
+    """Advice, with the patch that carries it out if there is one."""
+
+    text: str = ""
+    patch: Object | None = None
+
+
+def _patch(obj: Object, spec: dict[str, Any]) -> Object:
+    metadata = {key: obj["metadata"][key] for key in ("name", "namespace")}
+    return {
+        "apiVersion": obj["apiVersion"],
+        "kind": obj["kind"],
+        "metadata": metadata,
+        "spec": spec,
+    }
+
+
+def _patch_pods(workload: Workload, spec: dict[str, Any]) -> Object:
+    return _patch(workload.object, spec if workload.kind == "Pod" else {"template": {"spec": spec}})
+
+
+def add_replica(workload: Workload) -> Remedy:
+    """Run a second pod, unless the two would have different data."""
+    if workload.kind == "Pod":
+        return Remedy("run it in a Deployment")
+    if workload.kind == "DaemonSet":
+        return Remedy("let it run on more nodes")
+    if path := _data_path(workload):
+        return Remedy(f"replicate its data in {path}; a second pod would not share it")
+    proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
+    if scaler := workload.autoscaler:
+        bounds = {"minReplicas": 2, "maxReplicas": max(2, scaler["spec"]["maxReplicas"])}
+        return Remedy(f"minReplicas: 2{proviso}", _patch(scaler, bounds))
+    return Remedy(f"replicas: 2{proviso}", _patch(workload.object, {"replicas": 2}))
+
+
+def _data_path(workload: Workload, kinds: Set[str] = _PERSISTENT) -> str:
+    """Return where a pod mounts such a volume for writing, other than in /tmp, or ""."""
+    spec = workload.pods[0]["spec"]
+    volumes = {volume["name"] for volume in spec.get("volumes", ()) if volume.keys() & kinds}
+    mounts = (mount for found in spec["containers"] for mount in found.get("volumeMounts", ()))
+    written = (mount for mount in mounts if mount["name"] in volumes and not mount.get("readOnly"))
+    paths = (str(mount["mountPath"]) for mount in written)
+    return next((path for path in paths if not f"{path}/".startswith("/tmp/")), "")
+
+
+def spread(workload: Workload, *, zones: bool) -> Remedy:
+    """Spread the pods over nodes or zones."""
+    constraint = {
+        "maxSkew": 1,
+        "topologyKey": ZONE if zones else "kubernetes.io/hostname",
+        "whenUnsatisfiable": "DoNotSchedule",
+        "nodeTaintsPolicy": "Honor",  # Or no replacement could start while a domain is down.
+        "labelSelector": {"matchLabels": workload.template["metadata"].get("labels", {})},
+    }
+    text = f"spread over {'zones' if zones else 'nodes'}"
+    return Remedy(text, _patch_pods(workload, {"topologySpreadConstraints": [constraint]}))
+
+
+def sleep_before_stop(workload: Workload) -> Remedy:
+    """Keep the pods serving until every proxy has dropped them."""
+    spec = workload.template["spec"]
+    hook = {"preStop": {"sleep": {"seconds": _PRE_STOP_S}}}
+    if any("preStop" in found.get("lifecycle", {}) for found in spec["containers"]):
+        return Remedy("begin its preStop hook with a sleep")
+    containers = [{"name": found["name"], "lifecycle": hook} for found in spec["containers"]]
+    grace_s = spec["terminationGracePeriodSeconds"] + _PRE_STOP_S
+    changes = {"containers": containers, "terminationGracePeriodSeconds": grace_s}
+    return Remedy("add a preStop sleep", _patch_pods(workload, changes))
+
+
+def probe_readiness(workload: Workload) -> Remedy:
+    """Keep a pod out of its Service until it listens."""
+    probes = [
+        {
+            "name": found["name"],
+            "readinessProbe": {"tcpSocket": {"port": ports[0]["containerPort"]}},
+        }
+        for found in workload.template["spec"]["containers"]
+        if (ports := found.get("ports"))
+    ]
+    patch = _patch_pods(workload, {"containers": probes}) if probes else None
+    return Remedy("add a readiness probe", patch)
+
+
+def roll(workload: Workload, *, unavailable: int) -> Remedy:
+    """Replace pods one at a time: with 0 the new one starts first, and with 1 the old one stops."""
+    if workload.kind != "Deployment" or (_data_path(workload) and not unavailable):
+        return Remedy()
+    update = {"maxUnavailable": unavailable, "maxSurge": 1}
+    strategy = {"strategy": {"type": "RollingUpdate", "rollingUpdate": update}}
+    text = f"RollingUpdate with maxUnavailable: {unavailable}"
+    return Remedy(text, _patch(workload.object, strategy))
+
+
+def allow_disruption(budget: Object) -> Remedy:
+    """Let a PodDisruptionBudget give up one pod at a time."""
+    return Remedy("maxUnavailable: 1", _patch(budget, {"minAvailable": None, "maxUnavailable": 1}))
+
+
+def patched(manifests: Iterable[Object], patches: Sequence[Object], namespace: str) -> list[Object]:
+    """Return the manifests with the patches applied; ``namespace`` is that of those without one."""
+    found = []
+    for obj in manifests:
+        metadata = obj.get("metadata", {})
+        name = (
+            f"{obj['kind'].lower()}/{metadata.get('namespace') or namespace}/{metadata.get('name')}"
+        )
+        for patch in (patch for patch in patches if name_of(patch) == name):
+            kind = BUILTIN.of(patch)
+            obj = strategic_merge_patch(dict(obj), {"spec": patch["spec"]}, kind)
+        found.append(obj)
+    return found

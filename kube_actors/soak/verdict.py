@@ -1,0 +1,124 @@
+"""A campaign's verdict: each Service's worst weaknesses, and whether the remedies help. Pure."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from kube_actors.api import Object
+from kube_actors.soak.diagnosis import Weakness, diagnose
+from kube_actors.soak.result import Result
+from kube_actors.soak.traffic import seconds
+
+HEAD: Final = ("Service", "worst outage", "under", "cause", "remedy", "with it")
+_OUTAGES: Final = ("outage", "strategy")
+
+
+@frozen
+class Row:
+    """A weakness, the run in which it was worst, and what a run with its remedy showed."""
+
+    weakness: Weakness
+    result: Result
+    helps: bool | None = None
+    after: str = ""
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the row as JSON data."""
+        remedy = self.weakness.remedy
+        more = {"remedy": remedy.text, "patch": remedy.patch, "run": self.result.name}
+        return self.weakness._asdict() | more | {"helps": self.helps, "after": self.after}
+
+
+def worst_rows(results: Sequence[Result]) -> list[Row]:
+    """Return each subject's worst case of each weakness. The longest outages come first."""
+    found: dict[str, list[Row]] = {}
+    for result in results:
+        for weakness in diagnose(result):
+            found.setdefault(weakness.subject, []).append(Row(weakness, result))
+    for result in results:
+        for name in result.traffic.keys() - found.keys():
+            cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
+            found[name] = [Row(Weakness(name, "errors", "", cause), result)]
+    chosen = [list(_distinct(rows)) for _, rows in sorted(found.items())]
+    chosen.sort(key=lambda rows: -round(rows[0].weakness.outage_s))
+    return [row for rows in chosen for row in rows]
+
+
+def _distinct(rows: list[Row]) -> Iterator[Row]:
+    def severity(row: Row) -> tuple[object, ...]:
+        """Among equal outages, prefer a single fault, and then a routine one."""
+        weakness, is_single = row.weakness, len(row.result.hits) <= 1
+        is_routine = weakness.kind != "errors" and weakness.under == "rollout-restart"
+        return int(weakness.outage_s), is_single, is_routine, weakness.failed
+
+    seen: set[tuple[str, str]] = set()
+    for row in sorted(rows, key=severity, reverse=True):
+        kind, remedy = row.weakness.kind, row.weakness.remedy
+        key = (kind, remedy.text if remedy.patch else "")
+        if key not in seen:
+            yield row
+        seen |= {key, (kind, ""), ("errors", "") if kind in _OUTAGES else key}
+
+
+def compared(row: Row, reruns: Sequence[Result]) -> Row:
+    """Judge a remedy by the runs that repeat the row's faults on the patched manifests."""
+    before = row.weakness
+    traffic = [run.traffic[before.subject] for run in reruns if before.subject in run.traffic]
+    if not reruns or len(traffic) < len(reruns):
+        return evolve(row, helps=False, after="the patched manifests do not start")
+    if any(run.violation and run.violation.invariant == "recovery" for run in reruns):
+        return evolve(row, after="not known: the run did not recover")
+    if before.kind in _OUTAGES:
+        outage_s = max(found.outage_s for found in traffic)
+        helps = outage_s <= before.outage_s / 2
+        after = seconds(outage_s) if outage_s else "no outage"
+        if not outage_s and (failed := max(found.failed for found in traffic)):
+            after += f", {failed:,} fail"
+    elif before.kind in ("drain", "rollout"):
+        weaknesses = (found for run in reruns for found in diagnose(run))
+        helps = (before.subject, before.kind) not in {(w.subject, w.kind) for w in weaknesses}
+        after = "it finishes" if helps else "it does not finish"
+    else:
+        failed = max(found.failed for found in traffic)
+        helps, after = failed <= before.failed / 2, f"{failed:,} fail" if failed else "none fail"
+    return evolve(row, helps=helps, after=after if helps else f"no help: {after}")
+
+
+def patches_of(rows: Sequence[Row]) -> list[Object]:
+    """Return the patches of the rows' remedies, each once."""
+    patches = (row.weakness.remedy.patch for row in rows)
+    return list({repr(patch): patch for patch in patches if patch}.values())
+
+
+def table(rows: Sequence[Row]) -> list[tuple[str, ...]]:
+    """Return the cells below ``HEAD``. A namespace that all subjects share is left out."""
+    namespaces = {row.weakness.subject.split("/")[1] for row in rows}
+    lines: list[tuple[str, ...]] = []
+    for row in rows:
+        found = row.weakness
+        kind, namespace, name = found.subject.split("/", 2)
+        parts = (kind * (kind != "service"), namespace * (len(namespaces) > 1), name)
+        outage = seconds(found.outage_s) if found.outage_s else ""
+        cells = (outage, found.under, found.cause, found.remedy.text, row.after)
+        lines.append(("/".join(filter(None, parts)), *(cell or "-" for cell in cells)))
+    return lines
+
+
+def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
+    """Return the warnings of all runs, and the assumptions on which the verdict rests."""
+    warnings = [text for result in results for text in result.warnings]
+    properties = [found for result in results for found in result.properties]
+    met = {(found.kind, found.message) for found in properties if not found.missed}
+    warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
+    lines = [f"warning: {text}" for text in dict.fromkeys(warnings)]
+    if images := {image for result in results for image in result.scripted}:
+        lines.append(
+            f"note: {len(images)} of the images did not run (see --images). Unless annotations say "
+            "otherwise, their pods listen at once, stop at SIGTERM and call no other Service."
+        )
+    if any(row.weakness.remedy.text.count("eplicas: 2") for row in rows):
+        lines.append(
+            "note: a second replica is wrong for a pod that keeps data, as a database does."
+        )
+    return lines
