@@ -59,7 +59,7 @@ def check_history(result: Result, history: str, model_name: str) -> Iterator[Vio
     else:
         raise ValueError(f"the pods' history fits none of {', '.join(MODELS)}; --model says why")
     judgement = linearizability.check_operations(operations, model)
-    if judgement.verdict is Verdict.UNKNOWN or not any(found.known for found in operations):
+    if judgement.verdict is Verdict.UNDECIDED or not any(found.known for found in operations):
         result.warnings.append("a history was not judged: it is too hard, or nothing completed")
         return
     result.evidence.checked.add(f"linearizability ({model.name})")

@@ -91,7 +91,7 @@ class _Incident:
         self._result, self._subject, self._traffic = result, subject, traffic
         self._workloads = [result.application.workloads[name] for name in traffic.workloads]
         self._is_outage = traffic.outage_s >= _OUTAGE_MIN_S
-        span = (min(traffic.failures), max(traffic.failures) + 1)
+        span: tuple[float, float] = (min(traffic.failures), max(traffic.failures) + 1)
         self._begin_s, self._end_s = traffic.worst if self._is_outage else span
         earlier = [hit for hit in result.hits if hit.begin_s <= self._end_s]
         direct = [hit for hit in earlier if self._victims(hit)]
@@ -192,7 +192,7 @@ class _Incident:
         reason, count = traffic.reasons.most_common(1)[0]
         cause = f"{count:,} of {traffic.sent:,} requests {reason}"
         if not self._subject.startswith("service/"):
-            cause = "no pod was ready"
+            cause = "no pod was ready and reachable"
         if not self._workloads:
             return "errors", cause, Remedy()
         workload = self._workloads[0]

@@ -52,7 +52,7 @@ class Dialer:
         self._machines = cluster.faults.machines
         self._real = {spec.name for spec in cluster.config.nodes if spec.runtime != "simulated"}
         runtimes = (machine.runtime for machine in self._machines.values())
-        self._programs = next(
+        self._programs: RunsPrograms | None = next(
             (found for found in runtimes if isinstance(found, RunsPrograms)), None
         )
         self.has_real_proxy = bool(self._real)

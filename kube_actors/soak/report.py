@@ -6,8 +6,7 @@ from typing import Final
 
 from kube_actors.api.manifest import dump_yaml
 from kube_actors.simulation import Evidence, Finding
-from kube_actors.simulation.report import junit
-from kube_actors.simulation.report.page import (
+from kube_actors.simulation.report import (
     Block,
     Code,
     Report,
@@ -16,6 +15,7 @@ from kube_actors.simulation.report.page import (
     Table,
     Text,
     Timeline,
+    junit,
 )
 from kube_actors.soak.result import Result
 from kube_actors.soak.traffic import Traffic, seconds

@@ -29,7 +29,7 @@ def test_list_as_json_includes_the_fields() -> None:
 def test_run_does_not_report_a_closed_pipe_as_a_usage_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def closed(_: object) -> None:
+    def closed(*_: object) -> None:
         raise BrokenPipeError(errno.EPIPE, "Broken pipe")
 
     monkeypatch.setattr("kube_actors.cli.chaos_run.read_plan", closed)
