@@ -19,6 +19,7 @@ nav:
       - plugins.md
       - faults.md
       - chaos-run.md
+      - chaos-mesh.md
       - real-pod-faults.md
       - virtual-time.md
       - operators.md

@@ -80,11 +80,17 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
     if not 0.1 <= (options["rate"] or 1) <= _RATE_MAX:
         raise ValueError(f"--rate: expected 0.1 to {_RATE_MAX:,} requests a second")
     files, namespace = options["schedule"], options["namespace"]
+    schedule = soak.read_faults(
+        files,
+        duration_s=options["duration"],
+        namespace=namespace,
+        warn=lambda text: click.echo(f"warning: {text}", err=True),
+    )
     return soak.Plan(
         _read_manifests(options),
         always=operators.read_checks(options["always"]),
         expect=operators.read_checks(options["expect"]),
-        schedule=soak.read_faults(files) if files else None,
+        schedule=schedule if files else None,
         faults=faults,
         probes=[soak.Probe.parse(text, namespace) for text in options["probe"]],
         masters=options["masters"],

@@ -105,7 +105,7 @@ from kube_actors.faults.protocols import (
     StartElection,
     TransferLeader,
 )
-from kube_actors.faults.schedule import Entry, Schedule, check_duration
+from kube_actors.faults.schedule import ENTRIES_MAX, Entry, Schedule, check_duration
 from kube_actors.faults.selectors import Selector, Target, UnknownTarget, parse_selectors, select
 
 __all__ = [
@@ -158,6 +158,7 @@ __all__ = [
     "HttpFault",
     "HttpPatch",
     "HttpReplace",
+    "ENTRIES_MAX",
     "IO_METHODS",
     "InboxLimit",
     "IoAttributes",

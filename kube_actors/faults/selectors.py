@@ -7,6 +7,11 @@
 ``leader``, ``follower``                the store members with that role now
 ``master/leader``, ``master/follower``  the masters that run them
 ``2 of node/*``, ``50% of pod[a=b]``    a sample; ``... seed 7`` fixes it
+``at most 2 of node/*``                 a sample that makes do with fewer
+``10-50% of node/*``                    a sample of random size
+``1 of node/* draw 3``                  the same choice wherever a run uses this number
+``pod/a/*|pod/b/*[app=web]``            pods that match one of the globs
+``pod[where status.phase=Running]``     pods by a field, an annotation or a label of their node
 ``master/1,master/2``                   a union
 ====================================  ==========================================================
 
@@ -19,11 +24,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from random import Random
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from attrs import field
 
 from kube_actors._frozen import frozen
+from kube_actors.faults.conditions import Condition, holds, parse_condition
 
 if TYPE_CHECKING:
     from kube_actors.api.selectors import LabelSelector
@@ -31,9 +37,11 @@ if TYPE_CHECKING:
 ROLES: Final = ("leader", "follower")
 _NAMES_SHOWN_MAX: Final = 60
 _SELECTOR: Final = re.compile(
-    r"(?:(?P<count>[0-9]{1,9})(?P<percent>%?) +of +)?"
-    r"(?P<pattern>[^\s\[\],]+)(?:\[(?P<labels>[^\[\]]+)\])?"
-    r"(?: +seed +(?P<seed>[0-9]{1,20}))?"
+    r"(?:(?P<at_most>at most +)?(?:(?P<least>[0-9]{1,9})-)?"
+    r"(?P<count>[0-9]{1,9})(?P<percent>%?) +of +)?"
+    r"(?P<pattern>[^\s\[\],]+)(?:\[(?!where \S+=)(?P<labels>[^\[\]]+)\])?"
+    r"(?P<conditions>(?:\[where [^\[\]]+\])*)"
+    r"(?: +seed +(?P<seed>[0-9]{1,20})| +draw +(?P<draw>[0-9]{1,20}))?"
 )
 _COMMA_OUTSIDE_BRACKETS: Final = re.compile(r",(?![^\[]*\])")
 
@@ -50,12 +58,15 @@ class UnknownTarget(KeyError):
 class Target:
     """Something that a fault can be injected into, such as a master, a node or a pod.
 
-    ``role`` is its Raft role (one of ``ROLES``), or empty.
+    ``role`` is its Raft role (one of ``ROLES``), or empty. ``pod`` and ``node_labels`` are for
+    ``where`` conditions, which never hold without ``pod``.
     """
 
     name: str
     labels: Mapping[str, str] = field(factory=dict, hash=False)
     role: str = ""
+    pod: Mapping[str, Any] | None = field(default=None, eq=False, repr=False)
+    node_labels: Mapping[str, str] = field(factory=dict, eq=False, repr=False)
 
 
 @frozen
@@ -63,7 +74,7 @@ class Selector:
     """A parsed target selector, such as ``2 of node/*``, which chooses the targets of a fault.
 
     ``count`` is how many of the matches to sample (0: all). It is a percentage if ``percent`` is
-    true.
+    true. If ``least`` is not 0, the size is drawn from ``least`` to ``count``.
     """
 
     text: str
@@ -73,19 +84,32 @@ class Selector:
     count: int = 0
     percent: bool = False
     seed: int | None = None
+    least: int = 0
+    at_most: bool = False
+    draw: int | None = None
+    conditions: tuple[Condition, ...] = ()
+
+    @property
+    def _globs(self) -> list[str]:
+        return self.pattern.split("|") if self.pattern.startswith("pod/") else [self.pattern]
 
     @property
     def is_name(self) -> bool:
         """True if the selector is the plain name of one target."""
-        is_glob = "*" in self.pattern or "?" in self.pattern
-        return not (is_glob or self.labels is not None or self.role or self.count)
+        is_glob = "*" in self.pattern or "?" in self.pattern or len(self._globs) > 1
+        is_filtered = self.labels is not None or self.conditions
+        return not (is_glob or is_filtered or self.role or self.count)
 
     def matches(self, target: Target) -> bool:
-        """Test the name, role and labels of a target. Sampling is left to ``select``."""
+        """Test the name, role, labels and fields of a target. ``select`` does the sampling."""
         return (
-            fnmatchcase(target.name, self.pattern)
+            any(fnmatchcase(target.name, glob) for glob in self._globs)
             and self.role in ("", target.role)
             and (self.labels is None or self.labels.matches(target.labels))
+            and all(
+                target.pod is not None and holds(condition, target.pod, target.node_labels)
+                for condition in self.conditions
+            )
         )
 
 
@@ -106,20 +130,32 @@ def _parse(text: str) -> Selector:
     count = int(found["count"] or 0)
     if (found["count"] and not count) or (percent and count > 100):
         raise ValueError(f"{text!r}: a sample is at least 1, and at most 100%")
-    if found["seed"] and not count:
+    least = int(found["least"] or 0)
+    if found["least"] and not 1 <= least <= count:
+        raise ValueError(f"{text!r}: a range goes upwards from at least 1, as in '1-3 of node/*'")
+    if (found["seed"] or found["draw"]) and not count:
         raise ValueError(f"{text!r}: only a sample has a seed, as in '2 of node/* seed 7'")
     kind, _, name = pattern.partition("/")
     if pattern in ROLES:
         pattern, role = "store/*", pattern
     elif kind in ("master", "store") and name in ROLES:
         pattern, role = f"{kind}/*", name
-    elif found["labels"] and not name:
+    elif (found["labels"] or found["conditions"]) and not name:
         pattern = f"{kind}/*"
-    elif kind == "pod" and "/" not in name:
-        pattern = f"pod/default/{name}"
+    elif kind == "pod":
+        names = (glob.removeprefix("pod/") for glob in name.split("|"))
+        pattern = "|".join(
+            f"pod/{glob}" if "/" in glob else f"pod/default/{glob}" for glob in names
+        )
+    conditions = tuple(map(parse_condition, re.findall(r"\[where ([^\]]+)", found["conditions"])))
+    if conditions and kind != "pod":
+        raise ValueError(f"{text!r}: only pods can be selected with where")
     labels = _parse_labels(text, found["labels"]) if found["labels"] else None
     seed = int(found["seed"]) if found["seed"] else None
-    return Selector(text, pattern, labels, role, count, percent, seed)
+    draw, at_most = int(found["draw"]) if found["draw"] else None, bool(found["at_most"])
+    return Selector(
+        text, pattern, labels, role, count, percent, seed, least, at_most, draw, conditions
+    )
 
 
 def _parse_labels(text: str, labels: str) -> "LabelSelector":
@@ -134,7 +170,10 @@ def _parse_labels(text: str, labels: str) -> "LabelSelector":
 
 
 def select(
-    texts: str | Iterable[str], targets: Sequence[Target], random: Random
+    texts: str | Iterable[str],
+    targets: Sequence[Target],
+    random: Random,
+    draws: dict[int, int] | None = None,
 ) -> tuple[str, ...]:
     """Return the names of the targets that the selectors match, each once.
 
@@ -142,15 +181,21 @@ def select(
         texts: One selector string or several.
         targets: The candidates.
         random: The source of samples that state no seed.
+        draws: The seed of each ``draw`` number that the run has used; new ones are added.
 
     Raises:
         UnknownTarget: One of the selectors matches nothing, or fewer than its sample.
         ValueError: One of the strings is not a selector.
     """
     names: dict[str, None] = {}
+    draws = {} if draws is None else draws
     for text in (texts,) if isinstance(texts, str) else texts:
         for selector in parse_selectors(text):
-            names.update(dict.fromkeys(_select_one(selector, targets, random)))
+            seed = selector.seed
+            if selector.draw is not None:
+                seed = draws.setdefault(selector.draw, random.getrandbits(64))
+            source = random if seed is None else Random(seed)
+            names.update(dict.fromkeys(_select_one(selector, targets, source)))
     return tuple(names)
 
 
@@ -161,11 +206,11 @@ def _select_one(selector: Selector, targets: Sequence[Target], random: Random) -
         raise UnknownTarget(f"nothing here {problem} {selector.text!r}: {_choices(targets)}")
     if not selector.count:
         return matched
-    count = math.ceil(len(matched) * selector.count / 100) if selector.percent else selector.count
-    if count > len(matched):
+    size = random.randint(selector.least, selector.count) if selector.least else selector.count
+    count = math.ceil(len(matched) * size / 100) if selector.percent else size
+    if selector.count > len(matched) and not (selector.percent or selector.at_most):
         raise UnknownTarget(f"{selector.text!r} matches only {', '.join(matched)}")
-    source = random if selector.seed is None else Random(selector.seed)
-    return sorted(source.sample(matched, count))
+    return sorted(random.sample(matched, min(count, len(matched))))
 
 
 def _choices(targets: Sequence[Target]) -> str:

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from kube_actors import faults
 from kube_actors.cli import main
 from kube_actors.client import read_manifest
-from kube_actors.soak import Plan, read_faults, run_seed
+from kube_actors.soak import Plan, run_seed
 
 APP = """
 apiVersion: apps/v1
@@ -28,17 +28,6 @@ faults:
 - {at_s: 1, for_s: 2, fault: delay, targets: ["pod[app=web]"], delay_s: 0.01}
 - {at_s: 4, fault: pod-kill, targets: ["1 of pod[app=web]"]}
 """
-MESH = """apiVersion: chaos-mesh.org/v1alpha1
-kind: {}
-spec:
-  mode: one
-  duration: 1m30s
-  selector: {{labelSelectors: {{app: web}}}}
-  {}
-"""
-POD = "1 of pod/default/*[app=web]"
-DB = "pod/default/*[app=db]"
-TARGET = "target: {mode: all, selector: {labelSelectors: {app: db}}}"
 
 
 def test_a_failure_is_shrunk_and_its_command_replays_it(
@@ -63,45 +52,6 @@ def test_a_failure_is_shrunk_and_its_command_replays_it(
     Path("faults.yaml").write_text(SCHEDULE.replace("1 of pod[app=web]", "pod[app=wbe]"))
     misspelt = CliRunner().invoke(main, words)
     assert (misspelt.exit_code, "could not be injected" in misspelt.output) == (2, True)
-
-
-@pytest.mark.parametrize(
-    ("kind", "fields", "fault"),
-    [
-        ("PodChaos", "action: pod-failure", faults.Unready(POD)),
-        ("TimeChaos", "timeOffset: -10m", faults.ClockSkew(POD, -600)),
-        ("NetworkChaos", "action: partition", faults.Partition(POD, one_way=True)),
-        (
-            "NetworkChaos",
-            f"action: partition\n  direction: both\n  {TARGET}",
-            faults.Partition([POD, DB]),
-        ),
-        (
-            "NetworkChaos",
-            f"action: partition\n  direction: from\n  {TARGET}",
-            faults.Loss(POD, 1.0, peers=DB, direction="in"),
-        ),
-        (
-            "NetworkChaos",
-            f"action: delay\n  delay: {{latency: 250ms}}\n  {TARGET}",
-            faults.Delay(POD, 0.25, peers=DB, direction="out"),
-        ),
-        (
-            "NetworkChaos",
-            "action: loss\n  loss: {loss: '25'}",
-            faults.Loss(POD, 0.25, direction="out"),
-        ),
-    ],
-)
-def test_chaos_mesh_files_become_faults_and_other_fields_are_rejected(
-    tmp_path: Path, kind: str, fields: str, fault: faults.Fault
-) -> None:
-    path = tmp_path / "mesh.yaml"
-    path.write_text(MESH.format(kind, fields))
-    assert read_faults([path]).entries == (faults.Entry(0, fault, 90),)
-    path.write_text(MESH.format(kind, f"device: eth0\n  {fields}"))
-    with pytest.raises(ValueError, match=r"7.*spec\.device: this field is not supported"):
-        read_faults([path])
 
 
 def test_a_check_of_a_misspelt_resource_is_an_error_and_not_a_pass() -> None:

@@ -91,6 +91,7 @@ class Injector:
         self._momentary: deque[tuple[float, FaultHandle]] = deque(maxlen=_RECENT_MAX)
         self._numbers = count(1)
         self._random = Random(f"{system.seed}/faults")
+        self._draws: dict[int, int] = {}
         self._operations: Operations | None = None
         self._processes = Processes(system, root, self.machines)
         self._processes.power_changed = partial(self._derive, "network")
@@ -262,7 +263,7 @@ class Injector:
             matched = [each for each in candidates if selector.matches(each)]
             able = [each for each in matched if not self._obstacle(fault, each.name)]
             candidates = able or candidates
-        return select(selector.text, candidates, self._random)
+        return select(selector.text, candidates, self._random, self._draws)
 
     def _workloads(self, kind: str) -> dict[str, Entry]:
         entries = cached(self.machines, f"{kind}s", "apps")

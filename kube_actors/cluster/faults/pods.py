@@ -52,12 +52,14 @@ class Pods:
     def targets(self) -> list[Target]:
         """Return the pods that have neither ended nor been deleted."""
         found = []
+        nodes = {node.name: node.labels for node in cached(self._machines, "nodes")}
         for entry in cached(self._machines, "pods"):
             pod, name = entry.decode(), f"pod/{entry.namespace}/{entry.name}"
             ended = entry.phase in ("Succeeded", "Failed")
             if not ended and not pod["metadata"].get("deletionTimestamp"):
                 self.known[name] = pod
-                found.append(Target(name, entry.labels))
+                node_labels = nodes.get(pod["spec"].get("nodeName"), {})
+                found.append(Target(name, entry.labels, pod=pod, node_labels=node_labels))
         return found
 
     def obstacle(self, fault: Fault, name: str) -> str:
