@@ -211,6 +211,13 @@ class MemoryNetwork:
         """Check whether a partition separates two addresses, either way."""
         return not self._calm and (self._link(one, other).cut or self._link(other, one).cut)
 
+    def is_dead(self, source: Address, target: Address) -> bool:
+        """Check whether a link loses everything that is sent from ``source`` to ``target``."""
+        if self._calm:
+            return False
+        link = self._link(source, target)
+        return link.cut or 1 in (link.fault.drop, link.fault.corrupt)
+
     def transit_s(self, source: Address, target: Address) -> float | None:
         """Apply a link's faults to a packet that travels outside this network.
 

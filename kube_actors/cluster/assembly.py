@@ -187,6 +187,7 @@ class Assembly(Lifecycle):
                 self.wiring.start(tasks, root, self.client, self.faults)
                 async with self._across_restarts():
                     yield
+                    self.faults.stopping()
                 tasks.cancel_scope.cancel()
                 # Kill all at once: one by one, each would wait on a loop the rest keep busy.
                 for spec in self.config.nodes:

@@ -3,7 +3,7 @@
 import json
 import re
 from collections.abc import Iterable
-from typing import Any, Final, Literal
+from typing import Final, Literal
 
 from attrs import field
 
@@ -30,10 +30,6 @@ def _string_tuple(value: str | Iterable[str]) -> tuple[str, ...]:
     if not all(isinstance(text, str) for text in strings):
         raise ValueError(f"expected a string or a list of strings, not {value!r}")
     return tuple(map(str, strings))
-
-
-def _strings(meaning: str) -> Any:
-    return field(default=(), kw_only=True, converter=_string_tuple, metadata=about(meaning))
 
 
 def _require(fault: object, name: str, pattern: str, expected: str) -> None:
@@ -102,11 +98,21 @@ class HttpFault(LinkFault):
     )
     method: str = field(default="", kw_only=True, metadata=about("The request's method."))
     path: str = field(default="*", kw_only=True, metadata=about("A glob of the request's path."))
-    request_headers: tuple[str, ...] = _strings("`Name: value` lines that the request must have.")
+    request_headers: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("`Name: value` lines that the request must have."),
+    )
     code: int = field(
         default=0, kw_only=True, metadata=about("The response's status; 0 for all.", 0, 599)
     )
-    response_headers: tuple[str, ...] = _strings("The same for the response.")
+    response_headers: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("The same for the response."),
+    )
     probability: float = field(
         default=1.0, kw_only=True, metadata=about("The probability for each message.", 0, 1)
     )
@@ -158,8 +164,18 @@ class HttpReplace(HttpFault):
     new_code: int = field(default=0, kw_only=True, metadata=about("A response's status.", 0, 599))
     new_method: str = field(default="", kw_only=True, metadata=about("A request's method."))
     new_path: str = field(default="", kw_only=True, metadata=about("A request's path."))
-    queries: tuple[str, ...] = _strings("`name=value` query parameters to set.")
-    headers: tuple[str, ...] = _strings("`Name: value` lines to set.")
+    queries: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("`name=value` query parameters to set."),
+    )
+    headers: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("`Name: value` lines to set."),
+    )
     body: str = field(default="", kw_only=True, metadata=about("The body; empty keeps it."))
 
     def __attrs_post_init__(self) -> None:
@@ -179,8 +195,18 @@ class HttpReplace(HttpFault):
 class HttpPatch(HttpFault):
     """Add to requests or responses."""
 
-    queries: tuple[str, ...] = _strings("`name=value` query parameters to add.")
-    headers: tuple[str, ...] = _strings("`Name: value` lines to add.")
+    queries: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("`name=value` query parameters to add."),
+    )
+    headers: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("`Name: value` lines to add."),
+    )
     body: str = field(
         default="", kw_only=True, metadata=about("A JSON merge patch, for JSON bodies.")
     )
@@ -205,7 +231,12 @@ class IoFault(TargetedFault):
         default="", kw_only=True, metadata=about("A volume's mount path; all volumes by default.")
     )
     path: str = field(default="*", kw_only=True, metadata=about("A glob of the absolute path."))
-    methods: tuple[str, ...] = _strings("The operations, such as read or fsync; all by default.")
+    methods: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=_string_tuple,
+        metadata=about("The operations, such as read or fsync; all by default."),
+    )
     container: str = field(
         default="", kw_only=True, metadata=about("The container's name; all by default.")
     )

@@ -125,6 +125,11 @@ class BlockingRules(_Healable[AddedRules]):
         return self._handle.names
 
     @property
+    def affected(self) -> int:
+        """The number of requests and events that these rules have affected."""
+        return self._handle.affected
+
+    @property
     def hits(self) -> tuple[FaultHit, ...]:
         """The requests and events that these rules affected, oldest first."""
         return _call(self._runner, lambda: self._handle.hits)

@@ -1,4 +1,4 @@
-"""The fault reference is generated from the catalogue.
+"""The fault reference is generated from the catalogue and the table of observed effects.
 
 ``FAULT_REFERENCE=rewrite pytest tests/faults/test_reference.py`` writes it again.
 """
@@ -12,6 +12,7 @@ from kube_actors import operators, simulation
 from kube_actors.cluster.faults import SUPPORTED
 from kube_actors.faults import CATALOGUE, FaultSpec, FieldSpec
 from kube_actors.lab import seeded
+from tests.faults.effects.table import FIELDS, OBSERVATIONS, ROWS
 
 PAGE = Path(__file__).parents[2] / "docs" / "fault-reference.md"
 # ruff: noqa: E501
@@ -33,6 +34,19 @@ Every fault of the catalogue; `kube-actors chaos list --json` prints the same da
 A fault lasts until it is healed, unless it is marked as momentary. Fields without a default are required.
 API faults also take the fields that [match requests](faults.md#matching-requests).
 """
+EFFECTS = """\
+## Observed effects
+
+A test injects each fault into a cluster, and checks that the effect below is absent before, present during and gone after it.
+Any other kind of target is rejected by name. `warns` means that the fault is accepted with a warning, because it cannot reach that kind of pod.
+`ok` means that the fault affects messages, but the pod stays healthy. The pod runs on the node or in the workload that is the target.
+"""
+POD_KINDS = {
+    "scripted": "Scripted pod",
+    "coroutine": "Coroutine pod",
+    "python": "Python image",
+    "real": "Real pod",
+}
 
 
 def systems() -> Mapping[str, Collection[str]]:
@@ -62,15 +76,35 @@ def row(spec: FaultSpec, supported: Mapping[str, Collection[str]]) -> str:
     return f"| {' | '.join(cell.replace('|', '&#124;') for cell in cells)} |"
 
 
+def effects() -> Iterator[str]:
+    yield EFFECTS
+    kinds = {k: title for k, title in POD_KINDS.items() if any(k in row.cells for row in ROWS)}
+    for columns in (kinds, {"any": "Effect"}):
+        yield f"| Fault | Target | {' | '.join(columns.values())} |"
+        yield "|---" * (len(columns) + 2) + "|"
+        for fault, target, cells in sorted(ROWS, key=lambda row: SUPPORTED.index(row.fault)):
+            if cells.keys() & columns:
+                fields = "".join(
+                    f" {name}={value}" for name, value in FIELDS.get(fault, {}).items()
+                )
+                shown = " | ".join(cells.get(kind, "not tested") for kind in columns)
+                yield f"| `{fault}{fields}` | {target} | {shown} |"
+        yield ""
+    yield "| Observation | How it is made |\n|---|---|"
+    yield from (f"| {name} | {text} |" for name, text in OBSERVATIONS.items())
+    yield ""
+
+
 def lines() -> Iterator[str]:
     yield INTRODUCTION
     supported = systems()
     specs = [s for s in CATALOGUE.values() if s.fault_class.__module__.startswith("kube_actors.")]
     for group in dict.fromkeys(spec.group for spec in specs):
-        yield f"## {'API' if group == 'api' else group.capitalize()} faults\n"
+        yield f"## {group.upper() if group in ('api', 'dns', 'http', 'io') else group.capitalize()} faults\n"
         yield "| Fault | Effect | Fields | Targets | Systems |\n|---|---|---|---|---|"
         yield from (row(spec, supported) for spec in specs if spec.group == group)
         yield ""
+    yield from effects()
 
 
 def test_the_fault_reference_is_current() -> None:

@@ -13,7 +13,7 @@ import anyio
 import attrs
 
 from kube_actors._frozen import frozen
-from kube_actors.api import StatusError
+from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
 from kube_actors.debug import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule, Traced
 
@@ -57,6 +57,8 @@ class ActiveRule:
         self.struck = 0
         self.added_s = added_s
         self.healed = False
+        self.warnings: list[str] = []
+        self.on_hit: Callable[[], None] = lambda: None
         self._gate: anyio.Event | None = None
         self._labels = labels
 
@@ -82,6 +84,7 @@ class ActiveRule:
         if rule.probability < 1 and self.random.random() >= rule.probability:
             return False
         self.struck += 1
+        self.on_hit()
         return True
 
     def heal(self) -> None:
@@ -137,12 +140,17 @@ class FaultRuleSet:
         self.standing: dict[str, ActiveRule] = {}
         self.listeners: list[Callable[[Traced], None]] = []
         self.on_change: Callable[[], None] = lambda: None
+        self.definitions: Callable[[], Iterable[Object]] = tuple
+        """Returns the cluster's CustomResourceDefinitions."""
 
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
         """Activate fault rules, and return their names, by which ``heal`` removes them.
 
-        Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
+        Raises ValueError, and adds none, for a duplicate name, an invalid label selector, or a
+        filter that can match nothing.
         """
+        from kube_actors.apiserver.faults.filters import check_filters
+
         added: dict[str, ActiveRule] = {}
         for rule in rules:
             if rule.name in self.standing or rule.name in added:
@@ -152,11 +160,19 @@ class FaultRuleSet:
                 labels = parse_label_selector(rule.labels)
             except StatusError as error:
                 raise ValueError(f"labels: {error}") from None
+            warnings = check_filters(rule, self.definitions() if rule.resources else ())
             name = rule.name or self._new_name(rule)
             added[name] = ActiveRule(attrs.evolve(rule, name=name), self.elapsed_s(), labels)
+            added[name].warnings = warnings
         self.standing.update(added)
         self.on_change()
         return tuple(added)
+
+    def unknown_resources(self, rule: FaultRule) -> list[str]:
+        """Return a warning for each of a rule's resources that the API does not serve now."""
+        from kube_actors.apiserver.faults.filters import unknown_resources
+
+        return unknown_resources(rule, self.definitions()) if rule.resources else []
 
     def elapsed_s(self) -> float:
         """Return the seconds since the first rule was added."""

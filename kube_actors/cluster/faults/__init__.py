@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from kube_actors._lazy import lazy_exports
 from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
 from kube_actors.cluster.faults.injector import SUPPORTED
+from kube_actors.cluster.faults.links import link_end
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
 from kube_actors.cluster.faults.pods import cached
@@ -38,6 +39,7 @@ __all__ = [
     "FaultHandle",
     "Faults",
     "Machine",
+    "link_end",
     "machine_of",
     "UnknownTarget",
 ]

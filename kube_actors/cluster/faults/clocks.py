@@ -30,6 +30,10 @@ class MachineClock(Clock):
         now_s = self._truth.now() + self._skew_s
         return now_s if self._rate == 1.0 else now_s + self._drifted_s + self._drift_s()
 
+    def offset_s(self) -> float:
+        """Return by how many seconds the wall clock is ahead of the truth."""
+        return self._skew_s + self._drifted_s + self._drift_s()
+
     def steady(self) -> float:
         """Return this machine's monotonic time in seconds, which drift affects and skew does
         not.
@@ -82,10 +86,14 @@ class Clocks:
         machine = machine_of(address)
         return self._of(machine) if machine else self._truth.at(address)
 
+    def offset_s(self, pod: str) -> float:
+        """Return by how many seconds a pod's wall clock is ahead of its node's."""
+        return self._clocks[pod].offset_s() if pod in self._clocks else 0.0
+
     def _of(self, machine: str) -> MachineClock:
         if machine not in self._clocks:
             kind, _, name = machine.partition("/")
-            part = "kubelet" if kind == "node" else "store"
+            part = {"node": "kubelet", "master": "store"}.get(kind, kind)
             self._clocks[machine] = MachineClock(self._truth.at(f"{part}/{name}"))
         return self._clocks[machine]
 
@@ -104,5 +112,6 @@ class Clocks:
             rate = math.prod(each.rate for each in faults if isinstance(each, ClockDrift))
             earlier = (handle.fault for handle in before.get(machine, ()))
             keep = any(isinstance(each, ClockDrift) and each.keep_offset for each in earlier)
-            if abs(self._of(machine).set(skew_s, rate, keep_offset=keep)) >= STEP_MIN_S:
+            step_s = self._of(machine).set(skew_s, rate, keep_offset=keep)
+            if abs(step_s) >= STEP_MIN_S and not machine.startswith("pod/"):
                 self._stepped(machine)

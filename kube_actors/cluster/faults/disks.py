@@ -54,6 +54,12 @@ class DiskState:
         """Return this disk's active faults that are instances of the fault class ``kind``."""
         return [handle for handle in self.handles if isinstance(handle.fault, kind)]
 
+    def hit(self, kind: type[Fault]) -> bool:
+        """Count an operation for the active faults of a class; return whether there are any."""
+        for handle in (handles := self.having(kind)):
+            handle.affected += 1
+        return bool(handles)
+
     @property
     def is_intact(self) -> bool:
         """True if this store member's Raft log is usable: not lost, damaged or being rebuilt.
@@ -67,7 +73,7 @@ class DiskState:
 
     def check(self) -> None:
         """Raise DiskFailed if a ``disk-failure`` fault is active on this disk."""
-        if self.having(DiskFailure):
+        if self.hit(DiskFailure):
             raise DiskFailed("input/output error (injected fault disk-failure)")
 
     async def before_write(self) -> None:
@@ -75,6 +81,7 @@ class DiskState:
 
         A full disk raises too.
         """
+        self.hit(DiskSlow)
         began_s = anyio.current_time()
         while delay_s := sum(
             h.fault.delay_s for h in self.handles if isinstance(h.fault, DiskSlow)
@@ -85,7 +92,7 @@ class DiskState:
             if scope.cancelled_caught:
                 break
         self.check()
-        if self.having(FullFault):
+        if self.hit(FullFault):
             raise DiskFull("no space left on device (injected fault disk-full)")
 
 
@@ -114,6 +121,7 @@ class FaultyDisk:
         """Open the disk. Raises DiskError."""
         state = self._state
         while state.pending:
+            state.pending[0].affected += 1
             await self._damage(state.pending.pop(0).fault)
         state.check()
         try:
@@ -163,6 +171,7 @@ class FaultyDisk:
         # The log has the hard state after the entries, so a torn write always loses it.
         if kept := entries[: state.random.randint(0, len(entries))]:
             await self._inner.save(None, kept)
+        tearing[0].affected += 1
         tearing[0].release(*state.names)
         raise DiskFailed("power failed during a write (injected fault torn-write)")
 

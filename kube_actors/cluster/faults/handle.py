@@ -98,6 +98,10 @@ class FaultHandle:
             if self._ended is not None:
                 self._ended.set()
 
+    def count(self) -> None:
+        """Add one to ``affected``."""
+        self.affected += 1
+
     def warn(self, text: str) -> None:
         """Add to ``warnings`` and log the text, unless it is there already."""
         if text not in self.warnings:
@@ -132,6 +136,9 @@ class FaultHandle:
             "active": self.active,
             "age_s": round(anyio.current_time() - self.began_s, 3),
             "for_s": self.for_s,
+            "affected": self.affected if self.is_counted else None,
+            "unit": self.unit,
+            "warnings": list(self.warnings),
         }
 
     def __str__(self) -> str:
@@ -149,6 +156,12 @@ class AddedRules:
     def __init__(self, book: FaultRuleSet, names: tuple[str, ...]) -> None:
         self._book = book
         self.names = names
+        self._rules = [book.standing[name] for name in names if name in book.standing]
+
+    @property
+    def affected(self) -> int:
+        """The number of requests and events that these rules have affected."""
+        return sum(rule.struck for rule in self._rules)
 
     def __enter__(self) -> "AddedRules":
         return self

@@ -24,7 +24,9 @@ from kube_actors.cluster.faults.links import Links
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.cluster.faults.operations import OPERATIONS, Operations
 from kube_actors.cluster.faults.pods import Pods, cached, extend_to
+from kube_actors.cluster.faults.probes import ScriptedProbes
 from kube_actors.cluster.faults.processes import Processes
+from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
 from kube_actors.cluster.faults.real_pods import warn_of_unreached_pods
 from kube_actors.debug import FaultRule
 from kube_actors.faults import (
@@ -34,17 +36,20 @@ from kube_actors.faults import (
     ContainerExit,
     Crash,
     Fault,
+    IoFault,
     LastingPodFault,
     LinkFault,
     OomKill,
     Partition,
     Pause,
+    PodFailure,
     RolloutRestart,
     Selector,
     Target,
     TargetedFault,
     TornWrite,
     UnknownTarget,
+    Unready,
     UnsupportedFault,
     check_duration,
     parse_selectors,
@@ -56,6 +61,7 @@ from kube_actors.raft import MAJORITY
 _log = logging.getLogger(__name__)
 _RECENT_S: Final = 60.0
 _RECENT_MAX: Final = 8
+_EXTENSIONS: Final = "apiextensions.k8s.io"
 
 SUPPORTED: Final = BUILTIN_FAULTS
 """The faults that a cluster supports: the built-in ones, and no extension of the catalogue."""
@@ -96,11 +102,14 @@ class Injector:
         self._processes = Processes(system, root, self.machines)
         self._processes.power_changed = partial(self._derive, "network")
         self._links = Links(network)
+        self._probes = ScriptedProbes(network, self.pod_started)
         self._pods = Pods(self.machines)
         self.disks = Disks(system.seed, self._processes.restart)
         self.clocks = Clocks(system.clock, self._clock_stepped)
         system.clock_at = self.clocks.at
         api.on_change = self._follow_rules
+        definitions = partial(cached, self.machines, "customresourcedefinitions", _EXTENSIONS)
+        api.definitions = lambda: (entry.decode() for entry in definitions())
 
     def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
         """Give the injector an API client and a function that finds the store's leader.
@@ -111,16 +120,25 @@ class Injector:
         self.leader = leader
 
     def connect_programs(self, runs_program: Callable[[Object], bool]) -> None:
-        """Say which pods network faults and pauses can reach. The cluster calls this."""
+        """Say which pods run code on the simulated machine. The cluster calls this."""
         self._pods.runs_program = runs_program
 
     def pod_started(self, pod: Object) -> None:
-        """Extend the network faults that select a new pod to it. The cluster calls this."""
+        """Extend the faults that select a new pod to it. The cluster calls this."""
         metadata = pod["metadata"]
         name = f"pod/{metadata['namespace']}/{metadata['name']}"
         target = Target(name, metadata.get("labels") or {})
         if sum(extend_to(handle, target) for handle in self._of_group("network")):
             self._derive("network")
+        for handle in self.active if self._pods.runs_program(pod) else ():
+            if needs_program(handle.fault) and extend_to(handle, target):
+                handle.affected += handle.fault.spec.group == "clock"
+                self._derive(handle.fault.spec.group)
+
+    def stopping(self) -> None:
+        """Warn of the active faults that have affected nothing. The cluster calls this."""
+        for handle in self.active:
+            self._check_effect(handle)
 
     @property
     def active(self) -> tuple[FaultHandle, ...]:
@@ -220,6 +238,13 @@ class Injector:
             like = Partition(fault.targets) if fault.spec.targets == ("pod",) else fault
             peers = self._select(like, fault.peers)
         names = [name for group in groups for name in group]
+        if problem := link_problem(fault):
+            raise UnknownTarget(f"{fault.name} can match nothing: {problem}")
+        if isinstance(fault, IoFault):
+            pods = {name: self._pods.known[name] for name in names}
+            has_files = any(map(self._pods.runs_program, pods.values()))
+            if has_files and (problem := volume_problem(fault, pods)):
+                raise UnknownTarget(f"{fault.name} can match nothing: {problem}")
         if isinstance(fault, ERASING) and not self.quorum.is_majority:
             raise UnsupportedFault(
                 f"{fault.name} replaces a member, which the quorum {self.quorum} does not allow"
@@ -361,12 +386,37 @@ class Injector:
         handle.on_warning = self._log_warning
         self._active[handle.id] = handle
         self._derive(fault.spec.group)
+        self._count_targets(handle)
         self._announce(handle, "fault-injected")
+        if isinstance(fault, PodFailure):
+            self._pods.fail(handle, self.clocks.at)
         if isinstance(fault, OPERATIONS):
             self._operate(handle)
         elif not fault.spec.lasting:
             self._strike(handle)
         return handle
+
+    def _count_targets(self, handle: FaultHandle) -> None:
+        """Count the targets of a fault that acts on them whole, and warn of those out of reach."""
+        fault, pods = handle.fault, self._pods
+        scripted = [
+            name
+            for name in (handle.targets if needs_program(fault) else ())
+            if (pod := pods.known.get(name)) and not (pods.runs_program(pod) or pods.is_real(pod))
+        ]
+        if scripted:
+            handle.warn(
+                f"it cannot reach {', '.join(scripted)}: a scripted pod runs no code; "
+                "give its image a coroutine or a PythonImage"
+            )
+        if fault.spec.group in ("process", "clock") or isinstance(fault, Unready | PodFailure):
+            handle.affected = len(handle.targets) - len(scripted)
+
+    def _check_effect(self, handle: FaultHandle) -> None:
+        if text := no_effect(handle):
+            fault = handle.fault
+            unknown = self._api.unknown_resources(fault.rule) if isinstance(fault, ApiRule) else []
+            handle.warn(f"it affected nothing: {unknown[0]}" if unknown else text)
 
     def _operate(self, handle: FaultHandle) -> None:
         assert self._operations is not None
@@ -382,6 +432,7 @@ class Injector:
         if not handle.fault.spec.lasting or isinstance(handle.fault, TornWrite):
             self._momentary.append((anyio.current_time(), handle))
         self._derive(handle.fault.spec.group)
+        self._check_effect(handle)
         self._announce(handle, "fault-healed" if handle.fault.spec.lasting else "")
 
     def _strike(self, handle: FaultHandle) -> None:
@@ -390,7 +441,8 @@ class Injector:
         for name in handle.targets:
             if isinstance(fault, ContainerExit | OomKill):
                 node = self._pods.known[name]["spec"]["nodeName"]
-                self._pods.end_containers(fault, name, self.clocks.at(f"node/{node}"))
+                clock = self.clocks.at(f"node/{node}")
+                handle.affected += self._pods.end_containers(fault, name, clock)
             else:
                 self._processes.crash(name)
         handle.heal()
@@ -411,6 +463,10 @@ class Injector:
             self.clocks.apply(active)
         elif group == "pod":
             self._pods.apply(active)
+        if self._probes.follow(self.active):
+            for machine in self.machines.values():
+                if machine.is_simulated:
+                    machine.pods.change_probes(self._probes if self._probes.handles else None)
 
     def _follow_rules(self) -> None:
         """Keep one handle per API rule, however it was added or removed."""
@@ -419,7 +475,10 @@ class Injector:
                 handle.heal()
         for name, standing in list(self._api.standing.items()):
             if name not in self._rules:
-                self._rules[name] = self._begin(ApiRule(standing.rule), ((name,),))
+                handle = self._rules[name] = self._begin(ApiRule(standing.rule), ((name,),))
+                standing.on_hit = handle.count
+                for text in standing.warnings:
+                    handle.warn(text)
 
     def _clock_stepped(self, machine: str) -> None:
         # As after a step of the host's clock: these keep deadlines in wall time.

@@ -1,6 +1,6 @@
 """The state of each link of a cluster under the active network faults."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final
 
@@ -25,10 +25,10 @@ class Links:
     def __init__(self, network: MemoryNetwork) -> None:
         self._network = network
         self._active: list[FaultHandle] = []
-        self._powered_off: Collection[str] = ()
+        self._powered_off: frozenset[str] = frozenset()
         self._causes: dict[tuple[str, str, str], list[FaultHandle]] = {}
 
-    def apply(self, active: list[FaultHandle], powered_off: Collection[str]) -> None:
+    def apply(self, active: list[FaultHandle], powered_off: frozenset[str]) -> None:
         """Set the network faults, and the machines that are silent because they have no power."""
         self._active, self._powered_off, self._causes = active, powered_off, {}
         self._network.on_effect = self._count
@@ -40,7 +40,7 @@ class Links:
             one, other = link_end(source), link_end(target)
             # A client is refused at once, as by a load balancer in front of the masters.
             cut = not (one.is_client or other.is_client) and (
-                one.within(self._powered_off) != other.within(self._powered_off)
+                one.names & self._powered_off != other.names & self._powered_off
             )
         return cut, quality
 

@@ -180,6 +180,7 @@ class Faults(Injector):
                 earlier.heal()
         self._settings[key] = handle
         if not amount:
+            handle.is_counted = False
             handle.heal()
         return handle
 
@@ -225,7 +226,7 @@ class Faults(Injector):
         return self.inject(fault, for_s)
 
     def bandwidth(
-        self, target: Targets, bytes_per_s: float, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, bytes_per_s: float, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Limit the rate of pods' traffic. ``Bandwidth`` lists the ``fields``."""
         return self.inject(kinds.Bandwidth(target, bytes_per_s, **fields), for_s)
@@ -245,25 +246,25 @@ class Faults(Injector):
         return self.inject(kinds.DnsRandom(target, patterns), for_s)
 
     def http_abort(
-        self, target: Targets, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Reset the connections of HTTP requests. ``HttpAbort`` lists the ``fields``."""
         return self.inject(kinds.HttpAbort(target, **fields), for_s)
 
     def http_delay(
-        self, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Delay HTTP requests or responses. ``HttpDelay`` lists the ``fields``."""
         return self.inject(kinds.HttpDelay(target, delay_s, **fields), for_s)
 
     def http_replace(
-        self, target: Targets, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Replace parts of HTTP requests or responses. ``HttpReplace`` lists the ``fields``."""
         return self.inject(kinds.HttpReplace(target, **fields), for_s)
 
     def http_patch(
-        self, target: Targets, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Add to HTTP requests or responses. ``HttpPatch`` lists the ``fields``."""
         return self.inject(kinds.HttpPatch(target, **fields), for_s)
@@ -297,19 +298,20 @@ class Faults(Injector):
         return self.inject(kinds.DiskLoss(target), for_s)
 
     def io_delay(
-        self, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, delay_s: float, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Delay operations on pods' volumes. ``IoDelay`` lists the ``fields``."""
         return self.inject(kinds.IoDelay(target, delay_s, **fields), for_s)
 
     def io_error(
-        self, target: Targets, errno: int = 5, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, errno: int = 5, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Fail operations on pods' volumes. ``IoError`` lists the ``fields``."""
         return self.inject(kinds.IoError(target, errno, **fields), for_s)
 
     def io_attributes(
         self,
+        /,
         target: Targets,
         attributes: str | Sequence[str],
         *,
@@ -320,7 +322,7 @@ class Faults(Injector):
         return self.inject(kinds.IoAttributes(target, attributes, **fields), for_s)
 
     def io_mistake(
-        self, target: Targets, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """Damage the data that pods read or write. ``IoMistake`` lists the ``fields``."""
         return self.inject(kinds.IoMistake(target, **fields), for_s)
@@ -381,7 +383,7 @@ class Faults(Injector):
         return self.inject(kinds.PullFailure(target, future=future), for_s)
 
     def pod_failure(
-        self, target: Targets, *, for_s: float | None = None, **fields: Any
+        self, /, target: Targets, *, for_s: float | None = None, **fields: Any
     ) -> FaultHandle:
         """End pods' containers and keep them down. ``PodFailure`` lists the ``fields``."""
         return self.inject(kinds.PodFailure(target, **fields), for_s)
@@ -401,7 +403,8 @@ class Faults(Injector):
     def add(self, *rules: FaultRule) -> AddedRules:
         """Add fault rules for the API's HTTP clients; the cluster's components are not affected.
 
-        Raises ValueError, and adds none, for a name that is taken or an invalid label selector.
+        Raises ValueError, and adds none, for a name that is taken, an invalid label selector, or a
+        filter that can match nothing.
         """
         for each in (rule for rule in rules if not isinstance(rule, FaultRule)):
             raise TypeError(f"a rule is a FaultRule, as FaultRule('lose-answer'), not {each!r}")

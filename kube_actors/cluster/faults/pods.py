@@ -1,6 +1,7 @@
 """Pod faults: finds pods in the API servers' caches and injects through the nodes that run them."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 
 from kube_actors.actor import Clock
 from kube_actors.api import Object, containers_of
@@ -15,6 +16,7 @@ from kube_actors.faults import (
     IoFault,
     LinkFault,
     OomKill,
+    PodFailure,
     PodKill,
     PullFailure,
     SlowStart,
@@ -26,7 +28,8 @@ from kube_actors.faults import (
 from kube_actors.node import PodCondition
 from kube_actors.node.runtimes import ContainerState
 
-_OOM_EXIT_CODE = 137
+_KILLED = 137
+_UNTIL_HEALED_S = 1e9
 
 
 def cached(machines: Mapping[str, Machine], plural: str, group: str = "") -> Iterator[Entry]:
@@ -98,21 +101,34 @@ class Pods:
         runs = machine.runtime.containers(uid) if machine and machine.runtime else ()
         return {run.name: run.id for run in runs if run.state is ContainerState.RUNNING}
 
-    def end_containers(self, fault: ContainerExit | OomKill, name: str, clock: Clock) -> None:
-        """Terminate a pod's running containers, to inject a container exit or an OOM kill.
+    def end_containers(self, fault: ContainerExit | OomKill, name: str, clock: Clock) -> int:
+        """Terminate a pod's running containers, as an exit or an OOM kill; return their number.
 
         The caller must have checked with ``obstacle`` that the fault can be injected.
         """
         pod = self.known[name]
         machine = self._machines.get(f"node/{pod['spec']['nodeName']}")
         is_oom = isinstance(fault, OomKill)
-        code = fault.exit_code if isinstance(fault, ContainerExit) else _OOM_EXIT_CODE
+        code = fault.exit_code if isinstance(fault, ContainerExit) else _KILLED
+        ended = 0
         for container, run in self.running(machine, pod["metadata"]["uid"]).items():
             assert machine is not None
             assert machine.runtime is not None
             if fault.container in ("", container):
                 reason = "OOMKilled" if is_oom else ""
                 machine.runtime.crash_container(run, clock.now(), code, reason)
+                ended += 1
+        return ended
+
+    def fail(self, handle: FaultHandle, clock_at: Callable[[str], Clock]) -> None:
+        """End the containers of a ``pod-failure`` fault's pods, on the nodes of this process."""
+        for machine in self._machines.values():
+            if (runtime := machine.runtime) is None:
+                continue
+            for pod in runtime.sandboxes():
+                if f"pod/{pod.namespace}/{pod.name}" in handle.remaining:
+                    for run in self.running(machine, pod.pod_uid).values():
+                        runtime.crash_container(run, clock_at(machine.name).now(), _KILLED, "")
 
     def apply(self, active: Iterable[FaultHandle]) -> None:
         """Pass the active pod faults (unready, slow start, pull failure) to every node."""
@@ -123,12 +139,21 @@ class Pods:
 
     def _condition(self, namespace: str, name: str, labels: Mapping[str, str]) -> PodCondition:
         pod = Target(f"pod/{namespace}/{name}", labels)
-        faults = [handle.fault for handle in self._active if _follow(handle, pod)]
+        handles = [handle for handle in self._active if _follow(handle, pod)]
+        faults = [handle.fault for handle in handles]
+        delay_s = sum(fault.delay_s for fault in faults if isinstance(fault, SlowStart))
+        has_failed = any(isinstance(fault, PodFailure) for fault in faults)
         return PodCondition(
             unready=tuple(each.container for each in faults if isinstance(each, Unready)),
-            start_delay_s=sum(each.delay_s for each in faults if isinstance(each, SlowStart)),
+            start_delay_s=_UNTIL_HEALED_S if has_failed else delay_s,
             pull_fails=any(isinstance(each, PullFailure) for each in faults),
+            count=partial(_count, handles),
         )
+
+
+def _count(handles: Iterable[FaultHandle], name: str) -> None:
+    for handle in handles:
+        handle.affected += handle.fault.name == name
 
 
 def _follow(handle: FaultHandle, pod: Target) -> bool:
@@ -140,11 +165,12 @@ def _follow(handle: FaultHandle, pod: Target) -> bool:
     if not any(not each.count and each.matches(pod) for each in selectors):
         return False
     handle.targets = handle.remaining = (*handle.targets, pod.name)
+    handle.affected += isinstance(handle.fault, Unready | PodFailure)
     return True
 
 
 def extend_to(handle: FaultHandle, pod: Target) -> bool:
-    """Add a new pod to each side of a network fault that selects it; return whether any does."""
+    """Add a new pod to each side of a fault that selects it; return whether any does."""
 
     def extended(names: tuple[str, ...], texts: Iterable[str]) -> tuple[str, ...]:
         selectors = (selector for text in texts for selector in parse_selectors(text))
@@ -156,7 +182,8 @@ def extend_to(handle: FaultHandle, pod: Target) -> bool:
     assert isinstance(fault, TargetedFault)
     pairs = zip(handle.groups, fault.targets, strict=True)
     handle.groups = tuple(extended(group, [text]) for group, text in pairs)
-    handle.targets = handle.remaining = extended(handle.targets, fault.targets)
+    if (targets := extended(handle.targets, fault.targets)) != handle.targets:
+        handle.targets, handle.remaining = targets, (*handle.remaining, pod.name)
     if isinstance(fault, LinkFault):
         handle.peers = extended(handle.peers, fault.peers)
     return before != (handle.groups, handle.peers)

@@ -12,6 +12,7 @@ from attrs import evolve
 from kube_actors.actor import MemoryNetwork
 from kube_actors.api import ipv6_counterpart, untwinned, with_port
 from kube_actors.cluster.addresses import AddressPlan
+from kube_actors.cluster.programs.faults import DnsFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.names import Names
 from kube_actors.cluster.programs.objects import NetworkObjects
@@ -40,7 +41,9 @@ class ClusterFabric(Fabric):
         links: MemoryNetwork,
         masters: Callable[[], Sequence[ClusterHost]],
         random: Random,
+        dns_faults: DnsFaults,
     ) -> None:
+        self._dns_faults = dns_faults
         self._objects, self._links, self._masters, self._random = objects, links, masters, random
         self._names = Names(objects, plan.dns_address)
         self._api, self._services = (plan.api_address, API_PORT), ip_network(plan.services)
@@ -62,6 +65,8 @@ class ClusterFabric(Fabric):
         if policies and not policies.allows("Egress", self._peer(source), self._dns, "UDP", 53):
             text = f"{name} cannot be resolved: no NetworkPolicy allows this pod's egress to DNS"
             raise socket.gaierror(socket.EAI_AGAIN, text)
+        if wrong := self._dns_faults.answer(source.address, name, source.searches):
+            return wrong
         addresses = self._names.resolve(name, source.searches)
         self._random.shuffle(addresses)
         return addresses
@@ -133,6 +138,8 @@ class ClusterFabric(Fabric):
                 # A UDP flow would keep its route to the node, and never find a new pod.
                 refuses = protocol == "TCP" and node in source.network.hosts
                 return (node, _CLOSED_PORT) if refuses else to
+        if to[0] in self._dns_faults.invented:
+            return to
         if ip in self._services:
             text = f"no Service has the address and port {with_port(*to)}"
             raise ConnectionRefusedError(errno.ECONNREFUSED, text)

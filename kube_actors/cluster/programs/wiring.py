@@ -20,6 +20,7 @@ from kube_actors.cluster.config import ClusterConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.cluster.load_balancer import PINNED_MASTER, ApiLoadBalancer
 from kube_actors.cluster.programs.fabric import API_PORT, ClusterFabric
+from kube_actors.cluster.programs.faults import DnsFaults, PodFileFaults, TrafficFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
 from kube_actors.cluster.programs.objects import NetworkObjects
 from kube_actors.machine.network import Host, Listener, Network, Stream, connect
@@ -80,10 +81,14 @@ class ProgramWiring:
             for number, spec in enumerate(config.nodes, 1)
             if spec.runtime == "simulated"
         }
+        chance = Random(f"{system.seed}/pod-faults")
+        dns = DnsFaults(faults, system.network, chance)
         fabric = ClusterFabric(
-            addresses.plan, pod_cidrs, objects, system.network, self._running_masters, random
+            addresses.plan, pod_cidrs, objects, system.network, self._running_masters, random, dns
         )
-        self._network = Network(system.timers, fabric)
+        self._network = Network(
+            system.timers, fabric, TrafficFaults(faults, system.network, chance)
+        )
         self._masters = {host.address: host for host in map(self._add_master, numbers)}
         self.client_host = ClientHost(
             self._network,
@@ -100,6 +105,8 @@ class ProgramWiring:
             tuple(self._masters),
             Storage(directory),
             properties,
+            file_faults=partial(PodFileFaults, faults, chance),
+            clock_offset_s=faults.clocks.offset_s,
         )
         real = {spec.name for spec in config.nodes if spec.runtime != "simulated"}
         faults.connect_programs(

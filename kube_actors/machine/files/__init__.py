@@ -4,6 +4,7 @@ A volume is a real directory, so the kernel decides how file functions behave. I
 what a guest's Python code has not synced. Whatever else writes to it is durable at once.
 """
 
+from kube_actors.machine.files.faults import FileEffect, FileFaults, Operation
 from kube_actors.machine.files.file_system import FileSystem, Mount
 from kube_actors.machine.files.host_view import PLACEHOLDER, HostView
 from kube_actors.machine.files.mapping import Files
@@ -11,10 +12,13 @@ from kube_actors.machine.files.sources import copy_sources
 from kube_actors.machine.files.volume import Volume, set_mtime
 
 __all__ = [
+    "FileEffect",
+    "FileFaults",
     "FileSystem",
     "Files",
     "HostView",
     "Mount",
+    "Operation",
     "PLACEHOLDER",
     "Volume",
     "copy_sources",

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
+from kube_actors.machine.files.faults import FileEffect, FileFaults, Operation
 from kube_actors.machine.files.volume import Volume
 
 _PRIVATE: Final = ("app", "data", "dev", "lost+found", "run", "srv", "tmp", "var")
@@ -57,11 +58,19 @@ class FileSystem:
         mounts: The volumes.
         machine: The name of the machine whose power cut affects what is written here.
         read_only: Whether the root directory is read-only.
+        faults: The faults that are injected into its operations.
     """
 
     def __init__(
-        self, scratch: Volume, mounts: Iterable[Mount], machine: str, *, read_only: bool = False
+        self,
+        scratch: Volume,
+        mounts: Iterable[Mount],
+        machine: str,
+        *,
+        read_only: bool = False,
+        faults: FileFaults | None = None,
     ) -> None:
+        self.faults = faults or FileFaults()
         self.scratch, self._machine = scratch, machine
         self.mounts: list[Mount] = []
         self._by_path: dict[str, Mount] = {}
@@ -89,6 +98,13 @@ class FileSystem:
         while top not in self._by_path:
             top = top.rpartition("/")[0]
         return self._by_path[top], path[len(top) :]
+
+    def effect(self, method: str, path: str, size: int = 0) -> FileEffect:
+        """Decide what the injected faults do to an operation on ``size`` bytes of a file."""
+        mount, rest = self.locate(path)
+        volume = "" if mount.volume is self.scratch else mount.path
+        in_memory = not mount.volume.journaled if volume else mount.path == "/dev/shm"
+        return self.faults.effect(Operation(method, mount.path + rest, size, volume, in_memory))
 
     def _follow(self, path: str) -> tuple[Mount, str]:
         """Locate a path. The kernel would follow its symbolic links out of the container."""

@@ -1,5 +1,6 @@
 """A container's files as a mapping, for code that runs in the simulation's own process."""
 
+import os
 from collections.abc import Callable, Iterator, MutableMapping
 from pathlib import Path
 
@@ -11,11 +12,24 @@ class Files(MutableMapping[str, bytes]):
     """Maps the absolute paths of a container's files to their contents.
 
     Files outside any volume last as long as the container. An assignment is durable at once.
-    Changing a file of a read-only mount raises OSError.
+    Changing a file of a read-only mount raises OSError. ``stall`` gets the injected delays of an
+    operation, which cannot wait itself.
     """
 
     def __init__(self, system: FileSystem, now: Callable[[], float]) -> None:
         self._system, self._now = system, now
+        self.stall: Callable[[list[tuple[int, float]]], None] = lambda delays_s: None
+
+    def _inject(self, methods: tuple[str, ...], path: str, data: bytes = b"") -> bytes:
+        """Apply the faults of some operations to their data. Raises OSError."""
+        for method in methods if self._system.faults.active() else ():
+            effect = self._system.effect(method, path, len(data))
+            self.stall(effect.delays_s)
+            if effect.errors:
+                raise OSError(effect.errors[0], os.strerror(effect.errors[0]), path)
+            for start, wrong in effect.damage:
+                data = data[:start] + wrong + data[start + len(wrong) :]
+        return data
 
     def _existing(self, path: str, *, writing: bool = False) -> Path:
         source = self._system.source(path, writing=writing)
@@ -24,15 +38,19 @@ class Files(MutableMapping[str, bytes]):
         return source
 
     def __getitem__(self, path: str) -> bytes:
-        return self._existing(path).read_bytes()
+        return self._inject(("open", "read"), path, self._existing(path).read_bytes())
 
     def __setitem__(self, path: str, data: bytes) -> None:
         if not isinstance(data, bytes):
             raise TypeError(f"{path}: a file holds bytes, not {type(data).__name__}")
-        write_file(self._system.source(path, writing=True), data, self._now())
+        source = self._system.source(path, writing=True)
+        methods = ("open" if source.exists() else "create", "write", "fsync")
+        write_file(source, self._inject(methods, path, data), self._now())
 
     def __delitem__(self, path: str) -> None:
-        self._existing(path, writing=True).unlink()
+        source = self._existing(path, writing=True)
+        self._inject(("unlink",), path)
+        source.unlink()
 
     def __iter__(self) -> Iterator[str]:
         paths = []

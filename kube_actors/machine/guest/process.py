@@ -4,6 +4,7 @@ import marshal
 import math
 import socket
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, Protocol
@@ -11,11 +12,18 @@ from typing import Any, Final, Protocol
 import anyio
 from attrs import frozen
 
+from kube_actors.machine.files import FileSystem
 from kube_actors.machine.guest.channel import Channel, Unsupported
 from kube_actors.machine.guest.launcher import Invocation
 from kube_actors.machine.guest.output import AddressFilter
 from kube_actors.machine.guest.socket_table import SocketTable
-from kube_actors.machine.network import Cancellable, Host, OutsideAddress, OutsideName
+from kube_actors.machine.network import (
+    Cancellable,
+    Host,
+    LookupTimeout,
+    OutsideAddress,
+    OutsideName,
+)
 
 CPU_S = 20.0
 """The CPU seconds that a guest may use without blocking or reading a clock."""
@@ -206,7 +214,8 @@ class GuestProcess:
         # A timer may fire a rounding error before its deadline.
         self._now_s, self._due_s = max(self._now_s, now_s, self._due_s), math.inf
         signals, self._signals = self._signals, []
-        message: Any = (self._now_s, self._wall_clock() - now_s, signals)
+        faults = self._files.faults.active() if isinstance(self._files, FileSystem) else []
+        message: Any = (self._now_s, self._wall_clock() - now_s, signals, faults)
         if self._has_started:
             message = (self._sockets.take_changes(), message)
         else:
@@ -254,8 +263,11 @@ class GuestProcess:
                 return self._sockets.call(*arguments)
             case "file", *arguments:
                 return self._files.handle(*arguments)
+            case "file-fault", *arguments if isinstance(self._files, FileSystem):
+                return tuple(self._files.effect(*arguments))
             case "resolve", name:
-                return self._host.resolve(name)
+                with suppress(LookupTimeout):  # The guest gets no answer, and waits.
+                    return self._host.resolve(name)
             case "thread", identifier if self._channel:
                 self._forward_output(self._channel)
                 self._addresses.add_thread(identifier)

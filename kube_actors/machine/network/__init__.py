@@ -14,13 +14,16 @@ from kube_actors.machine.network.endpoints import (
     WRITABLE,
     Cancellable,
     Endpoint,
+    Interface,
+    LookupTimeout,
+    Middlebox,
     OutsideAddress,
     OutsideName,
     Socket,
     is_loopback,
 )
 from kube_actors.machine.network.hosts import CURRENT_PROGRAM, Fabric, Host, LocalProgram, Network
-from kube_actors.machine.network.streams import Listener, Stream, connect, listen
+from kube_actors.machine.network.streams import Listener, Stream, connect, listen, look_up
 from kube_actors.machine.network.tcp import StreamSocket
 
 __all__ = [
@@ -34,10 +37,14 @@ __all__ = [
     "Fabric",
     "HANG_UP",
     "Host",
+    "Interface",
     "is_loopback",
     "listen",
     "Listener",
     "LocalProgram",
+    "look_up",
+    "LookupTimeout",
+    "Middlebox",
     "Network",
     "OutsideAddress",
     "OutsideName",

@@ -61,8 +61,17 @@ class DatagramSocket(Socket):
         target = routed and self.host.find(routed[0])
         if routed and target and (delay_s := self.host.delay_to(target)) is not None:
             arrive = partial(self._arrive, target, bytes(data), source, address, routed)
-            self.host.timers.after(delay_s, arrive)
+            for _ in range(self._copies(target, len(data))):
+                self.host.timers.after(delay_s, arrive)
         return len(data)
+
+    def _copies(self, target: Interface, size: int) -> int:
+        middlebox = self.host.middlebox
+        if not middlebox.is_active:
+            return 1
+        if middlebox.admit(self.host, target, size, whole=True) < size:
+            return 0
+        return 2 if middlebox.duplicates(self.host, target) else 1
 
     def recvfrom(self, size: int, peek: bool = False) -> tuple[bytes, Endpoint]:
         """Return the next datagram, cut to ``size`` bytes, and its sender."""

@@ -5,7 +5,7 @@ import os
 import socket
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from typing import ClassVar, Final, Protocol
+from typing import Any, ClassVar, Final, Protocol
 
 Endpoint = tuple[str, int]
 
@@ -23,6 +23,10 @@ class OutsideAddress(ConnectionRefusedError):
 
 class OutsideName(socket.gaierror):
     """A host name is not part of the simulation."""
+
+
+class LookupTimeout(socket.gaierror):
+    """A DNS query got no answer. A resolver that can wait tries twice, for 5 s each time."""
 
 
 def os_error(code: int) -> OSError:
@@ -53,11 +57,28 @@ class Scheduler(Protocol):
         """Call ``action`` after ``delay_s`` seconds; equal times keep their order."""
 
 
+class Middlebox:
+    """Acts on the contents of packets, but only while it ``is_active``. This one never does."""
+
+    is_active = False
+
+    def admit(self, source: "Interface", target: "Interface", size: int, *, whole: bool) -> int:
+        """Return how many of ``size`` bytes may pass now; with ``whole``, all or none."""
+        return size
+
+    def duplicates(self, source: "Interface", target: "Interface") -> bool:
+        """Decide whether a packet arrives twice."""
+        return False
+
+    def inspect(self, client: Any, server: Any, data: bytes) -> None:
+        """See what a TCP client sends, and perhaps set the ``filter`` of both sockets."""
+
+
 class Interface(ABC):
     """A host as its sockets see it: an address, bound ports, and paths to other hosts."""
 
-    def __init__(self, ip: str, timers: Scheduler) -> None:
-        self.ip, self.timers = ip, timers
+    def __init__(self, ip: str, timers: Scheduler, middlebox: Middlebox) -> None:
+        self.ip, self.timers, self.middlebox = ip, timers, middlebox
         self.is_powered = True
         self._ports: dict[tuple[str, int], dict[str, Socket]] = {}
         self._assigned = 0

@@ -13,6 +13,7 @@ from kube_actors.machine.network.endpoints import (
     WILDCARDS,
     Endpoint,
     Interface,
+    Middlebox,
     OutsideAddress,
     OutsideName,
     Scheduler,
@@ -51,7 +52,10 @@ class Fabric:
 class Network:
     """The hosts that can reach each other, by IP address."""
 
-    def __init__(self, timers: Scheduler, fabric: Fabric | None = None) -> None:
+    def __init__(
+        self, timers: Scheduler, fabric: Fabric | None = None, middlebox: Middlebox | None = None
+    ) -> None:
+        self.middlebox = middlebox or Middlebox()
         self.timers, self.fabric = timers, fabric or Fabric()
         self.hosts: dict[str, Host] = {}
 
@@ -65,7 +69,7 @@ class Host(Interface):
     """One network stack, such as a pod's. Create it with ``Network.add_host``."""
 
     def __init__(self, network: Network, ip: str, name: str) -> None:
-        super().__init__(ip, network.timers)
+        super().__init__(ip, network.timers, network.middlebox)
         self.network, self.name = network, name
 
     def stream(self) -> StreamSocket:

@@ -6,9 +6,11 @@ import anyio
 from anyio.abc import ByteStream
 from anyio.lowlevel import checkpoint
 
-from kube_actors.machine.network.endpoints import HANG_UP, READABLE, WRITABLE
+from kube_actors.machine.network.endpoints import HANG_UP, READABLE, WRITABLE, LookupTimeout
 from kube_actors.machine.network.hosts import Host
 from kube_actors.machine.network.tcp import StreamSocket
+
+_LOOKUP_TIMEOUT_S = 5.0
 
 
 class _Waitable:
@@ -98,10 +100,22 @@ def listen(host: Host, port: int, *, backlog: int = 4096, plaintext: bool = Fals
     return Listener(socket)
 
 
+async def look_up(host: Host, name: str) -> list[str]:
+    """Resolve a name, with the C library's timeouts. Raises ``socket.gaierror``."""
+    with suppress(LookupTimeout):
+        return host.resolve(name)
+    await anyio.sleep(_LOOKUP_TIMEOUT_S)
+    try:
+        return host.resolve(name)
+    except LookupTimeout:
+        await anyio.sleep(_LOOKUP_TIMEOUT_S)
+        raise
+
+
 async def connect(host: Host, name: str, port: int) -> Stream:
     """Connect to the first address of ``name`` that answers. Raises OSError."""
     await checkpoint()
-    *others, last = host.resolve(name)
+    *others, last = await look_up(host, name)
     for ip in others:
         with suppress(OSError):
             return await _connect(host, ip, port)

@@ -10,7 +10,7 @@ import socket
 from collections import deque
 from enum import Enum, auto
 from functools import partial
-from typing import Final
+from typing import Final, Protocol
 
 from attrs import define
 
@@ -34,6 +34,7 @@ SYN_RETRIES: Final = 6
 """After 1, 2, 4… seconds: a connection attempt fails after 127 s."""
 RETRANSMIT_MIN_S, RETRANSMIT_MAX_S, GIVE_UP_S = 0.2, 120.0, 924.6
 _REFUSAL_S: Final = 0.0001
+_THROTTLE_S: Final = 0.02
 
 
 class _State(Enum):
@@ -51,6 +52,17 @@ class _Segment:
     is_last: bool = False
 
 
+class StreamFilter(Protocol):
+    """Stands between the network and a socket, to whose ``deliver`` it passes bytes on."""
+
+    @property
+    def held_bytes(self) -> int:
+        """The bytes that count against the socket's receive buffer."""
+
+    def feed(self, data: bytes, is_last: bool) -> None:
+        """Take bytes that have arrived."""
+
+
 class StreamSocket(Socket):
     """A non-blocking TCP socket.
 
@@ -58,6 +70,8 @@ class StreamSocket(Socket):
         plaintext: Set on a listener that expects no TLS handshake, even from an ``https`` client.
             Both ends of its connections have it too.
         user_timeout_s: How long data may go unacknowledged, as ``TCP_USER_TIMEOUT``; 0 for 15 min.
+        is_accepted: Whether this is the server's end of a connection.
+        filter: If set, it gets the bytes that arrive.
     """
 
     protocol = "TCP"
@@ -66,6 +80,9 @@ class StreamSocket(Socket):
         super().__init__(host)
         self.plaintext = False
         self.user_timeout_s = 0.0
+        self.is_accepted = False
+        self.filter: StreamFilter | None = None
+        self._throttled: _Segment | None = None
         self._state = _State.UNCONNECTED
         self._other: StreamSocket | None = None
         self._backlog: deque[StreamSocket] | None = None
@@ -166,7 +183,7 @@ class StreamSocket(Socket):
             accepted = self._other = StreamSocket(target)
             accepted.local, accepted.peer, accepted._other = routed, self.local, self
             accepted.plaintext = self.plaintext = listener.plaintext
-            accepted._state = _State.CONNECTED
+            accepted._state, accepted.is_accepted = _State.CONNECTED, True
             accepted.set_keepalive(listener._keepalive)
             self.host.timers.after(delay_s, self._establish)
             listener._backlog.append(accepted)
@@ -241,6 +258,8 @@ class StreamSocket(Socket):
         has_data = segment.end > other._received
         is_known = self._is_known_at(target) and not (other.is_closed and has_data)
         if is_known and target.is_powered:
+            if has_data and self.host.middlebox.is_active:
+                segment = self._pass_middlebox(segment, other)
             other._take(self, segment)
         if self.is_closed and other.is_closed:
             self._forget()
@@ -257,6 +276,31 @@ class StreamSocket(Socket):
             if not was_writable:
                 self.on_change()
 
+    def _pass_middlebox(self, segment: _Segment, other: "StreamSocket") -> _Segment:
+        """Return the part of a segment that may arrive now. The rest is offered again soon."""
+        middlebox, wanted = self.host.middlebox, segment.end - other._received
+        middlebox.duplicates(self.host, other.host)  # It is counted, but TCP discards the copy.
+        if other.is_accepted and other.filter is None:
+            start = other._received - self._acknowledged
+            middlebox.inspect(self, other, bytes(self._unacknowledged[start : start + wanted]))
+        fitting = max(0, min(wanted, BUFFER_BYTES - len(other._unread)))
+        admitted = middlebox.admit(self.host, other.host, fitting, whole=False)
+        if admitted == fitting:
+            return segment
+        if self._throttled is None:
+            self.host.timers.after(_THROTTLE_S, partial(self._offer_again, other.host))
+        waiting = (self._throttled or segment, segment)
+        self._throttled = max(waiting, key=lambda rest: (rest.end, rest.is_last))
+        return _Segment(segment.sent_s, other._received + admitted)
+
+    def _offer_again(self, target: Interface) -> None:
+        segment, self._throttled = self._throttled, None
+        assert segment is not None
+        if self.host.delay_to(target) is None:
+            self._lost()
+        else:
+            self._arrive(segment, target)
+
     def _is_known_at(self, target: Interface) -> bool:
         """Check whether a host still has the other end of this connection."""
         other = self._other
@@ -264,12 +308,26 @@ class StreamSocket(Socket):
 
     def _take(self, sender: "StreamSocket", segment: _Segment) -> None:
         start, wanted = self._received - sender._acknowledged, segment.end - self._received
-        count = max(0, min(wanted, BUFFER_BYTES - len(self._unread)))
-        self._unread += sender._unacknowledged[start : start + count]
+        held = self.filter.held_bytes if self.filter else 0
+        count = max(0, min(wanted, BUFFER_BYTES - len(self._unread) - held))
+        data = sender._unacknowledged[start : start + count]
         self._received, self._heard_s = self._received + count, self.host.timers.now()
         self._window_full |= count < wanted
-        self._peer_finished |= segment.is_last and count == wanted
+        if self.filter is None:
+            self.deliver(data, segment.is_last and count == wanted)
+        else:
+            self.filter.feed(bytes(data), segment.is_last and count == wanted)
+
+    def deliver(self, data: bytes | bytearray, is_last: bool = False) -> None:
+        """Make bytes readable, and with ``is_last`` the end of the stream. A filter calls this."""
+        self._unread += data
+        self._peer_finished |= is_last
         self.on_change()
+
+    def sever(self) -> None:
+        """Reset both ends of the connection, as a proxy between them can."""
+        for end in filter(None, (self, self._other)):
+            self.host.timers.after(0, end._reset)
 
     def _lost(self) -> None:
         if self._retransmission is None and self.host.is_powered:

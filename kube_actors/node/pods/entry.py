@@ -34,13 +34,15 @@ class Reported:
 class Probe:
     """The state of one liveness, readiness or startup probe of a running container.
 
-    ``track`` holds its recent results. ``flying`` is true while it is being executed.
+    ``track`` holds its recent results. ``flying`` is true while it is being executed, and
+    ``is_dormant`` while a scripted probe waits for the time at which its result can change.
     """
 
     container_id: str
     spec: ProbeSpec
     track: ProbeTrack
     flying: bool = False
+    is_dormant: bool = False
 
 
 @define(slots=True, eq=False)

@@ -5,10 +5,12 @@ of the real failure.
 """
 
 from collections.abc import Callable, Mapping
+from typing import Any, Protocol
 
-from attrs import evolve
+from attrs import evolve, field
 
 from kube_actors._frozen import frozen
+from kube_actors.api import Object
 from kube_actors.node.lifecycle import Action, Observed, Problem, Pull, Start
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.queue import PodQueue
@@ -20,11 +22,23 @@ class PodCondition:
     """The combined effect of the injected faults on one pod.
 
     ``unready`` names the containers to report as not ready; "" stands for all of them.
+    ``count`` is told "slow-start" for each delayed start, and "pull-failure" for each pull.
     """
 
     unready: tuple[str, ...] = ()
     start_delay_s: float = 0.0
     pull_fails: bool = False
+    count: Callable[[str], None] = field(default=lambda fault: None, eq=False, repr=False)
+
+
+class ProbeFaults(Protocol):
+    """The faults that can fail the probes of containers that are only scripted."""
+
+    def covers(self, pod: Object) -> bool:
+        """Test whether a fault may fail a pod's probes."""
+
+    def times_out(self, pod: Object, action: dict[str, Any], timeout_s: float) -> bool:
+        """Send one probe through the faults, and return whether it takes too long."""
 
 
 ConditionOf = Callable[[str, str, Mapping[str, str]], PodCondition]
@@ -38,10 +52,11 @@ class PodFaults:
     active, and the kubelet then skips fault handling.
     """
 
-    __slots__ = ("_paused", "_pulled_at", "_queue", "_waiting_since", "condition_of")
+    __slots__ = ("_paused", "_pulled_at", "_queue", "_waiting_since", "condition_of", "probes")
 
     def __init__(self) -> None:
         self.condition_of: ConditionOf | None = None
+        self.probes: ProbeFaults | None = None
         self._queue: PodQueue | None = None
         self._paused = False
         self._pulled_at: dict[tuple[str, str], float] = {}
@@ -58,6 +73,12 @@ class PodFaults:
         if condition_of is None:
             self._pulled_at.clear()
             self._waiting_since.clear()
+        if self._queue is not None:
+            self._queue.enqueue_all()
+
+    def change_probes(self, probes: ProbeFaults | None) -> None:
+        """Replace the faults of scripted probes and sync every pod."""
+        self.probes = probes
         if self._queue is not None:
             self._queue.enqueue_all()
 
@@ -94,10 +115,12 @@ class PodFaults:
         """
         if isinstance(action, Pull):
             self._pulled_at[entry.uid, action.image.volume or action.name] = now
+            self._condition(entry).count("pull-failure")
         elif isinstance(action, Start):
             key = (entry.uid, action.name)
             if self._waiting_since.pop(key, None) is None and self._condition(entry).start_delay_s:
                 self._waiting_since[key] = now
+                self._condition(entry).count("slow-start")
                 return True
         return False
 

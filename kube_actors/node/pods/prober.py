@@ -37,6 +37,7 @@ class Prober:
         self._tasks = context.tasks
         self._queue = context.queue
         self._events = context.events
+        self._faults = context.faults
 
     def follow(
         self, entry: PodEntry, pod: Object, running: dict[str, ContainerStatus], now: float
@@ -56,6 +57,17 @@ class Prober:
                     self._begin(entry, pod, container, run, kind, now, ending=bool(ending))
                 elif ending and kind is not ProbeKind.READINESS:
                     entry.probes[run.name, kind] = _passed(entry.probes[run.name, kind])
+        if self._faults.probes is not None and self._faults.probes.covers(pod):
+            self._wake_settled(entry, now)
+
+    def _wake_settled(self, entry: PodEntry, now: float) -> None:
+        """Resume the scripted probes that were not due again because nothing could change."""
+        for (name, kind), probe in list(entry.probes.items()):
+            due_at = now + probe.spec.period_s
+            if probe.is_dormant and probe.track.next_at > due_at:
+                track = evolve(probe.track, next_at=due_at)
+                woken = entry.probes[name, kind] = Probe(probe.container_id, probe.spec, track)
+                self._arm(entry, name, woken)
 
     def _begin(
         self,
@@ -104,9 +116,14 @@ class Prober:
             probe.flying = True
             self._tasks.start_soon(self._ask, entry, name, probe)
             return
+        if (faults := self._faults.probes) is not None and faults.covers(pod := entry.object()):
+            scripted = evolve(scripted, valid_until=now + probe.spec.period_s)
+            if faults.times_out(pod, probe.spec.action, probe.spec.timeout_s):
+                scripted = evolve(scripted, success=False, message="context deadline exceeded")
         message = "" if scripted.success else scripted.message
         self._answer(entry, name, probe, scripted.success, message, now)
-        if is_settled(probe.track):
+        probe.is_dormant = is_settled(probe.track)
+        if probe.is_dormant:
             later = max(probe.track.next_at, scripted.valid_until)
             probe.track = evolve(probe.track, next_at=later)
         elif not scripted.success and probe.track.verdict is None:

@@ -1,6 +1,7 @@
 """Faults as pods on the simulated network see them: absent before, present, and gone after."""
 
 import asyncio
+from contextlib import suppress
 from random import Random
 
 import anyio
@@ -14,16 +15,22 @@ from tests.cluster.programs.harness import TCP, fetch, ping, pod, running, servi
 pytestmark = pytest.mark.anyio
 
 
-async def unreachable_from(container):
+async def look_up(container):
+    with suppress(OSError):
+        return container.resolve("near")
+
+
+async def unreachable_from(container, ips):
     async def works(call):
         with anyio.move_on_after(0.5):
             return bool(await call)
         return False
 
     reached = {
-        "near": await fetch(container, "near") == "near",
-        "far": await fetch(container, "far") == "far",
-        "udp": await ping(container, "near"),
+        "near": await fetch(container, ips["near"]) == "near",
+        "far": await fetch(container, ips["far"]) == "far",
+        "udp": await ping(container, ips["near"]),
+        "dns": await works(look_up(container)),
         "api": await works(container.http.get("https://kubernetes/version")),
         "client": await works(container.client.create(REVIEW)),
     }
@@ -32,12 +39,12 @@ async def unreachable_from(container):
 
 REVIEW = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview", "metadata": {}}
 EFFECTS = [
-    (Partition("pod[app=a]"), "near far udp api client"),
+    (Partition("pod[app=a]"), "near far udp dns api client"),
     (Partition(("pod/a", "pod[app=near]")), "near udp"),
     (Partition(("pod/far", "pod/a"), one_way=True), "far"),
-    (Partition("pod/a,pod/far"), "near udp api client"),
+    (Partition("pod/a,pod/far"), "near udp dns api client"),
     (Partition(("pod/a", "master/*")), "api client"),
-    (Partition("node/node-1"), "far api client"),
+    (Partition("node/node-1"), "far dns api client"),
     (Loss("pod/near", 1.0), "near udp"),
     (Loss("node/node-2", 1.0), "far"),
     (Corrupt("pod/a", 1.0, peers="pod/far"), "far"),
@@ -51,23 +58,26 @@ EFFECTS = [
 async def test_each_fault_cuts_exactly_its_paths_until_it_is_healed():
     objects = pod("a"), pod("near"), pod("far", 2), service("near"), service("far")
     async with running(*objects) as (cluster, pods):
-        assert await unreachable_from(pods["a"]) == ""
+        ips = {name: pods["a"].resolve(name)[0] for name in ("near", "far")}
+        assert await unreachable_from(pods["a"], ips) == ""
         for fault, expected in EFFECTS:
             with cluster.faults.inject(fault):
-                assert await unreachable_from(pods["a"]) == expected, fault
-            assert await unreachable_from(pods["a"]) == "", fault
+                assert await unreachable_from(pods["a"], ips) == expected, fault
+            assert await unreachable_from(pods["a"], ips) == "", fault
 
 
 PROBER = """
-import time, urllib.request
+import socket, time, urllib.request
 
+time.sleep(1)
+near, far, api = map(socket.gethostbyname, ("near", "far", "kubernetes"))
 while True:
     failed = []
-    for url in ("http://near", "http://far", "http://kubernetes:443/version"):
+    for name, url in {"near": near, "far": far, "api": f"{api}:443/version"}.items():
         try:
-            urllib.request.urlopen(url, timeout=0.5).read()
+            urllib.request.urlopen(f"http://{url}", timeout=0.5).read()
         except OSError:
-            failed.append(url[7:].replace("kubernetes:443/version", "api"))
+            failed.append(name)
     print(*failed, flush=True)
     time.sleep(1)
 """
@@ -87,8 +97,9 @@ def test_a_python_image_sees_the_same_faults(tmp_path):
             for fault, expected in EFFECTS:
                 if fault == Partition("node/node-1"):
                     continue  # It would also cut off the log.
+                probed = set(expected.split()) - {"udp", "dns", "client"}
                 with cluster.faults.inject(fault):
-                    assert await unreachable() == set(expected.split()) - {"udp", "client"}, fault
+                    assert await unreachable() == probed, fault
                 assert not await unreachable(), fault
 
     run(main, virtual_time=True, seed=1)
@@ -188,7 +199,7 @@ async def test_a_pause_stops_every_task_of_a_pod_and_no_other(target):
 
 
 async def test_a_paused_pod_can_be_deleted():
-    objects = pod("a", terminationGracePeriodSeconds=2), pod("b", image="other")
+    objects = (pod("a", terminationGracePeriodSeconds=2),)
     async with running(*objects) as (cluster, _):
         assert not cluster.faults.active
         cluster.faults.pause("pod/a")

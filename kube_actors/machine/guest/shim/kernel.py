@@ -2,8 +2,8 @@
 
 Each message is a length and a marshalled value. The guest sends ``(wake_s, events)``: the time of
 its next timer, and what it has done. When there is work again, the host replies with the changed
-states of sockets and ``(now_s, epoch_s, signals)``. If ``wake_s`` is None the last event is a call,
-and the host replies at once, with the states and ``(result, error)``.
+states of sockets and ``(now_s, epoch_s, signals, file_faults)``. If ``wake_s`` is None the last
+event is a call, and the host replies at once, with the states and ``(result, error)``.
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ PAUSE_MIN_S, PAUSE_MAX_S = 0.001, 0.25
 TICK_S = 1e-6
 COLLECT_TURNS = 256
 SUBPROCESS_POLLS = 5000
+HEAL_POLL_S = 0.5
 
 real_lock, real_sleep = _thread.allocate_lock, time.sleep
 _raise_signal, _setitimer = signal.raise_signal, signal.setitimer
@@ -50,6 +51,8 @@ class Task:
         self.ready: Callable[[], object] = never
         self.deadline_s = -math.inf
         self.done = False
+        self.owed: list[tuple[int, float]] = []
+        """The injected delays that it has yet to wait for, each with its fault's id."""
 
 
 class Kernel:
@@ -67,6 +70,8 @@ class Kernel:
         self.is_operator = self._is_init = False
         self.signals: list[int] = []
         self.signals_handled = 0
+        self.file_faults: list[int] = []
+        self.on_file_faults: Callable[[], None] = lambda: None
         self.awaited_signals: set[int] = set()
         self.held_signals: set[int] = set()
         self.alarm_s, self.alarm_interval_s = math.inf, 0.0
@@ -80,13 +85,28 @@ class Kernel:
     def start(self, channel: int, spec: dict[str, Any]) -> None:
         """Initialize the clock, seed and channel in a guest process that was just forked."""
         self.channel, self.running, self._steps = channel, _thread.get_ident(), 0
-        self.now_s, self.epoch_s, self.signals = spec["first_turn"]
+        self._begin_turn(spec["first_turn"])
         self.hostname, self.ip, self.cpu_s = spec["hostname"], spec["ip"], spec["cpu_s"]
         self.is_operator, self._is_init = spec["is_operator"], spec["is_init"]
         self.subject = "the operator" if self.is_operator else self.subject
         self.random.seed(spec["seed"])
         _setitimer(signal.ITIMER_PROF, self.cpu_s * 3)  # Imports take longer than a turn.
         self._report_thread()
+
+    def _begin_turn(self, turn: Any) -> None:
+        before = self.file_faults
+        self.now_s, self.epoch_s, self.signals, self.file_faults = turn
+        if self.file_faults != before:
+            self.on_file_faults()
+
+    def pay_delays(self) -> None:
+        """Wait for the delays that the current thread owes, or until their faults are healed."""
+        if self.running == _thread.get_ident():
+            owed, self.current.owed = self.current.owed, []
+            for fault, delay_s in owed:
+                end_s = max(self._read_s, self.now_s) + delay_s
+                while fault in self.file_faults and self.now_s < end_s:
+                    self._block(never, min(end_s, self.now_s + HEAL_POLL_S))
 
     def clock(self) -> float:
         """Return the virtual time. Repeated calls let it advance, so busy-waiting loops end."""
@@ -112,6 +132,12 @@ class Kernel:
                 return is_ready
 
     def call(self, *event: Any) -> Any:
+        """Ask the host for something that others can observe. Raises OSError."""
+        if self.current.owed:
+            self.pay_delays()
+        return self.ask(*event)
+
+    def ask(self, *event: Any) -> Any:
         """Ask the host, and return its answer; no time passes. Raises OSError."""
         if self.channel < 0:
             raise OSError(errno.ENETDOWN, "a preloaded module has no network")
@@ -134,6 +160,7 @@ class Kernel:
 
     def leave(self) -> None:
         """End the current thread and run the next."""
+        self.pay_delays()
         self.current.done = True
         self.tasks.remove(self.current)
         self.running = 0
@@ -158,6 +185,8 @@ class Kernel:
 
     def finish(self, *event: Any) -> NoReturn:
         """Send a last event and exit."""
+        if event[0] == "exit":
+            self.pay_delays()
         self.events.append(event)
         self._send(math.inf)
         real_exit(0)
@@ -168,6 +197,8 @@ class Kernel:
             self.call("thread", self.running)
 
     def _step(self) -> None:
+        if self.current.owed:
+            self.pay_delays()
         self._steps += 1
         if self._steps > STEPS_MAX and self.channel >= 0 and self.running == _thread.get_ident():
             if self._pause_s >= PAUSE_MAX_S:
@@ -216,7 +247,7 @@ class Kernel:
         spinning = self._steps > STEPS_MAX
         self._pause_s = min(self._pause_s * 2, PAUSE_MAX_S) if spinning else PAUSE_MIN_S
         self._send(min(self.alarm_s, *(task.deadline_s for task in self.tasks)))
-        self.now_s, self.epoch_s, self.signals = self._receive()
+        self._begin_turn(self._receive())
         _setitimer(signal.ITIMER_PROF, self.cpu_s)
         self._steps, self._turns = 0, self._turns + 1
         if self.alarm_s <= self.now_s:

@@ -7,10 +7,11 @@ import os
 import socket
 from typing import Any
 
-from .kernel import kernel
+from .kernel import kernel, never
 from .origins import location
 
 _SERVICES = {"http": 80, "https": 443}
+_ATTEMPTS, _TIMEOUT_S = 2, 5.0
 _real_uname = os.uname
 
 resolved: dict[str, list[str]] = {}
@@ -25,13 +26,21 @@ def resolve(host: Any) -> list[str]:
     if _is_numeric(name):
         return [name]
     try:
-        found: list[str] = kernel.call("resolve", str(name))
+        found = _query(str(name))
     except OSError as error:
         if getattr(error, "is_outside", False):
             kernel.note(f"{kernel.subject}'s lookup of {name}{location()} fails")
         raise
     resolved[name] = found
     return found
+
+
+def _query(name: str) -> list[str]:
+    for _ in range(_ATTEMPTS):
+        if (found := kernel.call("resolve", name)) is not None:
+            return list(found)
+        kernel.wait(never, _TIMEOUT_S)
+    raise socket.gaierror(socket.EAI_AGAIN, "Temporary failure in name resolution")
 
 
 def _is_numeric(name: Any) -> bool:

@@ -79,6 +79,13 @@ class Container:
     _stopping: anyio.Event = field(init=False, repr=False, default=Factory(anyio.Event))
     _scope: anyio.CancelScope = field(init=False, repr=False, default=Factory(anyio.CancelScope))
     _handles_stop: bool = field(init=False, repr=False, default=False)
+    _pauses: set[str] = field(init=False, repr=False, factory=set)
+
+    def now(self) -> float:
+        """Return the pod's Unix time, which clock faults on the pod or its node change."""
+        if self._wall_clock is None:
+            raise OSError("this container is not part of a cluster, so it has no clock")
+        return self._wall_clock()
 
     def log(self, *values: object) -> None:
         """Write a line to the container's log, as ``print`` would."""
@@ -236,9 +243,10 @@ class Container:
             if self._sockets is not None:
                 self._sockets.close(reset=True)
 
-    def pause(self, paused: bool) -> None:
+    def pause(self, paused: bool, cause: str = "pause") -> None:
         """Stop all tasks of the program, or let them continue. The runtime calls this."""
-        if paused:
+        (self._pauses.add if paused else self._pauses.discard)(cause)
+        if self._pauses:
             self._freezer.freeze()
         else:
             self._freezer.thaw()

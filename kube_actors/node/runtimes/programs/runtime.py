@@ -17,7 +17,7 @@ from kube_actors._frozen import frozen
 from kube_actors.actor import Actor, Address, Child, Supervisor
 from kube_actors.api import Object
 from kube_actors.client import Client
-from kube_actors.machine.files import Files, FileSystem, Mount
+from kube_actors.machine.files import FileFaults, Files, FileSystem, Mount
 from kube_actors.machine.network import Host, Stream, connect
 from kube_actors.node.env import expand_all
 from kube_actors.node.images import Catalogue, Image, PythonImage, split_name
@@ -25,6 +25,7 @@ from kube_actors.node.runtimes.programs.asgi import HttpServer
 from kube_actors.node.runtimes.programs.container import Container, Program
 from kube_actors.node.runtimes.programs.http import HttpClient
 from kube_actors.node.runtimes.programs.sockets import Sockets
+from kube_actors.node.runtimes.programs.stalls import Stalls
 from kube_actors.node.runtimes.programs.storage import PodVolumes, Storage
 from kube_actors.node.runtimes.properties import REPORTS, Properties, report_env
 from kube_actors.node.runtimes.protocol import (
@@ -70,6 +71,8 @@ class Programs:
         storage: The pods' volumes.
         properties: What the pods report.
         notes: The remarks that have been logged, each once.
+        file_faults: Returns the faults of a container's files, given its pod's target name.
+        clock_offset_s: Returns how far a pod's clock is ahead of its node's.
     """
 
     by_image: Mapping[str, Program | PythonImage]
@@ -78,6 +81,8 @@ class Programs:
     storage: Storage
     properties: Properties
     notes: set[str] = Factory(set)
+    file_faults: Callable[[str, str], FileFaults] = lambda pod, container: FileFaults()
+    clock_offset_s: Callable[[str], float] = lambda pod: 0.0
     _keys: dict[str, str] = Factory(dict)
 
     def of(self, image: str) -> Program | PythonImage | None:
@@ -98,6 +103,10 @@ class _Sandbox:
     address: str = ""
     actor: Actor | None = None
     waiting: list["_Run"] = Factory(list)
+
+    @property
+    def target(self) -> str:
+        return f"pod/{self.pod['metadata']['namespace']}/{self.pod['metadata']['name']}"
 
 
 @define
@@ -283,7 +292,10 @@ class ProgramRuntime(SimulatedRuntime):
         code, reason, message = _KILLED, "", ""
         program, storage = self._programs.of(run.config.image), self._programs.storage
         read_only = run.config.security.read_only_root and isinstance(program, PythonImage)
-        files = FileSystem(storage.scratch(), run.mounts, self._host.ip, read_only=read_only)
+        faults = self._programs.file_faults(run.sandbox.target, run.config.name)
+        files = FileSystem(
+            storage.scratch(), run.mounts, self._host.ip, read_only=read_only, faults=faults
+        )
         try:
             if run.exited:
                 return
@@ -295,6 +307,7 @@ class ProgramRuntime(SimulatedRuntime):
                 result, reason, message = await python.run(output, storage.directory.parent)
             else:
                 run.container = coroutine = self._coroutine(actor, run, files)
+                coroutine.files.stall = Stalls(coroutine, faults, self._host).add
                 coroutine.pause(run.sandbox.paused)
                 result = await coroutine.run(program)
             code = result if run.sandbox.actor is actor else _KILLED
@@ -307,6 +320,10 @@ class ProgramRuntime(SimulatedRuntime):
                     tail = list(run.log)[-_MESSAGE_LINES:]
                     message = "".join(f"{text}\n" for _, text in tail)[-_MESSAGE_CHARACTERS:]
                 self._exit(self._containers[run.id], code, self._clock(), reason, message)
+
+    def _pod_clock(self, run: _Run) -> Callable[[], float]:
+        now, offset_s, pod = self._clock, self._programs.clock_offset_s, run.sandbox.target
+        return lambda: now() + offset_s(pod)
 
     def _python(
         self, actor: Actor, run: _Run, image: PythonImage, files: FileSystem
@@ -338,7 +355,7 @@ class ProgramRuntime(SimulatedRuntime):
 
         seed = str(actor.random.getrandbits(64))
         return PythonContainer(
-            image, config, files, host, env=env, now=self._clock, seed=seed, note=note
+            image, config, files, host, env=env, now=self._pod_clock(run), seed=seed, note=note
         )
 
     def _coroutine(self, actor: Actor, run: _Run, files: FileSystem) -> Container:
@@ -366,7 +383,7 @@ class ProgramRuntime(SimulatedRuntime):
             random=Random(actor.random.getrandbits(64)),
             write_log=partial(self._write_log, run),
             sockets=sockets,
-            wall_clock=self._clock,
+            wall_clock=self._pod_clock(run),
             http_server=self._programs.http_server,
         )
 

@@ -14,6 +14,7 @@ from kube_actors.machine.network import (
     Stream,
     StreamSocket,
     connect,
+    look_up,
 )
 
 _BACKLOG: Final = 4096
@@ -94,9 +95,10 @@ class UdpSocket:
         """Send one datagram to a Service or pod, by name or IP address. Raises OSError."""
         check_port(port)
         await anyio.lowlevel.checkpoint()
+        addresses = await look_up(self._host, host)
         if self._socket.is_closed:
             raise anyio.ClosedResourceError
-        self._socket.sendto(data, (self._host.resolve(host)[0], port))
+        self._socket.sendto(data, (addresses[0], port))
 
     async def receive(self) -> tuple[bytes, Endpoint]:
         """Wait for a datagram, and return it with its sender's IP address and port."""

@@ -5,6 +5,7 @@ functions translate their paths. Either way the host learns what Python code wri
 that a power cut can undo the rest.
 """
 
+from .faults import check_data, damaged
 from .replacement import install, mount
 
-__all__ = ["install", "mount"]
+__all__ = ["check_data", "damaged", "install", "mount"]

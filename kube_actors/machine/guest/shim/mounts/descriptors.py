@@ -10,13 +10,14 @@ import mmap
 import os
 import posix
 import stat
+import sys
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from ..kernel import kernel
 from ..origins import location
-from . import changes
+from . import changes, faults
 from .paths import call, simulated, truncate
 from .table import Place, file_type, table
 
@@ -42,7 +43,9 @@ def _open(real: Any, path: Any, flags: int, mode: int = 0o777, *, dir_fd: Any = 
     action = partial(call, real, path, place, bool(flags & _WRITING), flags, mode, dir_fd=dir_fd)
     if not (place and simulated(place)):
         return action()
-    if flags & os.O_TRUNC or (flags & os.O_CREAT and not file_type(table.real(place))):
+    is_new = flags & os.O_CREAT and not file_type(table.real(place))
+    faults.check("create" if is_new else "open", place)
+    if flags & os.O_TRUNC or is_new:
         return changes.resize(place, 0, action)
     return action()
 
@@ -67,22 +70,33 @@ def _writing(descriptor: int, offset: int | None, length: int, action: Callable[
 def _write(real: Any, descriptor: int, data: Any, *more: int) -> int:
     parts = data if isinstance(data, (list, tuple)) else [data]
     length = sum(memoryview(part).nbytes for part in parts)
+    if damage := faults.check_data("write", descriptor, length):
+        joined = faults.damaged(b"".join(parts), damage)
+        data = [joined] if parts is data else joined
     action = partial(real, descriptor, data, *more)
     return _writing(descriptor, more[0] if more else None, length, action)
 
 
+def _read(real: Any, descriptor: int, size: int, *offset: int) -> Any:
+    damage = faults.check_data("read", descriptor, size, *offset)
+    return faults.damaged(real(descriptor, size, *offset), damage)
+
+
 def _sendfile(real: Any, out_fd: int, in_fd: int, offset: Any, count: int, *more: Any) -> int:
+    faults.check_data("write", out_fd, count)
     return _writing(out_fd, None, count, partial(real, out_fd, in_fd, offset, count, *more))
 
 
 def _copy_range(
     real: Any, src: int, dst: int, count: int, offset_src: Any = None, offset_dst: Any = None
 ) -> int:
+    faults.check_data("write", dst, count)
     return _writing(dst, offset_dst, count, partial(real, src, dst, count, offset_src, offset_dst))
 
 
 def _fsync(real: Any, fd: Any) -> None:
     if place := simulated(table.find(fd if isinstance(fd, int) else fd.fileno())):
+        faults.check("fsync", place)
         changes.report("sync", place)
     else:
         real(fd)
@@ -96,6 +110,7 @@ def _sync(_: Any) -> None:
 FUNCTIONS: dict[str, Callable[..., Any]] = {
     "open": _open,
     "write writev pwrite pwritev": _write,
+    "read pread": _read,
     "sendfile": _sendfile,
     "copy_file_range": _copy_range,
     "fsync fdatasync": _fsync,
@@ -104,7 +119,7 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
 
 
 class FileIO(_io.FileIO, metaclass=abc.ABCMeta):
-    """An ``io.FileIO`` whose writes the host follows."""
+    """An ``io.FileIO`` whose writes the host follows, and which file faults reach."""
 
     def __init__(
         self, file: Any, mode: str = "r", closefd: bool = True, opener: Any = None
@@ -118,7 +133,27 @@ class FileIO(_io.FileIO, metaclass=abc.ABCMeta):
 
     def write(self, data: Any) -> int:
         """Write ``data``, and return the number of bytes written."""
-        return _writing(self.fileno(), None, memoryview(data).nbytes, partial(super().write, data))
+        length = memoryview(data).nbytes
+        data = faults.damaged(data, faults.check_data("write", self.fileno(), length))
+        return _writing(self.fileno(), None, length, partial(super().write, data))
+
+    def read(self, size: int | None = -1) -> Any:
+        """Read up to ``size`` bytes, by default to the end."""
+        most = sys.maxsize if size is None or size < 0 else size
+        damage = faults.check_data("read", self.fileno(), most)
+        return faults.damaged(super().read(size), damage)
+
+    def readall(self) -> Any:
+        """Read to the end."""
+        return FileIO.read(self)
+
+    def readinto(self, buffer: Any) -> Any:
+        """Read into ``buffer``, and return the number of bytes read."""
+        damage = faults.check_data("read", self.fileno(), memoryview(buffer).nbytes)
+        count = super().readinto(buffer)
+        for start, wrong in damage:
+            memoryview(buffer).cast("B")[start : start + len(wrong)] = wrong
+        return count
 
     def truncate(self, size: int | None = None) -> int:
         """Set the file's size, by default to the current position."""
@@ -139,7 +174,9 @@ def open_file(
 ) -> Any:
     """Open a file as the built-in ``open`` does."""
     is_writing = isinstance(mode, str) and not set(mode).isdisjoint("wax+")
-    place = simulated(table.find(file)) if is_writing else None
+    place = simulated(table.find(file)) if isinstance(mode, str) else None
+    if place and not (is_writing or kernel.file_faults or place.mount.kind == "journaled"):
+        place = None
     if not (place or (is_writing and opener)):
         return real(file, mode, buffering, encoding, errors, newline, closefd, opener or _opener)
     name = file if isinstance(file, int) else os.fspath(file)

@@ -11,8 +11,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from . import changes
-from .table import Place, table
+from ..kernel import kernel
+from . import changes, faults
+from .table import Place, file_type, table
 
 
 def simulated(place: Place | None) -> Place | None:
@@ -65,11 +66,15 @@ def _access(real: Any, path: Any, mode: int, **options: Any) -> Any:
 def _stat(real: Any, path: Any, **options: Any) -> Any:
     place = _find(path, options, real is not posix.lstat)
     status = call(real, path, place, False, **options)
-    return changes.virtual_status(place, status) if place and simulated(place) else status
+    if not (place and simulated(place)):
+        return status
+    attributes, _ = faults.check("getattr", place)
+    return faults.overridden(changes.virtual_status(place, status), attributes)
 
 
 def _set_attribute(real: Any, path: Any, *more: Any, **options: Any) -> Any:
     place = _find(path, options, real is not posix.lchown)
+    faults.check("setattr", place)
     if place and simulated(place):
         changes.settle(place)
         if real is posix.utime and not (any(more) or options.get("times") or "ns" in options):
@@ -81,6 +86,9 @@ def _create(real: Any, path: Any, *more: Any, **options: Any) -> None:
     place = _find(path, options, False)
     # On a read-only mount too, a name that exists gives EEXIST.
     is_new = not (place and place.mount.read_only and os.path.lexists(path))
+    if kernel.file_faults and place and not file_type(table.real(place)):
+        name = getattr(real, "func", real).__name__
+        faults.check(name if name in ("mkdir", "symlink") else "create", place)
     call(real, path, place, is_new, *more, **options)
     if place and simulated(place):
         changes.report("create", place)
@@ -95,6 +103,7 @@ def _remove(real: Any, path: Any, **options: Any) -> None:
     place = _find(path, options, False)
     if place and simulated(place) and not place.rest:
         raise _error(errno.EBUSY, path)
+    faults.check("rmdir" if real is posix.rmdir else "unlink", place)
     old = changes.backup(place) if place and simulated(place) else None
     call(real, path, place, True, **options)
     if place and old:
@@ -113,6 +122,7 @@ def _rename_or_link(real: Any, src: Any, dst: Any, **options: Any) -> None:
             raise _error(errno.EBUSY, src)
         if source.mount != place.mount:
             raise _error(errno.EXDEV, src)
+        faults.check("link" if real is posix.link else "rename", place)
         changes.settle(source)
         old = changes.backup(place)
         action()
@@ -130,6 +140,7 @@ def _rename_or_link(real: Any, src: Any, dst: Any, **options: Any) -> None:
 def truncate(real: Any, path: Any, length: int) -> Any:
     """Set the size of a file, given by path or descriptor."""
     place = table.find(path)
+    faults.check("setattr", place)
     action = partial(call, real, path, place, True, length)
     return changes.resize(place, length, action) if place and simulated(place) else action()
 
@@ -137,6 +148,7 @@ def truncate(real: Any, path: Any, length: int) -> Any:
 def _listdir(real: Any, path: Any = None) -> Any:
     path = "." if path is None else path
     place = table.find(path)
+    faults.check("readdir", place)
     names = call(real, path, place, False)
     if simulated(place):
         # The same on every machine but, as on a real file system, not alphabetical.
