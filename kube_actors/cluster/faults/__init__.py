@@ -19,7 +19,7 @@ from kube_actors.cluster.faults.shared import RULE_IDS, FaultSet, Inventory, Sha
 from kube_actors.faults import UnknownTarget
 
 if TYPE_CHECKING:
-    from kube_actors.cluster.faults.real_network import RealNetworkFaults
+    from kube_actors.cluster.faults.namespace_network import RealNetworkFaults
 else:
     __getattr__ = lazy_exports(__name__)
 

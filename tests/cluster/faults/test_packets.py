@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors import faults
 from kube_actors.cluster.faults import FaultHandle
-from kube_actors.cluster.faults.real_links import CLIENT, Endpoint, RealLinks
+from kube_actors.cluster.faults.packets import CLIENT, Endpoint, RealLinks
 
 pytestmark = pytest.mark.anyio
 A, B, C = "pod/default/a", "pod/default/b", "pod/default/c"

@@ -9,8 +9,8 @@ from kube_actors.actor import Actor
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.injector import Injector
 from kube_actors.cluster.faults.machines import owners
+from kube_actors.cluster.faults.packets import CLIENT, Endpoint, RealLinks
 from kube_actors.cluster.faults.pods import cached
-from kube_actors.cluster.faults.real_links import CLIENT, Endpoint, RealLinks
 from kube_actors.network import (
     ClusterNetwork,
     Interceptor,
