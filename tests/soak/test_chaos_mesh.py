@@ -82,7 +82,7 @@ def read(tmp_path: Path, warnings: list[str]) -> Read:
         (
             "IO",
             "action: fault, errno: 28, volumePath: /d, path: /d/**/*, methods: [WRITE], percent: 5",
-            faults.IoError(WEB, 28, volume="/d", path="/d/*", methods="write", probability=0.05),
+            faults.IoError(WEB, 28, volume="/d", path="/d/**/*", methods="write", probability=0.05),
         ),
         (
             "IO",

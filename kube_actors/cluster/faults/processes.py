@@ -101,8 +101,7 @@ class Processes:
             self.power_changed()
         for name in self._down:
             if name not in before and (supervisor := self.supervisor_of(name)):
-                if name in self._killed:
-                    cut_power(self._machines.get(name))
+                cut_power(self._machines.get(name), is_orderly=name not in self._killed)
                 self._halt_parts(name)
                 supervisor.kill(name)
         for name in before:

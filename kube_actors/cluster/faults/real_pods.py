@@ -60,10 +60,10 @@ def pause_real_pods(machines: Iterable[Machine], paused: Iterable[str]) -> None:
             runtime.pause_pods(pods)
 
 
-def cut_power(machine: Machine | None) -> None:
-    """Halt the real pods of a node that is about to stop, so that they save and say nothing."""
+def cut_power(machine: Machine | None, *, is_orderly: bool = False) -> None:
+    """Halt the real pods of a node that is about to stop, so that they say nothing more."""
     if machine and (runtime := _processes(machine)):
-        runtime.cut_power()
+        runtime.cut_power(is_orderly=is_orderly)
 
 
 def _processes(machine: Machine) -> HaltsProcesses | None:

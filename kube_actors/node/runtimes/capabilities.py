@@ -52,8 +52,8 @@ class HaltsProcesses(Protocol):
     def pause_pods(self, names: frozenset[str]) -> None:
         """Keep exactly these pods stopped, each given as NAMESPACE/NAME."""
 
-    def cut_power(self) -> None:
-        """Halt all pods and discard their unsynced writes, before the runtime is closed."""
+    def cut_power(self, *, is_orderly: bool) -> None:
+        """Halt all pods before the runtime is closed. Unless orderly, unsynced writes are lost."""
 
 
 @runtime_checkable

@@ -224,8 +224,7 @@ def _io(spec: Fields, pods: str, namespace: str) -> Iterator[Fault]:
         kind, arguments = faults.IoMistake, (mistake.choice("filling", ("zero", "random")), *limits)
     filters: dict[str, Any] = {
         "volume": spec.take("volumePath", str),
-        # Here * matches / too, and **/ must also match no directory at all.
-        "path": re.sub(r"\*\*/\*?", "*", spec.take("path", str, "*")),
+        "path": spec.take("path", str, "*"),
         "methods": _io_methods(spec, kind(pods, *arguments).possible_methods),
         "probability": spec.share("percent", 100),
     }

@@ -55,6 +55,11 @@ async def test_fault_takes_only_its_links(fault: faults.TargetedFault, lost: str
     assert all(send(links, way) == [0.0] for way in ways)
 
 
+async def test_loss_counts_only_the_packets_that_it_drops() -> None:
+    links, handle = links_under(faults.Loss(A, 0.25))
+    assert 70 < sum(not send(links, "ab") for _ in range(400)) == handle.affected < 130
+
+
 async def test_jitter_keeps_the_order_and_reorder_does_not() -> None:
     for fault, is_ordered in ((faults.Delay(A, 1, 1), True), (faults.Reorder(A, 0.5), False)):
         links, _ = links_under(fault)

@@ -68,7 +68,13 @@ class Row(NamedTuple):
 
 def pods(faults, target, scripted, program=None, **cells):
     program = program or scripted
-    cells = {"scripted": scripted, "coroutine": program, "python": program, **cells}
+    cells = {
+        "scripted": scripted,
+        "coroutine": program,
+        "python": program,
+        "real": program,
+        **cells,
+    }
     return [Row(fault, target, cells) for fault in faults.split()]
 
 
@@ -85,19 +91,19 @@ ROWS = [
     *pods("reorder", "pod", QUIET, "datagrams: reordered"),
     *pods("duplicate", "pod", WARNS, "datagrams: duplicated"),
     *pods("bandwidth", "pod", WARNS, "download: slow"),
-    *pods("clock-skew clock-drift", "pod", WARNS, "clock: ahead"),
-    *pods("disk-slow io-delay", "pod", WARNS, "write: slow"),
-    *pods("disk-full", "pod", WARNS, "write: ENOSPC"),
-    *pods("disk-failure", "pod", WARNS, "write: EIO"),
-    *pods("io-error", "pod", WARNS, "write: EACCES"),
-    *pods("io-mistake", "pod", WARNS, "write: damaged"),
-    *pods("io-attributes", "pod", WARNS, python="size: 99"),
-    *pods("dns-error", "pod", WARNS, "lookup: gaierror"),
-    *pods("dns-random", "pod", WARNS, "lookup: wrong"),
-    *pods("http-abort", "pod", WARNS, "request: reset"),
-    *pods("http-delay", "pod", WARNS, "request: slow"),
-    *pods("http-replace", "pod", WARNS, "request: replaced"),
-    *pods("http-patch", "pod", WARNS, 'request: {"patched": 1}'),
+    *pods("clock-skew clock-drift", "pod", WARNS, "clock: ahead", real=REJECTED),
+    *pods("disk-slow io-delay", "pod", WARNS, "write: slow", real=REJECTED),
+    *pods("disk-full", "pod", WARNS, "write: ENOSPC", real=REJECTED),
+    *pods("disk-failure", "pod", WARNS, "write: EIO", real=REJECTED),
+    *pods("io-error", "pod", WARNS, "write: EACCES", real=REJECTED),
+    *pods("io-mistake", "pod", WARNS, "write: damaged", real=REJECTED),
+    *pods("io-attributes", "pod", WARNS, python="size: 99", real=REJECTED),
+    *pods("dns-error", "pod", WARNS, "lookup: gaierror", real=REJECTED),
+    *pods("dns-random", "pod", WARNS, "lookup: wrong", real=REJECTED),
+    *pods("http-abort", "pod", WARNS, "request: reset", real=REJECTED),
+    *pods("http-delay", "pod", WARNS, "request: slow", real=REJECTED),
+    *pods("http-replace", "pod", WARNS, "request: replaced", real=REJECTED),
+    *pods("http-patch", "pod", WARNS, 'request: {"patched": 1}', real=REJECTED),
     *pods("unready", "pod", UNREADY),
     *pods("container-exit", "pod", "container: Error"),
     *pods("pod-kill", "pod", "identity: replaced"),
@@ -109,9 +115,9 @@ ROWS = [
     *pods("delay", "node", QUIET, "request: slow"),
     *pods("reorder", "node", QUIET, "datagrams: reordered"),
     *pods("duplicate", "node", QUIET, "datagrams: duplicated"),
-    *pods("clock-skew clock-drift", "node", "heartbeat: ahead", "clock: ahead"),
+    *pods("clock-skew clock-drift", "node", "heartbeat: ahead", "clock: ahead", real=WARNS),
     *pods("crash", "node", "container: ContainerStatusUnknown"),
-    *pods("drain", "node", UNREADY, "request: refused"),
+    *pods("drain", "node", UNREADY, "request: refused", real="request: unreachable"),
     *pods("rollout-restart", "deployment", "identity: replaced"),
     *control_plane("rollout-restart", "statefulset daemonset", "identity: replaced"),
     *control_plane("kill", "master", "call: timeout"),

@@ -6,6 +6,7 @@ import pytest
 from kube_actors.cluster.faults import SUPPORTED
 from kube_actors.faults import CATALOGUE, UnsupportedFault, fault_from_data
 from kube_actors.simulation import backend_options
+from tests.faults.effects.real_world import real_world
 from tests.faults.effects.table import FIELDS, QUIET, REJECTED, ROWS, TARGETS, WARNS
 from tests.faults.effects.world import simulated_world, workload
 from tests.node.runtimes.programs.pods import needs_linux
@@ -45,7 +46,8 @@ async def check(world, row, cell):
         with faults.inject(fault) as handle:
             await world.size()
         assert handle.warnings, fault
-        assert not handle.affected, fault
+        # A node's own clock counts, even if those of its pods are out of reach.
+        assert handle.affected == (row.target == "node"), fault
         return
     name, _, expected = cell.partition(": ")
     observe = getattr(world, name)
@@ -78,6 +80,26 @@ async def check_all(world, rows, kind):
 async def test_faults_on_pods_and_nodes_have_their_effect(kind):
     async with simulated_world(kind) as world:
         await check_all(world, [row for row in ROWS if kind in row.cells], kind)
+
+
+@needs_linux
+@pytest.mark.real_time
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    "part",
+    [
+        "unreached",
+        *(pytest.param(kind, marks=pytest.mark.soak) for kind in ("pod", "node", "deployment")),
+    ],
+)
+async def test_faults_on_real_pods_have_their_effect(part):
+    def part_of(row):
+        return "unreached" if row.cells["real"] in (REJECTED, WARNS) else row.target
+
+    async with real_world() as world:
+        await check_all(
+            world, [r for r in ROWS if "real" in r.cells and part_of(r) == part], "real"
+        )
 
 
 @pytest.mark.parametrize("masters", [1, 3])

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors import faults
+from kube_actors import Cluster, faults
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from tests.node.real.site import SERVE, Site
 
@@ -33,10 +33,10 @@ def reaches_api(site: Site, name: str) -> bool:
 def test_isolated_node_takes_the_api_from_its_pods(site: Site) -> None:
     loop = f"while sleep 0.1; do {API}; done 2>/dev/null"
     site.running("caller", loop, "", "nodeName: node-1")
-    (log,) = site.cluster.cluster._files.glob("nodes/node-1/pods/*/logs/**/*.log")
 
     def latest() -> list[str]:
-        return log.read_text().split()[-1:]
+        logs = site.cluster.cluster._files.glob("nodes/node-1/pods/*/logs/**/*.log")
+        return "".join(log.read_text() for log in logs).split()[-1:]
 
     site.comes(latest, ["reached"])
     site.cluster.chaos("partition", ["node/node-1"])
@@ -141,3 +141,18 @@ def test_disk_volume_says_what_the_machine_lacks(
     claim_disk(site)
     site.pod("db", "true", MOUNT, VOLUME)
     site.comes(lambda: "disk: it needs root" in " ".join(site.events("FailedMount")), True)
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_loopback_network_says_that_faults_miss_the_traffic_of_pods() -> None:
+    spec = "{containers: [{name: c, image: c, command: [sleep, '999']}]}"
+    async with Cluster(1, 1, ready_timeout_s=120) as cluster:
+        await cluster.client.apply(
+            f"{{apiVersion: v1, kind: Pod, metadata: {{name: a}}, spec: {spec}}}"
+        )
+        await cluster.wait_for("pod/a", "Ready", timeout_s=120)
+        with pytest.raises(faults.UnsupportedFault, match='only in the pod network "namespaces"'):
+            cluster.faults.partition("pod/a")
+        with cluster.faults.partition("node/node-1") as handle:
+            assert "cannot reach the pods' traffic" in handle.warnings[0]

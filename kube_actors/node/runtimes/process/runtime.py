@@ -414,11 +414,12 @@ class ProcessRuntime:
             if was_paused != self._is_paused(pod):
                 self._signal_pause(pod)
 
-    def cut_power(self) -> None:
-        """Fault injection: halt all pods and discard unsynced writes, before ``aclose``."""
+    def cut_power(self, *, is_orderly: bool) -> None:
+        """Halt all pods before ``aclose``. Unless it is orderly, unsynced writes are lost."""
         self._lost_power = True
         self.pause(True)
-        self._disks.cut_power()
+        if not is_orderly:
+            self._disks.cut_power()
 
     def _is_paused(self, pod: ProcessPod) -> bool:
         name = f"{pod.config.namespace}/{pod.config.name}"
