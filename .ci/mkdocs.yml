@@ -20,6 +20,7 @@ nav:
       - faults.md
       - chaos-run.md
       - chaos-mesh.md
+      - public-applications.md
       - real-pod-faults.md
       - virtual-time.md
       - operators.md

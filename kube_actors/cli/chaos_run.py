@@ -30,6 +30,7 @@ _COLUMN_MIN = 12
     default=None,
     help="First try each single fault [default: unless --schedule or --real-time].",
 )
+@click.option("--sweep-only", is_flag=True, help="Run no combinations after the sweep.")
 @click.option(
     "--remedies/--no-remedies",
     default=None,
@@ -75,11 +76,28 @@ class _Test:
         from kube_actors import soak
 
         campaign, jobs = self._campaign, self._campaign.jobs or 1
-        if self._is_on("sweep", not (plan.real_time or plan.schedule)):
+        only = self._options["sweep_only"]
+        if only and (
+            plan.schedule
+            or not self._is_on("sweep", True)
+            or len(campaign.seeds) * campaign.seeds_given > 1
+        ):
+            raise ValueError(
+                "--sweep-only cannot be used with --schedule, --no-sweep or several seeds"
+            )
+        if only or self._is_on("sweep", not (plan.real_time or plan.schedule)):
             self._collect(soak.run_sweep(plan, campaign.seeds[0], jobs=jobs), 0)
-        if not (self.results and (self.results[0].violation or campaign.expired())):
+        is_broken = any(result.violation for result in self.results[:1])
+        is_swept = len(self.results) > 1
+        if only and not (is_swept or is_broken):
+            raise ValueError(
+                "the sweep is empty: it needs pods, and kill, drain, rollout-restart or pod-kill"
+            )
+        if not (only or is_broken or (is_swept and campaign.expired())):
             runs = soak.run_seeds(plan, campaign.seeds, jobs=jobs, shrink=self._options["shrink"])
             self._collect(runs, len(campaign.seeds) * (campaign.seeds_given or not campaign.time_s))
+        if not any(result.violation for result in self.results):
+            soak.require_checked(plan.limits, self.results)
         self.rows = soak.worst_rows(self.results)
         count = sum(row.weakness.remedy.patch is not None for row in self.rows)
         if count and self._is_on("remedies", not plan.real_time):

@@ -7,6 +7,7 @@ the runs cost each Service, and ``try_remedies`` whether the proposed patches he
 
 from kube_actors.soak.campaign import run_seeds, run_sweep, try_remedies
 from kube_actors.soak.chaos_mesh import read_faults
+from kube_actors.soak.checks import require_checked
 from kube_actors.soak.plan import Limits, Plan, Probe
 from kube_actors.soak.report import finding_of, total_evidence, write_report
 from kube_actors.soak.result import Result
@@ -23,6 +24,7 @@ __all__ = [
     "finding_of",
     "read_faults",
     "remarks",
+    "require_checked",
     "run_once",
     "run_seed",
     "run_seeds",

@@ -68,11 +68,13 @@ class Application:
         workloads: Those that have pods, by name.
         services: The names of the workloads behind each Service that has a selector.
         zones: The zone of each node, or "", by ``node/NAME``.
+        leaders: The pods that hold a Lease.
     """
 
     workloads: Mapping[str, Workload] = Factory(dict)
     services: Mapping[str, tuple[str, ...]] = Factory(dict)
     zones: Mapping[str, str] = Factory(dict)
+    leaders: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, objects: Objects) -> "Application":
@@ -91,7 +93,10 @@ class Application:
             if service["spec"].get("selector")
         }
         zones = {name_of(node): _labels(node).get(ZONE, "") for node in objects.get("nodes", ())}
-        return cls(workloads, services, dict(sorted(zones.items())))
+        leases = (lease.get("spec", {}) for lease in objects.get("leases", ()))
+        holders = {(lease.get("holderIdentity") or "").partition("_")[0] for lease in leases}
+        leaders = [pod for pod in objects.get("pods", ()) if pod["metadata"]["name"] in holders]
+        return cls(workloads, services, dict(sorted(zones.items())), tuple(map(name_of, leaders)))
 
     @property
     def hosts(self) -> list[str]:

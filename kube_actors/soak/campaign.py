@@ -14,9 +14,9 @@ from kube_actors.simulation import Lost, run_in_order
 from kube_actors.simulation.runner import Forks
 from kube_actors.soak.experiments import Experiment, sweep
 from kube_actors.soak.plan import Plan
-from kube_actors.soak.remedies import patched
+from kube_actors.soak.remedies import Remedy, as_written, patched
 from kube_actors.soak.result import Result
-from kube_actors.soak.runner import ChaosRun, run_once, run_seed
+from kube_actors.soak.runner import ChaosRun, run_seed
 from kube_actors.soak.verdict import Row, compared, patches_of
 
 T = TypeVar("T")
@@ -45,12 +45,15 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
     has_processes = plan.real_time or not all(
         map(callable, plan.cluster.get("images", {}).values())
     )
-    ready = partial(ChaosRun, evolve(plan, schedule=Schedule()), seed)
-    with Forks(ready, () if has_processes else (0,)) as forks:
+
+    def make_run(schedule: Schedule) -> ChaosRun:
+        return ChaosRun(evolve(plan, schedule=schedule), seed, may_lose_pods=True)
+
+    with Forks(partial(make_run, Schedule()), () if has_processes else (0,)) as forks:
 
         def run(experiment: Experiment) -> Result:
             schedule = experiment.schedule
-            result = forks.fork(schedule) or run_once(evolve(plan, schedule=schedule), seed)
+            result = forks.fork(schedule) or make_run(schedule).execute()
             return evolve(result, group=experiment.group)
 
         yield (baseline := run(_BASELINE))
@@ -83,6 +86,9 @@ def try_remedies(plan: Plan, rows: Sequence[Row], *, jobs: int = 1) -> list[Row]
         ]
 
     def judge(row: Row) -> Row:
+        text, patch = row.weakness.remedy
+        remedy = Remedy(text, patch and as_written(patch, manifests))
+        row = evolve(row, weakness=row.weakness._replace(remedy=remedy))
         key = (row.result.group, row.result.seed)
         return compared(row, [run for run in reruns if (run.group, run.seed) == key])
 

@@ -36,6 +36,17 @@ def exceeded_limits(result: Result, limits: Limits) -> Iterator[Violation]:
             yield _violation(result, "max-drain", text.strip(), result.end_s, name)
 
 
+def require_checked(limits: Limits, results: Sequence[Result]) -> None:
+    """Raise ValueError if a limit had nothing to apply to, so that it could not have failed."""
+    subjects = {name.partition("/")[0] for result in results for name in result.traffic}
+    if limits.drain_s is not None and not any(result.holdups for result in results):
+        raise ValueError("--max-drain checked nothing: no run had a drain")
+    if limits.outage_s is not None and not subjects:
+        raise ValueError("--max-outage checked nothing: the manifests have no running pod")
+    if (limits.errors, limits.error_share) != (None, None) and "service" not in subjects:
+        raise ValueError("--max-errors checked nothing: no Service answered before the faults")
+
+
 def violated_properties(result: Result, epoch_s: float) -> Iterator[Violation]:
     """Yield the pods' violated properties. ``epoch_s`` is the Unix time of the run's time 0."""
     for found in result.properties:

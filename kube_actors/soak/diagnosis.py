@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final, Literal, NamedTuple
 
+from kube_actors.faults import parse_selectors
 from kube_actors.soak import remedies
 from kube_actors.soak.application import (
     READY,
@@ -90,7 +91,14 @@ class _Incident:
     def __init__(self, result: Result, subject: str, traffic: Traffic) -> None:
         self._result, self._subject, self._traffic = result, subject, traffic
         self._workloads = [result.application.workloads[name] for name in traffic.workloads]
-        self._is_outage = traffic.outage_s >= _OUTAGE_MIN_S
+        # If the old pod is gone before the new one starts, no preStop hook closes the gap.
+        has_gap = any(
+            _stops_all(w) or (len(w.pods) == 1 and w.kind != "Deployment") for w in self._workloads
+        )
+        self._replicas = sum(len(workload.pods) for workload in self._workloads)
+        self._selects_one = traffic.endpoints == 1 < self._replicas
+        self._is_outage = traffic.outage_s > (0 if has_gap or self._selects_one else _OUTAGE_MIN_S)
+        self._reasons = traffic.outage_reasons if self._is_outage else traffic.reasons
         span: tuple[float, float] = (min(traffic.failures), max(traffic.failures) + 1)
         self._begin_s, self._end_s = traffic.worst if self._is_outage else span
         earlier = [hit for hit in result.hits if hit.begin_s <= self._end_s]
@@ -134,12 +142,14 @@ class _Incident:
         """Say why no pod was left. None if the pods were there, and failed the requests."""
         first, zones = self._hits[0], self._result.application.zones
         pods = [pod for pod in self._pods(first.begin_s) if pod.state != TERMINATING]
-        reason = self._traffic.reasons.most_common(1)[0][0]
+        reason = self._reasons.most_common(1)[0][0]
         if not (pods and self._victims(first)) or reason == NOT_LISTENING or "got" in reason:
             return None
         workload, nodes = self._workloads[0], {pod.node for pod in pods}
         hit_nodes = {name for hit in self._hits for name in hit.targets} & zones.keys()
         kind: Kind = "outage"
+        if self._selects_one:
+            return kind, f"it selects 1 of {self._replicas} pods", Remedy()
         if hit_nodes == zones.keys():
             cause, remedy = "every node was hit", Remedy()
         elif (
@@ -147,8 +157,12 @@ class _Incident:
         ):
             kind, cause = "strategy", "its strategy stops every pod before a new one is ready"
             remedy = remedies.roll(workload, unavailable=0)
-        elif sum(len(found.pods) for found in self._workloads) == 1:
+        elif _hits_every_replica(first):
+            return None
+        elif self._replicas == 1:
             cause, remedy = "1 replica", remedies.add_replica(workload)
+        elif [hit.fault.name for hit in self._hits].count("drain") > 1 and not workload.budgets:
+            cause, remedy = "no budget limits the drains", Remedy("add a PodDisruptionBudget")
         elif len(self._hits) > 1 or not nodes <= hit_nodes:
             return None
         elif len(hit_nodes) == 1:
@@ -189,7 +203,7 @@ class _Incident:
 
     def _explain_requests(self) -> tuple[Kind, str, Remedy]:
         traffic = self._traffic
-        reason, count = traffic.reasons.most_common(1)[0]
+        reason, count = self._reasons.most_common(1)[0]
         cause = f"{count:,} of {traffic.sent:,} requests {reason}"
         if not self._subject.startswith("service/"):
             cause = "no pod was ready and reachable"
@@ -201,15 +215,26 @@ class _Incident:
         has_probe = any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
         # A server that closes its port at SIGTERM may go on running for a while.
         if is_graceful and (reason == STOPPED or (reason == NOT_LISTENING and has_probe)):
+            hooked = {
+                found["image"] for found in containers if "preStop" in found.get("lifecycle", {})
+            }
+            cause += "; its preStop hook was only simulated" * bool(hooked & self._result.scripted)
             return "stop", cause, remedies.sleep_before_stop(workload)
         if reason == NOT_LISTENING and not has_probe:
             return "start", cause, remedies.probe_readiness(workload)
         if reason == NO_ENDPOINT and self._is_outage:
             cause = "; ".join([cause, *self._delays(workload)])
-        if reason == NODE_DOWN:
+        if reason == NODE_DOWN and not self._is_outage:
             cause += f", over {seconds(len(traffic.failures))}"
         can_retry = reason in (NODE_DOWN, STOPPED) and not self._is_outage
         return "errors", cause, Remedy("retry in its clients" if can_retry else "")
+
+
+def _hits_every_replica(hit: Hit) -> bool:
+    """Check whether a fault selects pods in such a way that it would hit any further one too."""
+    texts = (*getattr(hit.fault, "targets", ()), *getattr(hit.fault, "peers", ()))
+    selectors = [selector for text in texts for selector in parse_selectors(text)]
+    return all(s.pattern.startswith("pod/") and not (s.count or s.is_name) for s in selectors)
 
 
 def _stops_all(workload: Workload) -> bool:

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from kube_actors import faults
 from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
-from kube_actors.soak.application import ZONE, Application, can_roll
+from kube_actors.soak.application import ZONE, Application, can_roll, state_of
 from kube_actors.soak.plan import Plan
 
 _BEGIN_S: Final = 1.0
@@ -57,6 +57,15 @@ def sweep(plan: Plan, app: Application) -> list[Experiment]:
     ]
 
 
+def _replaceable(app: Application) -> tuple[list[str], list[str]]:
+    """Return the selectors and hosts without a bare pod, whose end would hide other findings."""
+    workloads = list(app.workloads.values())
+    owned = [workload for workload in workloads if workload.kind != "Pod"] or workloads
+    taken = {state_of(workload.object).node for workload in workloads if workload.kind == "Pod"}
+    hosts = [node for node in app.hosts if node not in taken] or app.hosts
+    return [workload.selector for workload in owned], hosts
+
+
 class _Aim:
     """Picks targets among an application's pods and the nodes that run them."""
 
@@ -89,7 +98,11 @@ class _Aim:
         """Return a generator for each fault that can hit the application."""
         pick, one, hosts, pods = self.pick, self._one, self._app.hosts, self._pods
 
+        replaced, drainable = _replaceable(self._app)
+
         def host_or_pod() -> str:
+            if inside_pods and self._app.leaders and self._random.random() < 0.5:
+                return pick(self._app.leaders)
             return one(pods) if inside_pods and self._random.random() < 0.7 else pick(hosts)
 
         def partition() -> Fault:
@@ -99,9 +112,9 @@ class _Aim:
 
         found: dict[str, Callable[[], Fault]] = {
             "kill": lambda: faults.Kill(pick([*hosts, *_zones(self._app)])),
-            "shutdown": lambda: faults.Shutdown(pick(hosts)),
-            "drain": lambda: faults.Drain(pick(hosts)),
-            "pod-kill": lambda: faults.PodKill(one(pods)),
+            "shutdown": lambda: faults.Shutdown(pick(drainable)),
+            "drain": lambda: faults.Drain(pick(drainable)),
+            "pod-kill": lambda: faults.PodKill(one(replaced)),
             "container-exit": lambda: faults.ContainerExit(one(pods), pick((1, 137))),
             "oom-kill": lambda: faults.OomKill(one(pods)),
             "pause": lambda: faults.Pause(host_or_pod()),
@@ -137,8 +150,9 @@ def combination(
     """
     random, wanted, duration_s = Random(f"{seed}/application"), plan.faults, plan.duration_s
     aimed = _Aim(app, scripted, random).generators(inside_pods=not plan.real_time)
-    nodes = tuple(node.removeprefix("node/") for node in app.hosts or app.zones)
-    topology = Topology(masters, nodes, tuple(found.selector for found in app.workloads.values()))
+    selectors, hosts = _replaceable(app)
+    nodes = tuple(node.removeprefix("node/") for node in hosts or app.zones)
+    topology = Topology(masters, nodes, tuple(selectors))
     general = faults.generated_faults(topology)
     _require_known(wanted, sorted({*aimed, *general}))
     names = [name for name in aimed if _is_wanted(name, wanted)]
@@ -147,7 +161,7 @@ def combination(
     if not names:
         return Schedule(background)
     entries = random.sample(background, len(background) // 3 if others else 0)
-    enabled = random.sample(names, random.randint(1, min(4, len(names))))
+    enabled = random.sample(names, min(random.randint(3, 6), len(names)))
     chosen = [random.choice([name for name in names if name in _DISRUPTIVE] or names)]
     chosen += random.choices(enabled, k=random.randint(1, 3 + min(int(duration_s / 30), 1000)))
     for name in chosen:

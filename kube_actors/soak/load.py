@@ -8,7 +8,7 @@ from typing import Final
 
 import anyio
 from anyio.abc import TaskGroup
-from attrs import Factory, define
+from attrs import Factory, define, evolve
 
 from kube_actors.api import Object
 from kube_actors.proxy import draw_lag_s
@@ -45,6 +45,7 @@ class _Target:
     cluster_ip: str = ""
     probe: Probe | None = None
     backends: tuple[Backend, ...] = ()
+    endpoints: int = 0
     updates: deque[tuple[float, tuple[Backend, ...]]] = Factory(deque)
     failed: dict[int, Failure] = Factory(dict)
     requests: list[tuple[float, float, bool]] = Factory(list)
@@ -82,6 +83,7 @@ class Load:
             ip = services[name].get("clusterIP", "")
             target = _Target(app.services.get(name, ()), name, next(ports, None), ip, probe)
             target.backends = self._endpoints(target, _slices(objects))
+            target.endpoints = len({backend.pod for backend in target.backends})
             if not probe and (reason := await self._first_failure(target)):
                 warnings.append(f"{name} is not measured: before any fault, requests {reason}")
             else:
@@ -219,7 +221,10 @@ class Load:
     def traffic(self) -> dict[str, Traffic]:
         """Return the figures of each target so far."""
         return {
-            name: Traffic.of(target.workloads, self._sent, self._rate, target.failed)
+            name: evolve(
+                Traffic.of(target.workloads, self._sent, self._rate, target.failed),
+                endpoints=target.endpoints,
+            )
             for name, target in self._targets.items()
         }
 

@@ -8,6 +8,19 @@ from kube_actors.api.patches import strategic_merge_patch
 from kube_actors.soak.application import ZONE, Workload, name_of
 
 _PRE_STOP_S: Final = 5
+_DATA_STORES: Final = {
+    2181: "ZooKeeper",
+    2379: "etcd",
+    3306: "MySQL",
+    5432: "PostgreSQL",
+    5672: "an AMQP broker",
+    6379: "Redis",
+    9042: "Cassandra",
+    9092: "Kafka",
+    9200: "Elasticsearch",
+    27017: "MongoDB",
+}
+"""The usual ports of servers that keep data, even if their pod has no volume for it."""
 _PERSISTENT: Final = frozenset({"persistentVolumeClaim", "hostPath"})
 
 
@@ -40,6 +53,11 @@ def add_replica(workload: Workload) -> Remedy:
         return Remedy("let it run on more nodes")
     if path := _data_path(workload):
         return Remedy(f"replicate its data in {path}; a second pod would not share it")
+    ports = (
+        port for found in workload.template["spec"]["containers"] for port in found.get("ports", ())
+    )
+    for port in sorted({port["containerPort"] for port in ports} & _DATA_STORES.keys()):
+        return Remedy(f"set up replication; port {port} suggests {_DATA_STORES[port]}")
     proviso = (path := _data_path(workload, {"emptyDir"})) and f", if {path} need not be shared"
     if scaler := workload.autoscaler:
         bounds = {"minReplicas": 2, "maxReplicas": max(2, scaler["spec"]["maxReplicas"])}
@@ -109,6 +127,16 @@ def roll(workload: Workload, *, unavailable: int) -> Remedy:
 def allow_disruption(budget: Object) -> Remedy:
     """Let a PodDisruptionBudget give up one pod at a time."""
     return Remedy("maxUnavailable: 1", _patch(budget, {"minAvailable": None, "maxUnavailable": 1}))
+
+
+def as_written(patch: Object, manifests: Iterable[Object]) -> Object:
+    """Leave the namespace out of a patch if its manifest has none, or kustomize finds no target."""
+    names = {name_of(obj) for obj in manifests if "name" in obj.get("metadata", {})}
+    return (
+        patch
+        if name_of(patch) in names
+        else {**patch, "metadata": {"name": patch["metadata"]["name"]}}
+    )
 
 
 def patched(manifests: Iterable[Object], patches: Sequence[Object], namespace: str) -> list[Object]:

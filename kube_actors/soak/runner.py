@@ -79,13 +79,16 @@ def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
 class ChaosRun(ClusterRun[Result]):
     """The run of a plan. A fork from its checkpoint takes a schedule as its request.
 
-    With ``may_miss``, a written fault may find no target, as a generated one may.
+    With ``may_miss``, a written fault may find no target, as a generated one may. With
+    ``may_lose_pods``, a bare pod that was deleted need not come back.
     """
 
-    def __init__(self, plan: Plan, seed: int, *, may_miss: bool = False) -> None:
+    def __init__(
+        self, plan: Plan, seed: int, *, may_miss: bool = False, may_lose_pods: bool = False
+    ) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
         self._plan, self._result = plan, Result(seed)
-        self._may_miss = may_miss
+        self._may_miss, self._may_lose_pods = may_miss, may_lose_pods
         self._before: Objects = {}
 
     def make_cluster(self) -> Cluster:
@@ -267,7 +270,8 @@ class ChaosRun(ClusterRun[Result]):
         counts = application.replicas(objects)
         for name in {**self._result.ready, **counts}:
             ready, desired = counts.get(name, (0, 1))
-            if ready < desired:
+            is_excused = self._may_lose_pods and name not in counts and name.startswith("pod/")
+            if ready < desired and not is_excused:
                 pods = map(
                     application.state_of, application.pods_by_workload(objects).get(name, ())
                 )

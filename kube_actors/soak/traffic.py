@@ -31,6 +31,8 @@ class Traffic:
         reasons: The number of failed requests by reason.
         outages: The begin and end of each period in which requests to every endpoint failed.
         failures: The number of failed requests in each second that has any.
+        outage_reasons: The part of ``reasons`` that falls in the longest outage.
+        endpoints: The number of pods that served them before the faults.
     """
 
     workloads: tuple[str, ...]
@@ -38,20 +40,24 @@ class Traffic:
     reasons: Counter[str]
     outages: tuple[tuple[float, float], ...]
     failures: Mapping[int, int]
+    outage_reasons: Counter[str]
+    endpoints: int = 0
 
     @classmethod
     def of(
         cls, workloads: tuple[str, ...], sent: int, rate: float, failed: Mapping[int, Failure]
     ) -> "Traffic":
         """Summarize requests that were sent round-robin; ``failed`` is keyed by their numbers."""
-        outages, numbers = [], sorted(failed)
+        streaks, numbers = [], sorted(failed)
         for _, pairs in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
             streak = [number for _, number in pairs]
             if len(streak) >= min(failed[number].endpoints for number in streak):
-                outages.append((streak[0] / rate, (streak[-1] + 1) / rate))
+                streaks.append(streak)
+        outages = [(streak[0] / rate, (streak[-1] + 1) / rate) for streak in streaks]
+        longest = Counter(failed[number].reason for number in max(streaks, key=len, default=[]))
         reasons = Counter(failed[number].reason for number in numbers)
         seconds = Counter(int(number / rate) for number in numbers)
-        return cls(workloads, sent, reasons, tuple(outages), seconds)
+        return cls(workloads, sent, reasons, tuple(outages), seconds, longest)
 
     @property
     def failed(self) -> int:

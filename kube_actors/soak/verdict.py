@@ -12,6 +12,7 @@ from kube_actors.soak.traffic import seconds
 
 HEAD: Final = ("Service", "worst outage", "under", "cause", "remedy", "with it")
 _OUTAGES: Final = ("outage", "strategy")
+_KINDS: Final = (*_OUTAGES, "drain", "rollout", "start", "stop", "errors")
 
 
 @frozen
@@ -40,9 +41,10 @@ def worst_rows(results: Sequence[Result]) -> list[Row]:
         for name in result.traffic.keys() - found.keys():
             cause = "no request failed" if name.startswith("service/") else "a pod was always ready"
             found[name] = [Row(Weakness(name, "errors", "", cause), result)]
-    chosen = [list(_distinct(rows)) for _, rows in sorted(found.items())]
-    chosen.sort(key=lambda rows: -round(rows[0].weakness.outage_s))
-    return [row for rows in chosen for row in rows]
+    chosen = (row for _, rows in sorted(found.items()) for row in _distinct(rows))
+    return sorted(
+        chosen, key=lambda row: (-int(row.weakness.outage_s), _KINDS.index(row.weakness.kind))
+    )
 
 
 def _distinct(rows: list[Row]) -> Iterator[Row]:
@@ -112,6 +114,11 @@ def remarks(results: Sequence[Result], rows: Sequence[Row]) -> list[str]:
     met = {(found.kind, found.message) for found in properties if not found.missed}
     warnings += (str(found) for found in properties if (found.kind, found.message) not in met)
     lines = [f"warning: {text}" for text in dict.fromkeys(warnings)]
+    limited = any(name.startswith("max-") for run in results for name in run.evidence.checked)
+    if not limited and any(row.weakness.under for row in rows):
+        lines.append(
+            "note: only --max-outage, --max-errors or --max-drain make these rows fail a run."
+        )
     if images := {image for result in results for image in result.scripted}:
         lines.append(
             f"note: {len(images)} of the images did not run (see --images). Unless annotations say "

@@ -1,0 +1,39 @@
+"""Each chaos example fails for its stated reason, and its fix passes the same command."""
+
+import shlex
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from kube_actors.cli import main
+
+FOLDER = Path(__file__).parents[2] / "examples" / "chaos"
+LINES = (FOLDER / "README.md").read_text("utf-8").splitlines()
+COMMANDS = {line.split()[4].split("/")[0]: line for line in LINES if line.startswith("kube-")}
+OUTPUT = {
+    "zone-outage": "zone a 2 replicas in one zone; tolerates 300 s spread over zones no outage",
+    "drain-budget": "its budget allows no disruption maxUnavailable: 1 it finishes",
+    "rollout": "requests went to a stopped pod add a preStop sleep none fail",
+    "slow-disk": "requests timed out",
+    "clock-skew": "by lease/default/worker: Lease worker: .spec.holderIdentity is 'worker-1'",
+    "partition": "requests timed out",
+}
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=[pytest.mark.soak] * (name == "zone-outage"))
+        for name in COMMANDS | OUTPUT
+    ],
+)
+def test_the_broken_version_fails_and_the_fixed_one_passes(name, monkeypatch):
+    monkeypatch.chdir(FOLDER)
+    command = COMMANDS[name].removeprefix("kube-actors ") + " --masters 1 --no-shrink"
+    broken = CliRunner().invoke(main, shlex.split(command))
+    assert broken.exit_code == 1, broken.output
+    assert OUTPUT[name] in " ".join(broken.output.split()), broken.output
+    fixed = CliRunner().invoke(main, shlex.split(command.replace("broken", "fixed")))
+    assert fixed.exit_code == 0, fixed.output
+    assert "warning" not in fixed.output
