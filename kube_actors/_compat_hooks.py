@@ -3,6 +3,7 @@
 import inspect
 from collections.abc import Callable, Collection
 from functools import wraps
+from importlib import import_module
 from typing import Any, TypeVar, cast
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -32,6 +33,11 @@ def current_word(known: Collection[str], word: str) -> str:
     from kube_actors._compat import WORDS
 
     return WORDS.get(word, word)
+
+
+def old_verbs() -> Any:
+    """Return the module that reads the verbs of earlier releases' schedules."""
+    return import_module("kube_actors._compat.verbs")
 
 
 class OldAttribute:

@@ -41,6 +41,10 @@ NAMES: Final = {
     "kube_actors.raft:replication": "kube_actors.raft.rules.replication",
     "kube_actors.scheduler:NodeInfo": "kube_actors.scheduler.cache.node:NodeInfo",
     "kube_actors.scheduler:PodInfo": "kube_actors.scheduler.pods.pod:PodInfo",
+    "kube_actors.simulation:FaultSupport": "kube_actors._compat.translation:FaultSupport",
+    "kube_actors.simulation:translate_schedule": (
+        "kube_actors._compat.translation:translate_schedule"
+    ),
     "kube_actors.simulation.raft:RaftWorld": "kube_actors.simulation.raft:RaftSimulation",
     "kube_actors.simulation.raft:Weather": "kube_actors.simulation.raft:SwarmConfig",
     "kube_actors.simulation.store:StoreWorld": "kube_actors.simulation.store:StoreSimulation",

@@ -23,7 +23,7 @@ from kube_actors.cluster.simulated import default_runtime
 from kube_actors.node.images import parse_images
 from kube_actors.serialization import Malformed, StrictConverter, camel_case, read_document
 
-_FILE: Final = StrictConverter(camel=True, units=True)
+_FILE: Final = StrictConverter(camel=True)
 _NODES_MAX: Final = 10_000
 _COUNT: Final = {"minimum": 0, "maximum": _NODES_MAX}
 _JSON_TYPES: Final[Mapping[object, str]] = {

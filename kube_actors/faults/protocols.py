@@ -1,4 +1,4 @@
-"""Faults and operations of a Raft group or a store, which only their simulations inject."""
+"""Faults and operations that only the simulations of Raft, the store and the cluster inject."""
 
 from typing import Final
 
@@ -12,7 +12,8 @@ _GROUP: Final = "protocol"
 _RAFT: Final = ("raft-sim",)
 _STORE: Final = ("store-sim",)
 _BOTH: Final = (*_RAFT, *_STORE)
-_ALL: Final = (*_BOTH, "cluster-sim")
+_CLUSTER: Final = ("cluster-sim",)
+_ALL: Final = (*_BOTH, *_CLUSTER)
 
 
 @register("destroy", _GROUP, _ALL, lasting=False)
@@ -84,6 +85,10 @@ class CorruptRead(TargetedFault):
 @frozen
 class MisdirectedWrite(TargetedFault):
     """Put a member's next write on top of older records; its next restart detects that."""
+
+    position: float = field(
+        default=0.5, metadata=about("For raft-sim: 0 is the oldest, 1 the newest.", 0, 1)
+    )
 
 
 @register("fsync-failure", _GROUP, _RAFT)
@@ -202,3 +207,63 @@ class Defragment(TargetedFault):
 @frozen
 class SaveSnapshot(TargetedFault):
     """Save a snapshot from a member, and compare it with the history."""
+
+
+@register("power-loss", _GROUP, _RAFT)
+@frozen
+class PowerLoss(TargetedFault):
+    """Stop a member as `kill` does, but let some of its unsynced writes survive."""
+
+    kept: float = field(default=0.5, metadata=about("The share of them that survives.", 0, 1))
+
+
+@register("jitter", _GROUP, _RAFT)
+@frozen
+class Jitter(Fault):
+    """Delay every message at random, so that messages overtake each other."""
+
+    delay_s: float = field(metadata=about("The longest delay.", 0, 10))
+
+
+@register("residual-delay", _GROUP, _RAFT, lasting=False)
+@frozen
+class ResidualDelay(LinkFault):
+    """When the other faults end, delay a link for good; the group must still make progress."""
+
+    delay_s: float = field(metadata=about("Seconds added to each message.", 0, 0.03))
+
+
+@register("residual-cut", _GROUP, _RAFT, lasting=False)
+@frozen
+class ResidualCut(LinkFault):
+    """When the other faults end, cut a link for good; the group must still make progress."""
+
+
+@register("residual-latency", _GROUP, _RAFT, lasting=False)
+@frozen
+class ResidualLatency(Fault):
+    """When the other faults end, slow every message and write for good."""
+
+    delay_s: float = field(metadata=about("The longest time that one takes.", 0, 0.03))
+
+
+@register("operations", _GROUP, _RAFT, lasting=False)
+@frozen
+class Operations(Fault):
+    """Set the number of requests that clients make in the run, so that shrinking can lower it."""
+
+    count: int = field(metadata=about("The number of requests.", 0, 100_000))
+
+
+@register("isolate", _GROUP, _CLUSTER)
+@frozen
+class Isolate(TargetedFault):
+    """Cut every link of the target, including those to the simulation's clients."""
+
+
+@register("clock-reset", _GROUP, _CLUSTER)
+@frozen
+class ClockReset(TargetedFault):
+    """Power a machine off until healed; it comes back with its clock shifted for good."""
+
+    offset_s: float = field(metadata=about("Seconds ahead; negative for behind.", -3600, 3600))

@@ -10,6 +10,8 @@ Every name is imported on first use.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
+from kube_actors._compat_hooks import old_names
+
 if TYPE_CHECKING:
     from kube_actors.invariants import Invariant, InvariantViolation, Violation, Violations
     from kube_actors.simulation import determinism
@@ -45,12 +47,10 @@ if TYPE_CHECKING:
         CatalogueFault,
         Fault,
         FaultSchedule,
-        FaultSupport,
         ScheduleError,
         VerbRule,
     )
     from kube_actors.simulation.shrink import Shrunk, shrink_schedule
-    from kube_actors.simulation.translation import translate_schedule
     from kube_actors.simulation.virtual_time import backend_options
     from kube_actors.simulation.workers import Lost, WorkerPool, run_in_order
 
@@ -61,7 +61,6 @@ __all__ = [
     "Evidence",
     "Fault",
     "FaultSchedule",
-    "FaultSupport",
     "Finding",
     "Invariant",
     "InvariantViolation",
@@ -96,7 +95,6 @@ __all__ = [
     "run_campaign",
     "run_in_order",
     "shrink_schedule",
-    "translate_schedule",
 ]
 
 _FILES: Final = {
@@ -120,12 +118,10 @@ _FILES: Final = {
         "CatalogueFault",
         "Fault",
         "FaultSchedule",
-        "FaultSupport",
         "ScheduleError",
         "VerbRule",
     ),
     "shrink": ("Shrunk", "shrink_schedule"),
-    "translation": ("translate_schedule",),
     "virtual_time": ("backend_options",),
     "workers": ("Lost", "WorkerPool", "run_in_order"),
 }
@@ -138,4 +134,4 @@ def __getattr__(name: str) -> Any:
         return getattr(import_module(f"{__name__}.{_FILE_OF[name]}"), name)
     if name in ("Invariant", "InvariantViolation", "Violation", "Violations"):
         return getattr(import_module("kube_actors.invariants"), name)
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return old_names(__name__)(name)

@@ -1,19 +1,20 @@
 """Fault schedules as data: generated before a run, stored in files, and shrunk.
 
-A seed and a ``FaultSchedule`` determine a run. A fault either comes from the catalogue in
-``kube_actors.faults`` (``CatalogueFault``) or is named by a verb such as ``crash``. Each scenario
-has its own verbs, and defines their targets and amounts with a ``VerbRule``.
+A seed and a ``FaultSchedule`` determine a run. The built-in scenarios generate and inject faults of
+the catalogue in ``kube_actors.faults`` (``CatalogueFault``). A plain ``Fault`` is named by a verb:
+that of a user's own scenario, or of a schedule from an earlier release, which ``_compat`` reads.
 """
 
 import json
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import combinations
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from attrs import field, frozen
 
 from kube_actors import faults as kinds
+from kube_actors._compat_hooks import old_verbs
 from kube_actors.serialization import (
     InputError,
     Malformed,
@@ -72,8 +73,7 @@ class CatalogueFault(Fault):
     @classmethod
     def of(cls, entry: kinds.Entry) -> "CatalogueFault":
         """Convert an entry of a ``kube_actors.faults.Schedule``."""
-        until_s = None if entry.for_s is None else round(entry.end_s, 9)
-        return cls(float(entry.at_s), entry.fault.name, until_s=until_s, fault=entry.fault)
+        return at(entry.at_s, entry.fault, None if entry.for_s is None else entry.end_s)
 
     @property
     def entry(self) -> kinds.Entry:
@@ -88,6 +88,12 @@ class CatalogueFault(Fault):
     def __str__(self) -> str:
         until = "" if self.until_s is None else f" to {self.until_s:g} s"
         return f"{self.fault} from {self.at_s:g} s{until}"
+
+
+def at(at_s: float, fault: kinds.Fault, until_s: float | None = None) -> CatalogueFault:
+    """Schedule a fault. Its end is rounded, so that a file, which has durations, repeats it."""
+    until_s = None if until_s is None else round(float(until_s), 8)
+    return CatalogueFault(float(at_s), fault.name, until_s=until_s, fault=fault)
 
 
 @frozen
@@ -117,31 +123,6 @@ class VerbRule:
         if high:
             fields.append(f"amount: {low:g} to {high:g}")
         return ", ".join(fields)
-
-
-@frozen
-class FaultSupport:
-    """How ``translate_schedule`` turns catalogue faults into the verbs of one run.
-
-    Attributes:
-        system: The simulation's name in error messages.
-        verbs: The verb that injects each supported catalogue fault.
-        rules: The rule of each verb.
-        end_s: The time at which all faults are healed.
-        hosts: The targets.
-        exclusive: The verbs of which only one can be active on a target.
-        prefix: The start of a target's name that the verbs leave out.
-        spares: The members that may be added; globs do not match them.
-    """
-
-    system: str
-    verbs: Mapping[str, str]
-    rules: Mapping[str, VerbRule]
-    end_s: float
-    hosts: tuple[str, ...]
-    exclusive: tuple[str, ...] = ()
-    prefix: str = ""
-    spares: tuple[str, ...] = ()
 
 
 @frozen
@@ -226,6 +207,25 @@ class FaultSchedule:
                 raise ScheduleError(line, f"{fault.verb}: {problem}")
 
 
+def verb_rules(schedule: FaultSchedule, simulation: str) -> Mapping[str, VerbRule]:
+    """Return the rules for the old verbs of ``raft``, ``store`` or ``cluster``, if any is used."""
+    return old_verbs().RULES[simulation] if _has_verbs(schedule) else {}
+
+
+def catalogue_faults(
+    schedule: FaultSchedule, simulation: str, *context: object
+) -> Sequence[CatalogueFault]:
+    """Return the faults to inject, with the simulation's old verbs read as catalogue faults."""
+    found = schedule.faults
+    if _has_verbs(schedule):
+        found = old_verbs().READERS[simulation](found, *context)
+    return cast("Sequence[CatalogueFault]", found)
+
+
+def _has_verbs(schedule: FaultSchedule) -> bool:
+    return not all(isinstance(fault, CatalogueFault) for fault in schedule.faults)
+
+
 def check_fault(
     system: str,
     supported: Collection[str],
@@ -247,7 +247,9 @@ def check_fault(
         UnsupportedFault, UnknownTarget: The fault could never be injected.
     """
     kinds.require_supported(fault, supported, system)
-    group = fault.spec.group
+    if isinstance(fault, kinds.MisdirectedWrite) and "position" in fault.to_data():
+        raise kinds.UnsupportedFault(f"{system} does not support position")
+    group = "clock" if isinstance(fault, kinds.ClockReset) else fault.spec.group
     heads = {"disk": ("master/", "store/"), "clock": ("master/", "node/"), "pod": ()}.get(group, "")
     targets = [
         kinds.Target(name)

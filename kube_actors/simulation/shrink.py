@@ -5,9 +5,10 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from kube_actors.faults import Operations, TargetedFault, parse_selectors
 from kube_actors.simulation.delta_debugging import minimize
 from kube_actors.simulation.scenario import Finding, Run
-from kube_actors.simulation.schedule import Fault, FaultSchedule, ScheduleError
+from kube_actors.simulation.schedule import CatalogueFault, Fault, FaultSchedule, ScheduleError
 
 OPERATIONS: Final = "operations"
 SHORTEST_S: Final = 0.02
@@ -71,8 +72,10 @@ def shrink_schedule(
 
 
 def _fewer(fault: Fault) -> Fault | None:
-    if fault.verb != OPERATIONS or fault.amount < 1:
+    if _requests_of(fault) < 1:
         return None
+    if isinstance(fault, CatalogueFault):
+        return evolve(fault, fault=Operations(int(_requests_of(fault) * 0.6)))
     return evolve(fault, amount=float(int(fault.amount * 0.6)))
 
 
@@ -83,6 +86,10 @@ def _shorter(fault: Fault) -> Fault | None:
 
 
 def _narrower(fault: Fault) -> Fault | None:
+    if isinstance(fault, CatalogueFault) and isinstance(fault.fault, TargetedFault):
+        *groups, last = fault.fault.targets
+        fewer = ",".join(selector.text for selector in parse_selectors(last)[:-1])
+        return evolve(fault, fault=evolve(fault.fault, targets=(*groups, fewer))) if fewer else None
     if len(fault.targets) < 2:
         return None
     return evolve(fault, targets=fault.targets[:-1])
@@ -93,4 +100,10 @@ def _real(schedule: FaultSchedule) -> int:
 
 
 def _requests(schedule: FaultSchedule) -> int:
-    return int(sum(f.amount for f in schedule.faults if f.verb == OPERATIONS))
+    return sum(map(_requests_of, schedule.faults))
+
+
+def _requests_of(fault: Fault) -> int:
+    if isinstance(fault, CatalogueFault) and isinstance(fault.fault, Operations):
+        return fault.fault.count
+    return int(fault.amount) if fault.verb == OPERATIONS else 0

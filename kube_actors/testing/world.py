@@ -16,7 +16,7 @@ from kube_actors.client import Client
 from kube_actors.operators import InvalidTest, Program, Verdict
 from kube_actors.simulation import FaultSchedule, Run, Shrunk, shrink_schedule
 from kube_actors.simulation.cluster import INVARIANTS, Change, ClusterSimulation, Part, Plan
-from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
+from kube_actors.simulation.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
 from kube_actors.testing.operator_search import OperatorSearch
 from kube_actors.testing.recorder import OperatorRecorder
@@ -52,7 +52,7 @@ class WorldSettings:
     """
 
     seeds: Iterable[int] = field(factory=lambda: range(5), converter=tuple)
-    faults: tuple[str, ...] = field(default=tuple(VERBS), converter=tuple)
+    faults: tuple[str, ...] = field(default=tuple(PATTERNS), converter=tuple)
     masters: int = 3
     nodes: int = 2
     seconds: float = 10.0
@@ -61,9 +61,9 @@ class WorldSettings:
     backend: str = "asyncio"
 
     def __attrs_post_init__(self) -> None:
-        unknown = [verb for verb in self.faults if verb not in VERBS]
+        unknown = [verb for verb in self.faults if verb not in PATTERNS]
         if unknown or set(self.faults) == {"dead"}:
-            known = ", ".join(sorted(VERBS))
+            known = ", ".join(sorted(PATTERNS))
             raise ValueError(
                 f"world(faults=…) takes verbs of {known}, not {unknown or 'dead alone'}"
             )
@@ -179,9 +179,8 @@ class World:
         schedule: FaultSchedule,
         witness: OperatorRecorder | None = None,
     ) -> Run:
-        kills = [each for each in schedule.faults if each.verb == KILL]
         weather = FaultSchedule.of(each for each in schedule.faults if each.verb != KILL)
-        parts = tuple(partial(live, *named, kills) for named in self._operators.items())
+        parts = tuple(partial(live, *named, schedule.entries) for named in self._operators.items())
         world = ClusterSimulation(
             seed,
             backend=self.settings.backend,

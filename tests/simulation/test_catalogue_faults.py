@@ -8,6 +8,7 @@ from attrs import evolve
 from click.testing import CliRunner, Result
 
 from kube_actors import faults
+from kube_actors._compat.verbs import RULES
 from kube_actors.cli.command import main
 from kube_actors.simulation import (
     CatalogueFault,
@@ -19,10 +20,11 @@ from kube_actors.simulation import (
 )
 from kube_actors.simulation.cluster import ClusterSimulation, Plan
 from kube_actors.simulation.cluster.faults import Shape
+from kube_actors.simulation.schedule import catalogue_faults
 from kube_actors.simulation.store import StoreSimulation, SwarmConfig
 
 IDLE = Plan(shape=Shape(nodes=1, faults_s=8.0), users=0, registers=False, settle_s=60.0)
-VALUES = {"probability": 0.5, "delay_s": 0.05, "rate": 1.1, "offset_s": 5, "targets": "store/2"}
+VALUES = {"probability": 0.5, "delay_s": 0.03, "rate": 1.1, "offset_s": 5, "targets": "store/2"}
 
 
 def example(name: str, **fields: object) -> faults.Fault:
@@ -73,12 +75,46 @@ def test_a_raft_group_runs_a_fault_as_it_runs_its_verbs(fault: faults.Fault, ver
     assert typed == by_verbs != without
 
 
+def test_every_old_verb_of_raft_is_read_as_a_supported_fault() -> None:
+    swarm = find_scenario("raft-3").prepare(0)[0]
+    for verb, rule in RULES["raft"].items():
+        targets = ("1>2" if rule.of_links else "2",) * rule.targets[0]
+        old = Fault(0.1, verb, targets, None if rule.window is False else 0.2, rule.amount[1])
+        (read,) = catalogue_faults(FaultSchedule((old,)), "raft", swarm)
+        assert read.fault.name in find_scenario("raft-3").catalogue_faults
+
+
+@pytest.mark.parametrize("name", ["raft-5", "raft-stories", "raft-membership", "store-disks"])
+def test_a_generated_schedule_is_a_catalogue_file_that_repeats_its_run(name: str) -> None:
+    scenario = find_scenario(name)
+    run = scenario.run(4)
+    read = FaultSchedule.from_catalogue(faults.Schedule.parse(run.schedule.to_text()))
+    assert scenario.run(4, schedule=read) == run
+
+
+@pytest.mark.parametrize("kind", [faults.Kill, faults.Pause, faults.Hold])
+def test_overlapping_faults_of_a_raft_group_last_until_the_last_one_ends(kind: type) -> None:
+    both = [faults.Entry(0.5, kind("store/1"), 0.2), faults.Entry(0.6, kind("store/1"), 0.9)]
+    recording = Recording()
+    schedule = FaultSchedule.from_catalogue(faults.Schedule(both))
+    find_scenario("raft-3").run(1, schedule=schedule, recording=recording)
+    sent_s = (m.sent_s for m in recording.messages if m.source == "member 1")
+    assert min(time_s for time_s in sent_s if time_s > 0.6) >= 1.5
+
+
+def test_a_raft_group_finds_its_leader_when_the_fault_is_due() -> None:
+    entries = [faults.Entry(at_s, faults.Kill("leader"), 0.1) for at_s in (0, 1)]
+    recording = Recording()
+    schedule = FaultSchedule.from_catalogue(faults.Schedule(entries))
+    evidence = find_scenario("raft-3").run(1, schedule=schedule, recording=recording).evidence
+    *_, leader = (e.lane for e in recording.events if e.text == "leader" and e.time_s < 1)
+    assert (evidence.withheld, evidence.targets) == (1, {leader.replace("member ", "store/"): 1})
+
+
 def test_a_raft_group_takes_every_fault_that_it_lists() -> None:
     scenario = find_scenario("raft-membership")
     for name in scenario.catalogue_faults:
-        schedule = in_turn(
-            0.25, example(name, **({"targets": "store/*"} if name == "loss" else {}))
-        )
+        schedule = in_turn(0.25, example(name, **{"loss": {"targets": "store/*"}}.get(name, {})))
         run = scenario.run(1, schedule=schedule)
         assert (run.findings, run.schedule) == ((), schedule), name
 
@@ -169,9 +205,8 @@ def test_catalogue_faults_are_written_as_a_file_of_the_catalogue(tmp_path: Path)
         ("store", "fault: pod-kill, targets: pod/a", "does not support the fault pod-kill"),
         ("raft-5", "fault: delay, targets: store/1, delay_s: 1, jitter_s: 1", "support jitter_s"),
         ("raft-5", "fault: kill, targets: store/9", "nothing here is called 'store/9'"),
-        ("raft-5", "fault: kill, targets: leader", "'leader' is not known yet"),
         ("raft-5", "fault: kill, targets: store/1, for_s: 999", "must end by"),
-        ("raft-5", "fault: pause, targets: store/1", "cannot combine"),
+        ("store", "fault: misdirected-write, targets: store/1, position: 1", "support position"),
         ("store", "fault: partition, targets: store/*", "no link between"),
         ("store", "fault: partition, targets: [store/1, store/*]", "store/1 is in two groups"),
         ("raft-5", "fault: loss, targets: store/1, probability: 1", "on all links: use store/*"),

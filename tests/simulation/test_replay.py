@@ -50,7 +50,9 @@ def test_a_replay_prints_the_active_faults(tmp_path: Path, monkeypatch: pytest.M
     over, lasting = Fault(0.0, "pause", ("1",), 0.01), Fault(0.0, "slow-link", ("1>2",))
     path.write_text(FaultSchedule((over, lasting)).to_text())
     replayed = sim("replay", "0", "--scenario", "raft-3", "--schedule", str(path))
-    assert replayed.stdout.endswith("  active faults: slow-link 1>2 from 0 s\n")
+    assert replayed.stdout.endswith(
+        "  active faults: residual-delay store/1 peers=store/2 direction=out delay_s=0.0 from 0 s\n"
+    )
 
 
 def test_a_store_violation_names_its_object_and_only_the_faults_that_are_active(
@@ -62,7 +64,7 @@ def test_a_store_violation_names_its_object_and_only_the_faults_that_are_active(
     monkeypatch.setattr(StoreSimulation, "settle", settle)
     over, lasting = Fault(0.0, "pause", ("store/1",), 0.01), Fault(0.02, "dead", ("store/2",))
     (finding,) = find_scenario("store").run(0, schedule=FaultSchedule((over, lasting))).findings
-    assert (finding.object, finding.faults) == ("store/3", ("dead store/2 from 0.02 s",))
+    assert (finding.object, finding.faults) == ("store/3", ("destroy store/2 from 0.02 s",))
 
 
 def test_a_schedule_means_the_same_with_and_without_a_version() -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from kube_actors._compat.verbs import RULES
 from kube_actors.simulation import (
     Fault,
     FaultSchedule,
@@ -10,7 +11,6 @@ from kube_actors.simulation import (
     find_scenario,
     register,
 )
-from kube_actors.simulation.raft.faults import RULES
 
 
 def test_a_schedule_survives_its_file() -> None:
@@ -77,7 +77,7 @@ def test_a_line_that_is_no_fault_is_refused_with_its_number(line: str, says: str
 def test_an_impossible_fault_is_refused_with_its_number(fault: Fault, says: str) -> None:
     schedule = FaultSchedule((Fault(0, "lose", (), 1, 0.5), fault))
     with pytest.raises(ScheduleError) as refused:
-        schedule.check(RULES, ["1", "2", "1>2"], end_s=5)
+        schedule.check(RULES["raft"], ["1", "2", "1>2"], end_s=5)
     assert refused.value.line == 2
     assert says in str(refused.value)
 

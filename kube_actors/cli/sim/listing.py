@@ -5,6 +5,7 @@ from collections.abc import Mapping
 import click
 
 from kube_actors import simulation
+from kube_actors._compat_hooks import old_verbs
 from kube_actors.cli.output import echo
 from kube_actors.cli.sim.options import import_modules, import_option
 
@@ -16,10 +17,7 @@ from kube_actors.cli.sim.options import import_modules, import_option
 def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> None:
     """List the scenarios."""
     from kube_actors.simulation import cluster, store
-    from kube_actors.simulation.cluster.faults import VERBS
     from kube_actors.simulation.raft.checkers import INVARIANTS
-    from kube_actors.simulation.raft.faults import RULES
-    from kube_actors.simulation.store.faults import VERBS as STORE_VERBS
 
     import_modules(modules)
     for name, scenario in simulation.load_scenarios().items():
@@ -35,16 +33,18 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
             for name, text in table.items():
                 echo(f"{name:<26} {text}")
     if verbs:
-        echo("", "raft-…: a target is a member, such as 1; a link is two, such as 1>2", "")
-        _list_verbs(RULES)
-        echo("", "store…: a target is a member slot, such as store/1", "")
-        _list_verbs(STORE_VERBS)
-        echo("", "cluster…: a target is a machine or an actor, such as master/1 or store/1", "")
-        _list_verbs(VERBS)
-        echo("", "Faults of the catalogue (see `chaos list`), which a schedule may use instead", "")
+        echo("", "Faults of the catalogue (see `chaos list`)", "")
         for name in ("raft-5", "store", "cluster"):
             supported = getattr(simulation.find_scenario(name), "catalogue_faults", ())
             echo(f"{name.removesuffix('5') + '…':<16} {', '.join(supported)}")
+        rules = old_verbs().RULES
+        echo("", "Verbs of earlier releases, which schedules may still use")
+        echo("", "raft-…: a target is a member, such as 1; a link is two, such as 1>2", "")
+        _list_verbs(rules["raft"])
+        echo("", "store…: a target is a member slot, such as store/1", "")
+        _list_verbs(rules["store"])
+        echo("", "cluster…: a target is a machine or an actor, such as master/1 or store/1", "")
+        _list_verbs(rules["cluster"])
 
 
 def _list_verbs(rules: "Mapping[str, simulation.VerbRule]") -> None:

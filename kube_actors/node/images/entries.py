@@ -26,7 +26,7 @@ class _Entry:
     interpreter: str | None = None
 
 
-_ENTRIES = StrictConverter(camel=True, units=True)
+_ENTRIES = StrictConverter(camel=True)
 
 
 def parse_images(value: Any, base: Path) -> dict[str, Image]:

@@ -18,6 +18,7 @@ from kube_actors.simulation.cluster.checkers import WatchChecker, unfinished
 from kube_actors.simulation.cluster.clients import register
 from kube_actors.simulation.cluster.history import History
 from kube_actors.simulation.cluster.observers import hashes
+from kube_actors.simulation.runner import settle
 from kube_actors.store.messages import GetStatus, Hashed, MemberStatus
 from kube_actors.store.state import STEP_VERSIONS_MAX
 
@@ -49,11 +50,10 @@ class RecoveryState:
 
 async def recover(client: Client, state: RecoveryState) -> None:
     """Wait until the cluster has converged, and report what has not in time."""
-    until_s = anyio.current_time() + state.timeout_s
-    quiet, missing = 0, [("store-heals", "nothing was tried")]
     fresh = reached = 0
-    while quiet < QUIET_POLLS and anyio.current_time() < until_s:
-        await anyio.sleep(POLL_S)
+
+    async def problems() -> list[tuple[str, str]]:
+        nonlocal fresh, reached
         missing = []
         if fresh < 2:
             try:
@@ -66,9 +66,12 @@ async def recover(client: Client, state: RecoveryState) -> None:
         state.settle(False)
         missing += _missing(state, reached)
         reached = state.history.revision
-        missing += await _unmet(state)
-        quiet = 0 if missing else quiet + 1
-    for invariant, text in missing:
+        return missing + await _unmet(state)
+
+    found = await settle(
+        problems, timeout_s=state.timeout_s, stable_s=QUIET_POLLS * POLL_S, period_s=POLL_S
+    )
+    for invariant, text in found or ():
         text = f"after {state.timeout_s:g} s without faults: {text}"
         state.violations.report(invariant, text)
     state.settle(True)

@@ -21,7 +21,7 @@ from kube_actors.simulation.cluster.workloads import (
     run_anti_affinity_pods,
     write_and_delete_range,
 )
-from kube_actors.simulation.harness import NETWORK_VERBS
+from kube_actors.simulation.harness import NETWORK_PATTERNS
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Run, register
 from kube_actors.simulation.schedule import FaultSchedule
@@ -64,7 +64,7 @@ GENERAL = Plan(read_only_probe=True)
 CROWDED = Plan(shape=Shape(nodes=3), users=2, pods_fit=9)
 ROLLOUT = Plan(shape=Shape(faults_s=20.0), users=2, only="rollouts", registers=False)
 KINDS = Plan(shape=Shape(nodes=1, faults_s=20.0), users=3, only="kinds", registers=False)
-NETWORK = Plan(shape=Shape(verbs=tuple(NETWORK_VERBS)), users=1)
+NETWORK = Plan(shape=Shape(verbs=tuple(NETWORK_PATTERNS)), users=1)
 APPLY = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_concurrently,))
 APART = Plan(shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(run_anti_affinity_pods,))
 QUOTA = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(exhaust_resource_quota,))

@@ -11,7 +11,7 @@ from functools import partial
 from random import Random
 
 import anyio
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from kube_actors.actor import ActorSystem, Clock
 from kube_actors.client import Client
@@ -36,7 +36,6 @@ from kube_actors.simulation.cluster.clients import (
 from kube_actors.simulation.cluster.coverage_points import COVERAGE_POINTS
 from kube_actors.simulation.cluster.faults import (
     SUPPORTED,
-    VERBS,
     ClockHistory,
     ClusterInjector,
     Shape,
@@ -49,9 +48,11 @@ from kube_actors.simulation.cluster.observers import observing
 from kube_actors.simulation.cluster.read_only import probe
 from kube_actors.simulation.cluster.small_limits import small_limits
 from kube_actors.simulation.cluster.workload import PODS_MAX, Workload
+from kube_actors.simulation.evidence import Evidence
 from kube_actors.simulation.harness import ActorSimulation, SimulatedDisk
 from kube_actors.simulation.recording import Recording
-from kube_actors.simulation.schedule import FaultSchedule, check_fault
+from kube_actors.simulation.runner import ClusterRun
+from kube_actors.simulation.schedule import FaultSchedule, check_fault, verb_rules
 
 EPOCH_S = 1_767_225_600.0
 CHECK_S = 0.25
@@ -97,10 +98,9 @@ class ForkPoint:
     schedule: FaultSchedule | None
 
 
-class ClusterSimulation(ActorSimulation):
+class ClusterSimulation(ActorSimulation, ClusterRun[None]):
     """One run of a cluster. Call ``run`` once, then read ``violations``."""
 
-    cluster: Cluster
     system: ActorSystem
     injector: ClusterInjector
 
@@ -123,8 +123,11 @@ class ClusterSimulation(ActorSimulation):
         schedule = draw_schedule(seed, shape) if schedule is None else schedule
         names = (*shape.targets, "client")
         check = partial(check_fault, "the cluster simulation", SUPPORTED, names, roles=True)
-        schedule.check(VERBS, shape.targets, end_s=shape.faults_s, catalogue=check)
-        super().__init__(
+        rules = verb_rules(schedule, "cluster")
+        schedule.check(rules, shape.targets, end_s=shape.faults_s, catalogue=check)
+        ClusterRun.__init__(self, seed, backend=backend)
+        ActorSimulation.__init__(
+            self,
             seed,
             schedule,
             INVARIANTS,
@@ -179,7 +182,7 @@ class ClusterSimulation(ActorSimulation):
             small_limits(self.seed),
             observing(self.history, self._must_be_silent),
         ):
-            determinism.run(self._begin, backend=self.backend, seed=self.seed)
+            self.execute()
         self.registers.check(self.violations)
 
     def fork(
@@ -214,21 +217,27 @@ class ClusterSimulation(ActorSimulation):
         )
         return [NodeSpec(runtime="simulated", script=script)] * self.plan.shape.nodes
 
-    async def _begin(self) -> None:
-        with anyio.CancelScope() as self._scope:
-            await self._run_phases()
-        self._scope = None
+    def drive(self, main: Callable[[], Awaitable[None]]) -> None:
+        """Run ``main`` with the machine's clocks, entropy and sockets forbidden."""
+
+        async def until_violated() -> None:
+            with anyio.CancelScope() as self._scope:
+                await main()
+            self._scope = None
+
+        determinism.run(until_violated, backend=self.backend, seed=self.seed)
         for revision, changes in sorted(self.history.changes.items()):
             for change in changes:
                 self.network.note(f"{revision} {change.key}\n".encode() + change.value)
 
-    async def _run_phases(self) -> None:
-        shape = self.plan.shape
-        for number in range(1, shape.masters + 1):
+    def make_cluster(self) -> Cluster:
+        """Return a cluster on the logging network, with simulated disks."""
+        masters = self.plan.shape.masters
+        for number in range(1, masters + 1):
             sync_s = self._draw.choice((0.0, 0.001, 0.01))
             self._disks[number] = SimulatedDisk(f"{self.seed}/disk/{number}", sync_s=sync_s)
-        async with Cluster(
-            shape.masters,
+        return Cluster(
+            masters,
             self._nodes(),
             listen=None,
             seed=self.seed,
@@ -237,27 +246,36 @@ class ClusterSimulation(ActorSimulation):
             timings=self.plan.timings,
             quota_bytes=self.plan.quota_bytes,
             disk=self._disks.__getitem__,
-        ) as self.cluster:
-            self.system = self.cluster.system
-            self.clocks.follow(self.cluster)
-            self._injector = self.injector = injector = ClusterInjector(
-                self.cluster, self.network, self._disks, self.schedule, shape.faults_s
-            )
-            async with anyio.create_task_group() as background:
-                background.start_soon(self._check_periodically)
-                background.start_soon(self._await_fork, injector)
-                for part in self.plan.setup:
-                    await part(self)
-                for position, part in enumerate(self.plan.parts):
-                    background.start_soon(self._run_part, part, name=f"part {position}")
-                await self._use(background, injector)
-                await injector.heal()
-                self.dead = injector.dead
-                async with self.client("client/liveness") as client:
-                    await recover(client, self._recovery_state())
-                self.network.stop_recording()
-                background.cancel_scope.cancel()
-            self.simulated_s = anyio.current_time()
+        )
+
+    async def set_up(self) -> None:
+        """Start the checkers, run the plan's ``setup``, and start its ``parts``."""
+        self.system = self.cluster.system
+        self.clocks.follow(self.cluster)
+        self._injector = self.injector = ClusterInjector(
+            self.cluster, self.network, self._disks, self.schedule, self.plan.shape.faults_s
+        )
+        self.tasks.start_soon(self._check_periodically)
+        self.tasks.start_soon(self._await_fork, self.injector)
+        for part in self.plan.setup:
+            await part(self)
+        for position, part in enumerate(self.plan.parts):
+            self.tasks.start_soon(self._run_part, part, name=f"part {position}")
+
+    async def recover(self) -> None:
+        """Heal every fault but the permanent ones, and wait for convergence."""
+        await self.injector.heal()
+        self.dead = self.injector.dead
+        async with self.client("client/liveness") as client:
+            await recover(client, self._recovery_state())
+        self.network.stop_recording()
+
+    def outcome(self) -> None:
+        """Note the time of the end; the rest of the outcome is in ``violations``."""
+        self._moment()
+
+    def _evidence(self) -> Evidence:
+        return evolve(super()._evidence(), affected=self.evidence().affected)
 
     def _recovery_state(self) -> RecoveryState:
         return RecoveryState(
@@ -271,9 +289,9 @@ class ClusterSimulation(ActorSimulation):
             self.plan.settle_s,
         )
 
-    async def _use(self, background: anyio.abc.TaskGroup, injector: ClusterInjector) -> None:
+    async def disturb(self) -> None:
         """Run the workload's clients until the schedule ends."""
-        masters = self.plan.shape.masters
+        masters, injector = self.plan.shape.masters, self.injector
         for number in range(REGISTERS if self.plan.registers else 0):
             answer = await self.cluster.client.create(register(f"register-{number}", 0))
             self.acknowledged.note("client/embedder", "core/configmaps", answer)
@@ -284,7 +302,7 @@ class ClusterSimulation(ActorSimulation):
                     name = f"client/watch-{kind}-{number}"
                     checker = WatchChecker(name, resource, self.history, self.violations)
                     self.watches.append(checker)
-                    background.start_soon(
+                    self.tasks.start_soon(
                         self._run_client,
                         name,
                         number,

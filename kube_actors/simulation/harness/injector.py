@@ -1,7 +1,7 @@
 """Base class of the store's and the cluster's injectors: runs a schedule on virtual time."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from random import Random
 from typing import ClassVar, Final
 
@@ -9,10 +9,10 @@ import anyio
 from attrs import define
 
 from kube_actors import faults
+from kube_actors.simulation.evidence import Evidence
 from kube_actors.simulation.harness.disk import SimulatedDisk
 from kube_actors.simulation.harness.network_log import LoggedNetwork
-from kube_actors.simulation.harness.verbs import Alias
-from kube_actors.simulation.schedule import CatalogueFault, Fault, FaultSchedule
+from kube_actors.simulation.schedule import CatalogueFault, Fault, FaultSchedule, catalogue_faults
 
 POWER_OFF_S: Final = 0.05
 """Seconds after a kill by which a member has stopped writing to its disk."""
@@ -44,13 +44,15 @@ class ScheduleInjector(ABC):
     Attributes:
         active: The faults that have begun and not ended, including permanent ones.
         withheld: The faults that had no target or exceeded the fault budget, with the reasons.
+        evidence: The faults that were injected, and their targets.
     """
 
-    aliases: ClassVar[Mapping[str, Alias]]
+    simulation: ClassVar[str]
 
     def __init__(self, network: LoggedNetwork, schedule: FaultSchedule, end_s: float) -> None:
         self.active: list[ActiveFault] = []
         self.withheld: list[str] = []
+        self.evidence = Evidence()
         self._network = network
         self._schedule = schedule
         self._end_s = end_s
@@ -62,7 +64,7 @@ class ScheduleInjector(ABC):
     async def run(self) -> None:
         """Inject and heal every fault at its time; return after the last."""
         self._began_s = anyio.current_time()
-        self._plan(self._schedule.faults)
+        self._plan(catalogue_faults(self._schedule, self.simulation))
         while self._steps:
             at_s, begins, each = self._steps[0]
             if await self._wait_until(self._began_s + at_s):
@@ -73,7 +75,8 @@ class ScheduleInjector(ABC):
         """Replace the faults that have not begun by the future ones of ``schedule``."""
         now_s = anyio.current_time() - self._began_s
         self._steps = [step for step in self._steps if step[2] in self.active]
-        self._plan(fault for fault in schedule.faults if fault.at_s > now_s)
+        scheduled = catalogue_faults(schedule, self.simulation)
+        self._plan(fault for fault in scheduled if fault.at_s > now_s)
         self._changed.set()
         self._changed = anyio.Event()
 
@@ -103,12 +106,9 @@ class ScheduleInjector(ABC):
             await changed.wait()
         return not changed.is_set()
 
-    def _plan(self, scheduled: Iterable[Fault]) -> None:
+    def _plan(self, scheduled: Iterable[CatalogueFault]) -> None:
         for one in scheduled:
-            if isinstance(one, CatalogueFault):
-                each = ActiveFault(one, one.fault)
-            else:
-                each = ActiveFault(one, self.aliases[one.verb](one.targets, one.amount))
+            each = ActiveFault(one, one.fault)
             self._steps.append((one.at_s, True, each))
             if each.fault.spec.lasting:
                 self._steps.append((self._until_s(one), False, each))
@@ -130,6 +130,7 @@ class ScheduleInjector(ABC):
                 text = f"withheld: {each.fault}: {error}"
                 network.recording.event(network.steps, now_s, "faults", "note", text)
             return
+        self.evidence.count(each.fault.name, (*each.targets, *each.peers))
         end_s: float | None = now_s
         if each.fault.spec.lasting:
             end_s = now_s + self._until_s(scheduled) - scheduled.at_s

@@ -1,5 +1,6 @@
 """Base class of the simulations that run real actors on virtual time: the store and the cluster."""
 
+import logging
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -11,7 +12,8 @@ from kube_actors._dependencies import DependencyError
 from kube_actors.invariants import Violation, Violations
 from kube_actors.simulation import determinism
 from kube_actors.simulation.coverage import Coverage, CoveragePoints
-from kube_actors.simulation.harness.crashes import CrashMonitor
+from kube_actors.simulation.evidence import Evidence
+from kube_actors.simulation.harness.crashes import unexpected_crash
 from kube_actors.simulation.harness.injector import ScheduleInjector
 from kube_actors.simulation.harness.network_log import LoggedNetwork
 from kube_actors.simulation.recording import Recording
@@ -79,9 +81,21 @@ class ActorSimulation(ABC):
                 self.schedule,
                 self.withheld,
                 tuple(self.coverage.items()),
+                self._evidence(),
             )
 
         return failures_as_findings(scenario, self.seed, self.schedule, run)
+
+    def logged(self, record: logging.LogRecord) -> None:
+        """Report an unexpected exception in a log record as a violation of ``crash``."""
+        if text := unexpected_crash(record, self._damaged):
+            self.violations.report("crash", text)
+
+    def _evidence(self) -> Evidence:
+        evidence = Evidence(withheld=len(self.withheld), checked=set(self.violations.invariants))
+        if self._injector:
+            evidence.add(self._injector.evidence)
+        return evidence
 
     @abstractmethod
     def _damaged(self) -> tuple[int, ...]:
@@ -91,7 +105,7 @@ class ActorSimulation(ABC):
     def _monitored(self) -> Iterator[None]:
         """Count coverage, and report crashes and livelocks as violations."""
         try:
-            with CrashMonitor(self.violations, self._damaged).listening(), self.coverage.counting():
+            with self.coverage.counting():
                 yield
         except determinism.Livelock as error:
             self.violations.report("time-passes", str(error))

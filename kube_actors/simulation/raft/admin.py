@@ -6,6 +6,7 @@ removed; a spare is added as a learner and then promoted.
 
 from collections.abc import Callable, Mapping
 
+from kube_actors import faults
 from kube_actors.raft import (
     LEAVE_JOINT,
     ChangeType,
@@ -77,20 +78,21 @@ class Administrator:
         rest = [m for m in self.members if m not in lost]
         return agree(membership, rest)
 
-    def ask(self, verb: str, targets: tuple[int, ...], amount: float) -> None:
-        """Propose the membership change that a schedule's ``verb`` names, such as ``remove``."""
-        if any(target in self.budget.lost for target in targets) and verb != "remove":
+    def ask(self, fault: faults.Fault, targets: tuple[int, ...]) -> None:
+        """Propose the membership change that a fault of the schedule names."""
+        removes = isinstance(fault, faults.RemoveMember)
+        if any(target in self.budget.lost for target in targets) and not removes:
             self.budget.withhold(
-                f"no {verb} of {', '.join(map(str, targets))}: a disk among them is lost"
+                f"no {fault.name} of {', '.join(map(str, targets))}: a disk among them is lost"
             )
             return
-        if verb == "leave-joint":
+        if isinstance(fault, faults.LeaveJoint):
             self.change(LEAVE_JOINT)
             return
-        kinds = {"add": ChangeType.ADD_VOTER, "promote": ChangeType.ADD_VOTER}
-        kinds |= {"remove": ChangeType.REMOVE}
-        kind = kinds.get(verb, ChangeType.ADD_LEARNER)
-        if verb != "joint":
+        if not isinstance(fault, faults.JointChange):
+            learns = isinstance(fault, faults.DemoteMember) or getattr(fault, "learner", False)
+            kind = ChangeType.ADD_LEARNER if learns else ChangeType.ADD_VOTER
+            kind = ChangeType.REMOVE if removes else kind
             self.change(ConfigChange((MemberChange(kind, targets[0]),)))
             return
         leader = self.leader()
@@ -101,7 +103,7 @@ class Administrator:
             MemberChange(ChangeType.REMOVE if m in voters else ChangeType.ADD_VOTER, m)
             for m in targets
         )
-        self.change(ConfigChange(changes, Transition(int(amount))))
+        self.change(ConfigChange(changes, Transition(fault.transition)))
 
     def transfer(self, target: int) -> None:
         """Ask the leader to hand over."""

@@ -44,6 +44,7 @@ class SimulatedGroup:
         self.swarm = swarm
         self.recorder = recorder
         self.healed = False
+        self._restart_us: dict[int, int] = {}
         self.final_disk_us = 1_000
         self.events = Events()
         operations: dict[bytes, Operation] = {}
@@ -130,7 +131,13 @@ class SimulatedGroup:
             self.note(member, "crash")
         delay_us = until_us - self.events.now_us
         if member.started and until_us and not member.gone:
-            self.events.after(max(delay_us, 1), self.start, member)
+            self._restart_us[member.id] = max(until_us, self._restart_us.get(member.id, 0))
+            self.events.after(max(delay_us, 1), self._restart, member)
+
+    def _restart(self, member: SimulatedMember, _: None) -> None:
+        """Start a member, unless another fault keeps it down for longer."""
+        if self.healed or self.events.now_us >= self._restart_us[member.id]:
+            self.start(member)
 
     def resume(self, member: SimulatedMember) -> None:
         """Resume a paused member and deliver the messages that arrived meanwhile."""

@@ -5,13 +5,13 @@ Only a run that is asked for one has a recorder: bulk runs pay nothing.
 
 from collections.abc import Iterable, Sequence
 
+from kube_actors.faults import Fault
 from kube_actors.raft import Message
 from kube_actors.simulation.raft.events import Events
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.network import Network
 from kube_actors.simulation.raft.registers import Operation
 from kube_actors.simulation.recording import Recording
-from kube_actors.simulation.schedule import Fault
 
 
 class Recorder:
@@ -23,26 +23,18 @@ class Recorder:
         self.seen: dict[int, tuple[str, int]] = {}
         self.commits: dict[int, int] = {}
 
-    def watch(
-        self,
-        events: Events,
-        network: Network,
-        members: Iterable[int],
-        faults: Iterable[tuple[Fault, bool]],
-    ) -> None:
-        """Start recording; each fault is paired with whether it is permanent."""
+    def watch(self, events: Events, network: Network, members: Iterable[int]) -> None:
+        """Start recording."""
         self.events = events
-        everybody = [f"member {number}" for number in members]
-        self.recording.lane(*everybody, "clients")
+        self.recording.lane(*(f"member {number}" for number in members), "clients")
         network.on_fate = self._message
         network.settle()
-        for fault, residual in faults:
-            named = [t for target in fault.targets for t in target.split(">")]
-            lanes = [f"member {number}" for number in named] or everybody
-            end_s = None if residual else (fault.until_s or fault.at_s)
-            text = f"{fault.amount:g}" if fault.amount else ""
-            text = " ".join([*fault.targets, text]).strip()
-            self.recording.window(lanes, fault.at_s, end_s, fault.verb, text)
+
+    def fault(self, fault: Fault, members: Iterable[int], end_s: float | None) -> None:
+        """Record a fault that begins now; ``end_s`` is None if it is permanent."""
+        lanes, now_s = [f"member {number}" for number in members], self.events.now_s
+        end_s = None if end_s is None else max(end_s, now_s)
+        self.recording.window(lanes, now_s, end_s, fault.name, str(fault).partition(" ")[2])
 
     def _message(self, message: Message, fate: str, delay_us: int) -> None:
         events = self.events

@@ -4,25 +4,26 @@
 """
 
 from collections.abc import Callable
+from functools import partial
 from hashlib import sha256
+from itertools import permutations
 from random import Random
 from typing import ClassVar, Final
 
 from attrs import evolve, frozen
 
-from kube_actors.faults import Schedule, UnsupportedFault
 from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.raft import QuorumSystem
+from kube_actors.simulation.raft.checkers import INVARIANTS
 from kube_actors.simulation.raft.faults import (
     CLOCK,
     LEADERSHIP,
     MEMBERSHIP,
     NETWORK,
-    OPERATIONS,
     PROCESS,
-    RESIDUAL,
-    RULES,
     STORAGE,
+    SUPPORTED,
+    check_fault,
     crossing_changes,
     draw_fault,
     draw_schedule,
@@ -35,9 +36,9 @@ from kube_actors.simulation.raft.faults import (
     lost_alone,
     overwritten,
     reboots,
+    requests,
     restarted,
     silenced,
-    targets_of,
     unknown_change,
 )
 from kube_actors.simulation.raft.member import SimulatedMember
@@ -60,49 +61,10 @@ from kube_actors.simulation.schedule import (
     CatalogueFault,
     Fault,
     FaultSchedule,
-    FaultSupport,
-    ScheduleError,
+    verb_rules,
 )
-from kube_actors.simulation.translation import translate_schedule
 
 DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
-CATALOGUE_VERBS: Final = {
-    "kill": "crash",
-    "crash": "crash",
-    "pause": "pause",
-    "partition": "cut",
-    "loss": "lose",
-    "delay": "clog",
-    "disk-slow": "slow-disk",
-    "disk-full": "no-space",
-    "disk-failure": "io-error",
-    "clock-drift": "drift",
-    "destroy": "dead",
-    "crash-in-write": "crash-writing",
-    "hold": "hold",
-    "redeliver": "replay",
-    "inbox-limit": "full",
-    "snapshot-loss": "lose-snapshots",
-    "corrupt-log": "rot",
-    "corrupt-write": "rot-on-write",
-    "corrupt-read": "rot-on-read",
-    "misdirected-write": "misdirected",
-    "fsync-failure": "fsync-failure",
-    "clock-jump": "clock-step",
-    "clock-stop": "clock-back",
-    "transfer-leader": "transfer",
-    "campaign": "campaign",
-    "forget-leader": "forget",
-    "report-unreachable": "unreachable",
-    "add-member": "add",
-    "promote-member": "promote",
-    "demote-member": "demote",
-    "remove-member": "remove",
-    "replace-member": "lose-disk",
-    "joint-change": "joint",
-    "leave-joint": "leave-joint",
-}
-"""The verb that injects each catalogue fault."""
 
 
 @frozen
@@ -118,13 +80,13 @@ class RaftScenario:
     draw: Callable[[Random], SwarmConfig]
     draw_faults: DrawSchedule
     member_type: type[SimulatedMember] | None = None
-    catalogue_faults: ClassVar[tuple[str, ...]] = tuple(CATALOGUE_VERBS)
+    catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
 
     def prepare(self, seed: int) -> tuple[SwarmConfig, FaultSchedule]:
         """Generate the configuration and the faults of a seed."""
         random = Random(f"{self.name}/{seed}")
         swarm = self.draw(random)
-        return swarm, self.draw_faults(random, swarm)
+        return swarm, _within(self.draw_faults(random, swarm), swarm.faults_s)
 
     def run(
         self,
@@ -135,10 +97,12 @@ class RaftScenario:
     ) -> Run:
         """Run one seed. Raises ScheduleError if the schedule given is impossible."""
         swarm, drawn = self.prepare(seed)
-        verbs = drawn if schedule is None else _as_verbs(schedule, swarm, seed)
+        if schedule is not None:
+            _validate(schedule, swarm)
+            drawn = schedule
         recorder = Recorder(recording) if recording is not None else None
         simulation = RaftSimulation(
-            seed, swarm, verbs, member_type=self.member_type, recorder=recorder
+            seed, swarm, drawn, member_type=self.member_type, recorder=recorder
         )
         found: Violation | None = None
         try:
@@ -152,7 +116,7 @@ class RaftScenario:
             recorder.finish(group.clients.history)
         if found is not None:
             step, now_s = group.events.step, group.events.now_s
-            active = tuple(map(str, simulation.injector.in_force))
+            active = tuple(str(fault.scheduled) for fault in simulation.injector.active)
             found = evolve(found, step=step, time_s=now_s, faults=active)
             findings.append(Finding.of(self.name, seed, found))
             if recording is not None:
@@ -165,48 +129,39 @@ class RaftScenario:
             outcome.steps,
             outcome.simulated_us / 1e6,
             sha256(repr((outcome, tuple(findings))).encode()).hexdigest()[:16],
-            drawn if schedule is None else schedule,
+            drawn,
             group.budget.describe(),
             tuple(group.coverage.items()),
+            evolve(simulation.injector.evidence, checked=set(INVARIANTS)),
         )
 
 
-def _as_verbs(schedule: FaultSchedule, config: SwarmConfig, seed: int) -> FaultSchedule:
-    """Validate a schedule, and translate its catalogue faults. Raises ScheduleError."""
-    schedule.check(RULES, targets_of(config), end_s=config.faults_s, catalogue=lambda fault: None)
-    if not schedule.entries:
-        return schedule
-    members = tuple(f"store/{number}" for number in config.every_id)
-    support = FaultSupport(
-        "the Raft simulation",
-        CATALOGUE_VERBS,
-        RULES,
-        config.faults_s,
-        hosts=members[: config.members],
-        spares=members[config.members :],
-        exclusive=tuple(
-            verb for verb in RULES if verb not in ("cut", "isolate-leader", "mute-leader")
-        ),
-        prefix="store/",
+def _validate(schedule: FaultSchedule, swarm: SwarmConfig) -> None:
+    """Raise ScheduleError if the group cannot have one of the faults."""
+    links = (f"{source}>{target}" for source, target in permutations(swarm.every_id, 2))
+    rules, targets = verb_rules(schedule, "raft"), [*map(str, swarm.every_id), *links]
+    schedule.check(rules, targets, end_s=swarm.faults_s, catalogue=partial(check_fault, swarm))
+
+
+def _within(schedule: FaultSchedule, end_s: float) -> FaultSchedule:
+    """Cut a generated schedule off where the run heals all faults, as a written one must be."""
+    return FaultSchedule.of(
+        evolve(fault, until_s=end_s) if (fault.until_s or 0) > end_s else fault
+        for fault in schedule.faults
+        if fault.at_s <= end_s
     )
-    try:
-        translated = translate_schedule(Schedule(schedule.entries), support, seed)
-    except UnsupportedFault as error:
-        raise ScheduleError(0, str(error)) from None
-    verbs = (each for each in schedule.faults if not isinstance(each, CatalogueFault))
-    return FaultSchedule.of([*verbs, *translated.faults])
 
 
-def _swarm(*verbs: str, share: float = 0.35, most: int = 4) -> DrawSchedule:
+def _swarm(*patterns: str, share: float = 0.35, most: int = 4) -> DrawSchedule:
     def draw_it(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-        return draw_schedule(random, swarm, verbs, share=share, most=most)
+        return draw_schedule(random, swarm, patterns, share=share, most=most)
 
     return draw_it
 
 
 def _bench_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Three partitions; in half of the runs, torn disks too."""
-    faults = [Fault(0.0, OPERATIONS, amount=float(swarm.operations))]
+    faults = [requests(swarm)]
     for part in range(3):
         at_s = round(0.1 + 0.35 * part + random.uniform(0, 0.1), 3)
         drawn = draw_fault(random, swarm, "partition")
@@ -250,7 +205,7 @@ def _reads_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
         (late_handover, 2),
         (late_word, 2),
     )
-    faults = [Fault(0.0, OPERATIONS, amount=float(swarm.operations))]
+    faults: list[Fault] = [requests(swarm)]
     if random.random() < 0.25:
         faults = [*others(random, swarm).faults]
     draw_one, most = random.choice(ways)
@@ -261,17 +216,19 @@ def _reads_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
 
 def _sequences(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Generate several fault sequences, which may overlap."""
-    faults = [Fault(0.0, OPERATIONS, amount=float(swarm.operations))]
+    faults = [requests(swarm)]
     for _ in range(random.choice((1, 2, 4))):
         faults += random.choice(_SEQUENCES)(random, swarm)
     return FaultSchedule.of(faults)
 
 
-def only(sequence: Callable[[Random, SwarmConfig], list[Fault]], times: int) -> DrawSchedule:
+def only(
+    sequence: Callable[[Random, SwarmConfig], list[CatalogueFault]], times: int
+) -> DrawSchedule:
     """Return a generator that repeats one fault sequence, with no other faults."""
 
     def draw_it(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-        faults = [Fault(0.0, OPERATIONS, amount=float(swarm.operations))]
+        faults = [requests(swarm)]
         for _ in range(times):
             faults += sequence(random, swarm)
         return FaultSchedule.of(faults)
@@ -399,5 +356,3 @@ register(
         _bench_faults,
     )
 )
-
-ALL_VERBS: Final = tuple(name for name in RULES if name not in RESIDUAL)

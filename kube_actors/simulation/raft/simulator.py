@@ -9,14 +9,15 @@ from typing import ClassVar
 
 from attrs import frozen
 
+from kube_actors.faults import Operations, Redeliver
 from kube_actors.simulation.raft.checkers import check_history, check_linearizable
-from kube_actors.simulation.raft.faults import OPERATIONS, RESIDUAL, Injector
+from kube_actors.simulation.raft.faults import Injector
 from kube_actors.simulation.raft.group import SimulatedGroup
 from kube_actors.simulation.raft.liveness import run_liveness
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.recorder import Recorder
 from kube_actors.simulation.raft.swarm import TICK_US, SwarmConfig
-from kube_actors.simulation.schedule import FaultSchedule
+from kube_actors.simulation.schedule import FaultSchedule, catalogue_faults
 
 CHECKED_EVERY = 16  # seeds: the general checker costs as much as the run
 
@@ -51,22 +52,19 @@ class RaftSimulation:
         self.seed = seed
         self.swarm = swarm
         self.recorder = recorder
+        scheduled = catalogue_faults(schedule, "raft", swarm)
+        counts = (entry.fault.count for entry in scheduled if isinstance(entry.fault, Operations))
         self.group = SimulatedGroup(
             Random(seed),
             swarm,
-            requests=requests_of(schedule, swarm),
-            remember="replay" in schedule.verbs,
+            requests=next(counts, swarm.operations),
+            remember=any(isinstance(entry.fault, Redeliver) for entry in scheduled),
             member_type=member_type or self.member_type,
             recorder=recorder,
         )
-        self.injector = Injector(self.group, schedule)
+        self.injector = Injector(self.group, scheduled, seed, recorder)
         if recorder is not None:
-            faults = [
-                (fault, fault.verb in RESIDUAL)
-                for fault in schedule.faults
-                if fault.verb != OPERATIONS
-            ]
-            recorder.watch(self.group.events, self.group.network, self.group.members, faults)
+            recorder.watch(self.group.events, self.group.network, self.group.members)
 
     def run(self) -> Outcome:
         """Run the faulty phase and then the healed one. Raises InvariantViolation."""
@@ -113,11 +111,3 @@ class RaftSimulation:
         group.administrator.leaves_joint = group.healed
         group.administrator.work()
         group.events.after(5 * TICK_US, self._administrate)
-
-
-def requests_of(schedule: FaultSchedule, swarm: SwarmConfig) -> int:
-    """Return the number of client requests, from the schedule or else the configuration."""
-    for fault in schedule.faults:
-        if fault.verb == OPERATIONS:
-            return int(fault.amount)
-    return swarm.operations

@@ -152,6 +152,7 @@ class ClusterRun(ABC, Generic[R]):
         for injection in self.injections.values():
             handle = injection.handle
             evidence.count(handle.fault.name, handle.targets)
+            evidence.affected[handle.unit] += handle.affected
         return evidence
 
     def checkpoint(self, point: int = 0) -> Any:
@@ -178,6 +179,7 @@ class ClusterRun(ABC, Generic[R]):
             server.exit()
 
     async def _run_phases(self) -> None:
+        self.cluster.faults.logs_warnings = False  # The campaign reports those of the handles.
         self.cluster.faults.listeners.append(self._track)
         self._began_s = anyio.current_time()
         async with anyio.create_task_group() as self.tasks:

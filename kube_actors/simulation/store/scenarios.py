@@ -9,7 +9,7 @@ from attrs import evolve, frozen
 
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Run, register
-from kube_actors.simulation.schedule import FaultSchedule, check_fault
+from kube_actors.simulation.schedule import FaultSchedule, check_fault, verb_rules
 from kube_actors.simulation.store.faults import (
     CLIENTS,
     DISKS,
@@ -18,7 +18,6 @@ from kube_actors.simulation.store.faults import (
     OPERATIONS,
     PROCESS,
     SUPPORTED,
-    VERBS,
     draw_schedule,
 )
 from kube_actors.simulation.store.simulator import StoreSimulation
@@ -56,17 +55,18 @@ class StoreScenario:
         if schedule is not None:
             names = (*swarm.addresses, CLIENTS)
             check = partial(check_fault, "the store simulation", SUPPORTED, names)
-            schedule.check(VERBS, swarm.addresses, end_s=swarm.faults_s, catalogue=check)
+            rules = verb_rules(schedule, "store")
+            schedule.check(rules, swarm.addresses, end_s=swarm.faults_s, catalogue=check)
             drawn = schedule
         simulation = StoreSimulation(seed, swarm, drawn, backend=self.backend, recording=recording)
         return simulation.result(self.name)
 
 
-def of(*verbs: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
-    """Return a generator of schedules with these verbs."""
+def of(*patterns: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
+    """Return a generator of schedules with these patterns."""
 
     def draw_it(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-        return draw_schedule(random, swarm, verbs, share=share, turns=turns)
+        return draw_schedule(random, swarm, patterns, share=share, turns=turns)
 
     return draw_it
 

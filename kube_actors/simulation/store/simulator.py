@@ -19,6 +19,7 @@ from kube_actors.simulation.harness import (
     describe_exception,
 )
 from kube_actors.simulation.linearizability import CasRegister, Verdict, check, explain
+from kube_actors.simulation.logs import captured_logs
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.schedule import FaultSchedule
 from kube_actors.simulation.store.checkers import (
@@ -92,7 +93,7 @@ class StoreSimulation(ActorSimulation):
 
     def run(self) -> None:
         """Run once. An exception inside the run becomes the violation ``crash``."""
-        with self._monitored():
+        with self._monitored(), captured_logs(self.logged):
             determinism.run(self._begin, backend=self.backend, seed=self.seed)
             self._check_files()
         self._check_registers()

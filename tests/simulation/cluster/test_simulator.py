@@ -2,6 +2,7 @@
 
 from collections import Counter
 from functools import cache
+from itertools import combinations
 
 import pytest
 from attrs import evolve
@@ -10,7 +11,7 @@ from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster import INVARIANTS, ClusterSimulation, Plan
 from kube_actors.simulation.cluster import read_only as cluster_read_only
 from kube_actors.simulation.cluster.coverage_points import COVERAGE_POINTS
-from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
+from kube_actors.simulation.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.simulation.cluster.scenarios import FULL, GENERAL
 from kube_actors.simulation.determinism import BACKENDS
 from kube_actors.simulation.recording import Recording
@@ -107,7 +108,7 @@ def test_a_run_is_recorded_when_asked_and_goes_no_other_way_for_it() -> None:
     recorded = ClusterSimulation(5, schedule=SHORT, plan=SMALL, recording=recording)
     recorded.run()
     assert recorded.digest == lived().digest
-    assert {window.verb for window in recording.windows} == {"kill", "drop", "crash"}
+    assert {window.verb for window in recording.windows} == {"kill", "loss", "crash"}
     assert all((w.end_s == w.begin_s) == (w.verb == "crash") for w in recording.windows)
     assert {m.fate for m in recording.messages} >= {"delivered", "lost"}
     assert any(event.kind == "operation" for event in recording.events)
@@ -150,13 +151,16 @@ def test_the_weather_knows_every_verb_and_keeps_to_its_budget() -> None:
     for seed in range(200):
         schedule = draw_schedule(seed, Shape())
         seen.update(dict.fromkeys(schedule.verbs))
-        dead = [f.targets[0] for f in schedule.faults if f.verb == "dead"]
+        dead = [f.fault.targets[0] for f in schedule.faults if f.verb == "destroy"]
         assert sum(name.startswith("master/") for name in dead) <= 1
         assert sum(name.startswith("node/") for name in dead) <= 2
-        assert all(0.5 < f.amount < 2 for f in schedule.faults if f.verb == "clock-drift")
-        schedule.check(VERBS, tuple(Shape().targets), end_s=Shape().faults_s)
+        drifts = [f for f in schedule.faults if f.verb == "clock-drift"]
+        assert all(0.5 < f.fault.rate < 2 for f in drifts)
+        for first, second in combinations(drifts, 2):
+            assert first.fault.targets != second.fault.targets or first.until_s <= second.at_s
+        ClusterSimulation(seed, schedule=schedule)  # It validates the schedule.
         assert FaultSchedule.from_json_lines(schedule.to_json_lines()) == schedule
-    assert set(seen) == set(VERBS)
+    assert set(seen) == {pattern.build(("a", "b"), 1).name for pattern in PATTERNS.values()}
 
 
 def test_scenarios_and_promises_say_what_they_are() -> None:

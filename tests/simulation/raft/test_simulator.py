@@ -87,14 +87,13 @@ def test_fair_weather_elects_once_and_answers_everything() -> None:
     assert outcome.withheld == 0
 
 
-def test_runs_make_use_of_every_verb() -> None:
-    from kube_actors.simulation.raft.faults.verbs import VERBS
-
+def test_seeds_generate_every_supported_fault() -> None:
     seen: set[str] = set()
     for name in SCENARIOS:
         for seed in range(60):
             seen.update(raft_scenario(name).prepare(seed)[1].verbs)
-    assert sorted(seen - {"operations"}) == sorted(VERBS)
+    # A `crash` is a short `power-loss`.
+    assert seen == set(raft_scenario("raft-5").catalogue_faults) - {"crash"}
 
 
 def test_the_budget_withholds_what_would_destroy_the_last_good_copy() -> None:

@@ -4,6 +4,7 @@ from collections import Counter
 
 import pytest
 
+from kube_actors._compat.verbs import RULES
 from kube_actors.simulation import (
     Fault,
     FaultSchedule,
@@ -14,7 +15,6 @@ from kube_actors.simulation import (
 )
 from kube_actors.simulation.harness import STORE_COVERAGE_POINTS
 from kube_actors.simulation.store import INVARIANTS, StoreSimulation, SwarmConfig
-from kube_actors.simulation.store.faults import VERBS
 
 REACHED_BY = {
     "store": (0, 2, 6),
@@ -51,9 +51,9 @@ def test_what_a_schedule_cannot_do_is_refused_before_anything_runs() -> None:
         find_scenario("store").run(1, schedule=FaultSchedule((Fault(0.1, "crash", ("store/9",)),)))
 
 
-@pytest.mark.parametrize("verb", VERBS)
+@pytest.mark.parametrize("verb", RULES["store"])
 def test_every_verb_can_be_done_alone_and_is_survived(verb: str) -> None:
-    rule = VERBS[verb]
+    rule = RULES["store"][verb]
     targets = ("store/4", "store/2") if verb.startswith("add") else ("store/1", "store/2")
     fault = Fault(
         0.3,

@@ -3,7 +3,20 @@ through ``Cluster.faults``.
 """
 
 from kube_actors.simulation.cluster.faults.clocks import ClockHistory
-from kube_actors.simulation.cluster.faults.generator import VERBS, Shape, draw_schedule
+from kube_actors.simulation.cluster.faults.generator import (
+    PATTERNS,
+    Shape,
+    draw_schedule,
+    one_drift_at_a_time,
+)
 from kube_actors.simulation.cluster.faults.injection import SUPPORTED, ClusterInjector
 
-__all__ = ["ClockHistory", "ClusterInjector", "SUPPORTED", "Shape", "VERBS", "draw_schedule"]
+__all__ = [
+    "ClockHistory",
+    "ClusterInjector",
+    "SUPPORTED",
+    "Shape",
+    "PATTERNS",
+    "draw_schedule",
+    "one_drift_at_a_time",
+]

@@ -1,36 +1,37 @@
 """The fault generator (nemesis) of the cluster simulation. Pure.
 
-Swarm testing (Groce et al. 2012) picks a subset of the verbs and a rate for each seed, because
+Swarm testing (Groce et al. 2012) picks a subset of the patterns and a rate for each seed, as
 constant faults hide bugs. Disks keep what was synced, and at the end only a minority of the masters
 and fewer than half of the nodes are down.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from random import Random
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
-from kube_actors.simulation.harness import DISK_VERBS, NETWORK_VERBS, PERMANENT_VERBS, PROCESS_VERBS
-from kube_actors.simulation.schedule import Fault, FaultSchedule, VerbRule
+from kube_actors import faults as kinds
+from kube_actors.simulation.harness import (
+    DISK_PATTERNS,
+    NETWORK_PATTERNS,
+    PERMANENT_PATTERNS,
+    PROCESS_PATTERNS,
+    Pattern,
+)
+from kube_actors.simulation.schedule import CatalogueFault, FaultSchedule, at
 
-VERBS: Final[dict[str, VerbRule]] = {
-    **PROCESS_VERBS,
-    **NETWORK_VERBS,
-    **DISK_VERBS,
-    "clock-ahead": VerbRule(
-        "a machine is without power until until_s, then its clock is amount s further ahead",
-        (1, 1),
-        True,
-        (0, 3600),
-    ),
-    "clock-behind": VerbRule("the same, further behind", (1, 1), True, (0, 3600)),
-    "clock-drift": VerbRule(
-        "a machine's clock runs at amount times the speed", (1, 1), True, (0.5, 2.0)
-    ),
-    **PERMANENT_VERBS,
+PATTERNS: Final = {
+    **PROCESS_PATTERNS,
+    **NETWORK_PATTERNS,
+    "isolate": Pattern.of(kinds.Isolate),
+    **DISK_PATTERNS,
+    "clock-ahead": Pattern(kinds.ClockReset),
+    "clock-behind": Pattern(lambda names, amount: kinds.ClockReset(names, -amount)),
+    "clock-drift": Pattern(lambda names, rate: kinds.ClockDrift(names, rate, keep_offset=True)),
+    **PERMANENT_PATTERNS,
 }
-"""Every verb. Members' disks are named ``store/N``, machines ``master/N`` and ``node/node-N``."""
+"""Every pattern. Disks are named ``store/N``, machines ``master/N`` and ``node/node-N``."""
 
 _LINKS = ("partition", "cut", "delay", "drop", "duplicate", "reorder", "corrupt")
 _AMOUNTS = {"delay": (0.01, 1.5), "drop": (0.05, 0.5), "duplicate": (0.05, 0.5)}
@@ -45,7 +46,7 @@ _CLOCK_AMOUNTS = {
 
 @frozen
 class Shape:
-    """The cluster size, duration and allowed ``verbs`` for which a schedule is generated.
+    """The cluster size, duration and patterns (``verbs``) for which a schedule is generated.
 
     ``majority_losses`` is how often a majority of the masters is powered off for a while.
     """
@@ -54,7 +55,7 @@ class Shape:
     nodes: int = 5
     faults_s: float = 30.0
     majority_losses: int = 0
-    verbs: tuple[str, ...] = tuple(VERBS)
+    verbs: tuple[str, ...] = tuple(PATTERNS)
 
     @property
     def machines(self) -> tuple[str, ...]:
@@ -84,33 +85,46 @@ class Shape:
 
 
 def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
-    """Generate the schedule of a seed, from a random subset of the verbs."""
+    """Generate the schedule of a seed, from a random subset of the patterns."""
     draw = Random(f"{seed}/weather")
-    known = [verb for verb in shape.verbs if verb != "dead" and draw.random() < 0.35]
+    known = [name for name in shape.verbs if name != "dead" and draw.random() < 0.35]
     if not known:
-        known = [draw.choice([verb for verb in shape.verbs if verb != "dead"])]
+        known = [draw.choice([name for name in shape.verbs if name != "dead"])]
     lasting_s = draw.choice((1.0, 3.0, 8.0))
     # Limit the number of concurrent faults, or the cluster never makes progress.
     gap_s = max(0.5, lasting_s / draw.choice((0.5, 1.0, 2.0)))
     masters_only = draw.random() < 0.5
-    faults: list[Fault] = []
+    faults: list[CatalogueFault] = []
     at_s = draw.uniform(0, gap_s)
     while at_s < shape.faults_s:
-        verb = draw.choice(known)
+        name = draw.choice(known)
         until_s = round(min(at_s + draw.expovariate(1 / lasting_s), shape.faults_s), 3)
-        targets = _targets(draw, verb, shape, masters_only)
-        amount = _amount(draw, verb)
-        at = round(at_s, 3)
-        ends = max(until_s, at) if VERBS[verb].window else None
-        faults.append(Fault(at, verb, targets, ends, amount))
+        targets = _targets(draw, name, shape, masters_only)
+        amount = _amount(draw, name)
+        begin_s = round(at_s, 3)
+        end_s = max(until_s, begin_s) if PATTERNS[name].lasting else None
+        faults.append(at(begin_s, PATTERNS[name].build(targets, amount), end_s))
         at_s += draw.uniform(0, 2 * gap_s)
     faults.extend(_majority_losses(draw, shape))
     if "dead" in shape.verbs:
         faults.extend(_residual(draw, shape))
-    return FaultSchedule.of(faults)
+    return FaultSchedule.of(one_drift_at_a_time(faults))
 
 
-def _majority_losses(draw: Random, shape: Shape) -> list[Fault]:
+def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault]:
+    """End each drift when the clock's next begins: their product could exceed what leases allow."""
+    found = list(faults)
+    latest: dict[tuple[str, ...], int] = {}
+    for index, scheduled in enumerate(found):
+        if isinstance(drift := scheduled.fault, kinds.ClockDrift):
+            earlier = latest.get(drift.targets)
+            if earlier is not None and found[earlier].entry.end_s > scheduled.at_s:
+                found[earlier] = evolve(found[earlier], until_s=scheduled.at_s)
+            latest[drift.targets] = index
+    return found
+
+
+def _majority_losses(draw: Random, shape: Shape) -> list[CatalogueFault]:
     found = []
     for turn in range(shape.majority_losses):
         share_s = shape.faults_s / shape.majority_losses
@@ -119,11 +133,11 @@ def _majority_losses(draw: Random, shape: Shape) -> list[Fault]:
         for number in draw.sample(range(1, shape.masters + 1), shape.masters // 2 + 1):
             # One goes a little after the other.
             begin_s = round(at_s + draw.uniform(0, 1), 3)
-            found.append(Fault(begin_s, "kill", (f"master/{number}",), until_s))
+            found.append(at(begin_s, kinds.Kill(f"master/{number}"), until_s))
     return found
 
 
-def _residual(draw: Random, shape: Shape) -> list[Fault]:
+def _residual(draw: Random, shape: Shape) -> list[CatalogueFault]:
     """Generate the permanent faults, which affect a minority of the masters and of the nodes."""
     found = []
     if draw.random() < 0.3:
@@ -131,21 +145,21 @@ def _residual(draw: Random, shape: Shape) -> list[Fault]:
         found.append(f"master/{number}")
     if shape.nodes > 2 and draw.random() < 0.3:
         found.append(f"node/node-{draw.randint(1, shape.nodes)}")
-    return [Fault(round(draw.uniform(0, shape.faults_s), 3), "dead", (name,)) for name in found]
+    return [at(round(draw.uniform(0, shape.faults_s), 3), kinds.Destroy(name)) for name in found]
 
 
-def _targets(draw: Random, verb: str, shape: Shape, masters_only: bool) -> tuple[str, ...]:
-    if verb.startswith("disk-"):
+def _targets(draw: Random, name: str, shape: Shape, masters_only: bool) -> tuple[str, ...]:
+    if name.startswith("disk-"):
         return (draw.choice(shape.disks),)
     actors = shape.actors[: 4 * shape.masters] if masters_only else shape.actors
     machines = shape.machines[: shape.masters] if masters_only else shape.machines
-    if verb in ("crash", "pause"):
+    if name in ("crash", "pause"):
         return (draw.choice(actors),)
-    if verb.startswith("clock-"):
+    if name.startswith("clock-"):
         return (draw.choice(machines),)
-    if verb == "kill":
+    if name == "kill":
         return (draw.choice((*machines, *actors)),)
-    if verb in _LINKS:
+    if name in _LINKS:
         # Machines more often than actors: links between machines are what breaks.
         ends = machines if draw.random() < 0.7 else actors
         first, second = draw.sample(ends, 2)
@@ -153,6 +167,6 @@ def _targets(draw: Random, verb: str, shape: Shape, masters_only: bool) -> tuple
     return (draw.choice(machines if draw.random() < 0.7 else actors),)
 
 
-def _amount(draw: Random, verb: str) -> float:
-    span = {**_AMOUNTS, **_OTHER_AMOUNTS, **_CLOCK_AMOUNTS}.get(verb)
+def _amount(draw: Random, name: str) -> float:
+    span = {**_AMOUNTS, **_OTHER_AMOUNTS, **_CLOCK_AMOUNTS}.get(name)
     return round(draw.uniform(*span), 3) if span else 0.0

@@ -7,24 +7,21 @@ committed entry survives.
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import ClassVar, Final
+from typing import Final
 
 from kube_actors import faults
 from kube_actors.cluster import Cluster
 from kube_actors.cluster.faults import FaultHandle, machine_of
 from kube_actors.simulation.harness import (
-    ALIASES,
     DAMAGING,
     ActiveFault,
-    Alias,
     LoggedNetwork,
     ScheduleInjector,
     SimulatedDisk,
     damage_disk,
     lane_of,
-    on_targets,
 )
-from kube_actors.simulation.schedule import CatalogueFault, FaultSchedule
+from kube_actors.simulation.schedule import FaultSchedule
 
 SUPPORTED: Final = tuple(
     name
@@ -33,17 +30,19 @@ SUPPORTED: Final = tuple(
 )
 """The catalogue faults of the cluster simulation. Its clients do not use HTTP, as API faults do."""
 
-_CLOCK_SIGNS: Final = {"clock-ahead": 1, "clock-behind": -1}
+_OUT_OF_REACH: Final = (
+    faults.Kill,
+    faults.Pause,
+    faults.Destroy,
+    faults.Isolate,
+    faults.ClockReset,
+)
 
 
 class ClusterInjector(ScheduleInjector):
     """Injects one schedule into one cluster, within the fault budget."""
 
-    aliases: ClassVar[Mapping[str, Alias]] = {
-        **ALIASES,
-        **dict.fromkeys(_CLOCK_SIGNS, on_targets(faults.Kill)),
-        "clock-drift": lambda targets, rate: faults.ClockDrift(targets, rate, keep_offset=True),
-    }
+    simulation = "cluster"
 
     def __init__(
         self,
@@ -80,7 +79,7 @@ class ClusterInjector(ScheduleInjector):
         down = {
             _master(name)
             for each in self.active
-            if isinstance(each.fault, faults.Kill | faults.Pause | faults.Destroy)
+            if isinstance(each.fault, _OUT_OF_REACH)
             or (isinstance(each.fault, faults.Partition) and _isolates(each, each.fault))
             for name in each.targets
             if name.startswith(("master/", "store/"))
@@ -93,25 +92,22 @@ class ClusterInjector(ScheduleInjector):
             await self._damage(each, fault)
             return
         if isinstance(fault, faults.Destroy):
-            is_verb = not isinstance(scheduled, CatalogueFault)  # The verb also takes actors.
-            names = scheduled.targets if is_verb else self._select(fault, self._faults.machines)
+            # Only a schedule of an earlier release has these targets, which may be actors.
+            names = scheduled.targets or self._select(fault, self._faults.machines)
             self._spend([name for name in names if name.startswith("master/")])
             fault = faults.Kill(names)
+        elif isinstance(fault, faults.ClockReset):
+            fault = faults.Kill(fault.targets)
+        elif isinstance(fault, faults.Isolate):
+            fault = faults.Partition(",".join(fault.targets))
         handle = self._faults.inject(fault)
         each.groups, each.peers = handle.groups, handle.peers
         self._handles[each] = [handle]
-        if isinstance(scheduled, CatalogueFault):
-            return
-        # These verbs stand for more than their alias.
-        if scheduled.verb == "isolate":
+        if isinstance(each.fault, faults.Isolate):
             self._handles[each].append(self._faults.partition(each.targets, "client"))
-        elif scheduled.verb in _CLOCK_SIGNS and each.targets[0] in self._faults.machines:
-            self._faults.clock_skew(each.targets, _CLOCK_SIGNS[scheduled.verb] * scheduled.amount)
-        elif scheduled.verb == "clock-drift":
-            # It replaces an earlier rate: the product could exceed what leases tolerate.
-            for other in self.active[:-1]:
-                if isinstance(other.fault, faults.ClockDrift) and other.groups == each.groups:
-                    await self._end(other)
+        elif isinstance(each.fault, faults.ClockReset):
+            for name in (name for name in each.targets if name in self._faults.machines):
+                self._faults.clock_skew(name, each.fault.offset_s)
 
     async def _heal(self, each: ActiveFault) -> None:
         for handle in self._handles.pop(each, ()):

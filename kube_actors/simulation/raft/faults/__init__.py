@@ -1,5 +1,18 @@
-"""Faults of a Raft group. It has the verbs, sequences of them, and the injector."""
+"""Faults of a Raft group. It has the generator, fault sequences, and the injector."""
 
+from kube_actors.simulation.raft.faults.generator import (
+    CLOCK,
+    ISOLATE_LEADER,
+    LEADERSHIP,
+    MEMBERSHIP,
+    NETWORK,
+    PATTERNS,
+    PROCESS,
+    STORAGE,
+    draw_fault,
+    draw_schedule,
+    requests,
+)
 from kube_actors.simulation.raft.faults.injection import Injector
 from kube_actors.simulation.raft.faults.leader_sequences import (
     crossing_changes,
@@ -18,32 +31,21 @@ from kube_actors.simulation.raft.faults.sequences import (
     overwritten,
     restarted,
 )
-from kube_actors.simulation.raft.faults.verbs import (
-    CLOCK,
-    LEADERSHIP,
-    MEMBERSHIP,
-    NETWORK,
-    OPERATIONS,
-    PROCESS,
-    RESIDUAL,
-    RULES,
-    STORAGE,
-    draw_fault,
-    draw_schedule,
-    targets_of,
-)
+from kube_actors.simulation.raft.faults.targets import LEADER, SUPPORTED, check_fault, stores
 
 __all__ = [
     "CLOCK",
+    "ISOLATE_LEADER",
     "Injector",
+    "LEADER",
     "LEADERSHIP",
     "MEMBERSHIP",
     "NETWORK",
-    "OPERATIONS",
+    "PATTERNS",
     "PROCESS",
-    "RESIDUAL",
-    "RULES",
     "STORAGE",
+    "SUPPORTED",
+    "check_fault",
     "crossing_changes",
     "draw_fault",
     "draw_schedule",
@@ -56,8 +58,9 @@ __all__ = [
     "lost_alone",
     "overwritten",
     "reboots",
+    "requests",
     "restarted",
     "silenced",
-    "targets_of",
+    "stores",
     "unknown_change",
 ]

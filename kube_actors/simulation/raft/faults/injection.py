@@ -1,229 +1,253 @@
 """The injector of the Raft simulation: applies a schedule to members, links and disks.
 
-The fault budget withholds a fault that would destroy the last good copy. It decides when the fault
-is due, since only then is it known who holds what.
+Faults that overlap add up. The fault budget withholds a fault that would destroy the last good
+copy. It decides when the fault is due, since only then is it known who holds what.
 """
 
-from collections.abc import Callable
+import math
+from collections.abc import Iterable, Sequence
+from random import Random
+from typing import Final, TypeVar
 
-from kube_actors.raft import Raft
-from kube_actors.simulation.raft.faults.verbs import (
-    CLOCK,
-    LEADERSHIP,
-    MEMBERSHIP,
-    NETWORK,
-    OPERATIONS,
-    RESIDUAL,
-    VERBS,
-)
+from attrs import Factory, define
+
+from kube_actors import faults
+from kube_actors.simulation.evidence import Evidence
+from kube_actors.simulation.raft.faults.targets import resolve
 from kube_actors.simulation.raft.group import SimulatedGroup
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.network import Link
-from kube_actors.simulation.schedule import Fault, FaultSchedule
+from kube_actors.simulation.raft.recorder import Recorder
+from kube_actors.simulation.schedule import CatalogueFault
 
-AT_LEADER = ("isolate-leader", "mute-leader", "clog-leader")
-FAILING = ("io-error", "no-space", "fsync-failure")
+F = TypeVar("F", bound=faults.Fault)
+
+RESTART_S: Final = 0.01
+"""Seconds until a crashed member restarts, since this simulation has no supervisor."""
+
+_RESIDUAL: Final = (faults.ResidualCut, faults.ResidualDelay, faults.ResidualLatency)
+_FAILING: Final = (faults.DiskFailure, faults.DiskFull, faults.FsyncFailure)
+
+
+@define(eq=False)
+class Injection:
+    """A scheduled fault and, once it has begun, the members and links that it hit."""
+
+    scheduled: CatalogueFault
+    members: list[int] = Factory(list)
+    links: list[Link] = Factory(list)
+
+    @property
+    def fault(self) -> faults.Fault:
+        """The fault itself."""
+        return self.scheduled.fault
 
 
 class Injector:
-    """Begins and ends the faults of one run."""
+    """Begins and ends the faults of one run. ``active`` has those that are in force."""
 
-    def __init__(self, group: SimulatedGroup, schedule: FaultSchedule) -> None:
+    def __init__(
+        self,
+        group: SimulatedGroup,
+        schedule: Sequence[CatalogueFault],
+        seed: int,
+        recorder: Recorder | None,
+    ) -> None:
         self.group = group
-        self.schedule = schedule
-        self.isolated: dict[Fault, list[Link]] = {}
-        self.in_force: list[Fault] = []
+        self.active: list[Injection] = []
+        self.evidence = Evidence()
+        self._schedule, self._recorder = schedule, recorder
+        self._permanent: list[Injection] = []
+        self._random = Random(f"{seed}/selectors")
 
     def plan(self) -> None:
         """Put every fault of the schedule on the heap."""
-        group = self.group
-        heal_us = int(group.swarm.faults_s * 1e6)
-        for fault in self.schedule.faults:
-            if fault.verb == OPERATIONS or fault.verb in RESIDUAL:
-                continue
-            group.events.after(int(fault.at_s * 1e6), self._begin, fault)
-            if fault.until_s is not None:
-                group.events.after(min(int(fault.until_s * 1e6), heal_us), self._end, fault)
+        events, end_s = self.group.events, self.group.swarm.faults_s
+        for scheduled in self._schedule:
+            injection, fault = Injection(scheduled), scheduled.fault
+            if isinstance(fault, (faults.Destroy, *_RESIDUAL)):
+                self._permanent.append(injection)
+                if isinstance(fault, _RESIDUAL) or scheduled.at_s >= end_s:
+                    continue
+            if not isinstance(fault, faults.Operations):
+                events.after(_us(scheduled.at_s), self._begin, injection)
+            if scheduled.until_s is not None:
+                events.after(_us(min(scheduled.until_s, end_s)), self._end, injection)
 
-    def _begin(self, fault: Fault, _: None) -> None:
-        if self.group.healed:
+    def _begin(self, injection: Injection, _: None) -> None:
+        group, fault = self.group, injection.fault
+        if group.healed or not self._resolve(injection):
             return
-        verb = fault.verb
-        if VERBS[verb].duration_s:
-            self.in_force.append(fault)
-        if verb in NETWORK:
-            self._network(fault)
-        elif verb in CLOCK:
-            self._clock(fault)
-        elif verb == "transfer":
-            self.group.administrator.transfer(int(fault.targets[0]))
-        elif verb == "lose-disk":
-            self._lose_disk(int(fault.targets[0]))
-        elif verb in MEMBERSHIP:
-            targets = tuple(map(int, fault.targets))
-            self.group.administrator.ask(verb, targets, fault.amount)
-        else:
-            self._member(fault)
+        until_s, withheld = injection.scheduled.until_s or group.swarm.faults_s, self._withheld()
+        lasts = fault.spec.lasting and not isinstance(fault, faults.MisdirectedWrite)
+        if lasts or isinstance(fault, faults.Destroy):
+            self.active.append(injection)
+        try:
+            if isinstance(fault, faults.Partition):
+                group.network.cut(injection.links)
+            elif isinstance(fault, faults.JointChange | faults.LeaveJoint):
+                group.administrator.ask(fault, tuple(injection.members))
+            elif not injection.links:
+                for number in injection.members:
+                    self._stop_or_damage(fault, group.members[number], _us(until_s))
+                    self._operate(fault, group.members[number])
+            self._derive(injection)
+        finally:  # The fault may violate an invariant at once, and must then be in the recording.
+            if self._withheld() > withheld:
+                self.evidence.withheld += 1
+            elif isinstance(fault, faults.Destroy):
+                self._record(injection, None)
+            else:
+                self._record(injection, until_s if lasts else group.events.now_s)
 
-    def _end(self, fault: Fault, _: None) -> None:
-        group = self.group
-        if group.healed:
-            return
-        if fault in self.in_force:
-            self.in_force.remove(fault)
-        verb, network = fault.verb, group.network
-        if verb in ("isolate-leader", "mute-leader"):
-            network.heal(self.isolated.pop(fault, []))
-        elif verb == "clog-leader":
-            for link in self.isolated.pop(fault, []):
-                network.clogs.pop(link, None)
-        elif verb in ("partition", "cut-inward", "cut-outward", "cut"):
-            network.heal(self._links(fault))
-        elif verb == "hold":
-            network.release(link_of(fault))
-        elif verb == "clog":
-            network.clogs.pop(link_of(fault), None)
-        elif verb == "lose":
-            network.loss = group.swarm.loss
-        elif verb == "reorder":
-            network.reorder_us = 0
-        elif verb == "lose-snapshots":
-            network.lose_snapshots = 0.0
-        elif fault.targets:
-            self._end_at_member(fault)
-        network.settle()
+    def _end(self, injection: Injection, _: None) -> None:
+        if injection in self.active:
+            self.active.remove(injection)
+            if isinstance(injection.fault, faults.Partition):
+                self.group.network.heal(injection.links)
+            self._derive(injection)
 
-    # -- network -------------------------------------------------------------------------
-
-    def _network(self, fault: Fault) -> None:
-        verb, network = fault.verb, self.group.network
-        amount_us = int(fault.amount * 1e6)
-        if verb in ("partition", "cut-inward", "cut-outward", "cut"):
-            network.cut(self._links(fault))
-        elif verb in AT_LEADER:
-            self._at_leader(fault, amount_us)
-        elif verb == "hold":
-            network.hold(link_of(fault))
-        elif verb == "clog":
-            network.clogs[link_of(fault)] = amount_us
-        elif verb == "lose":
-            network.loss = fault.amount
-        elif verb == "reorder":
-            network.reorder_us = amount_us
-        elif verb == "replay":
-            network.replay(int(fault.targets[0]), int(fault.amount))
-        elif verb == "full":
-            self.group.members[int(fault.targets[0])].narrow = int(fault.amount)
-        elif verb == "lose-snapshots":
-            network.lose_snapshots = fault.amount
-        network.settle()
-
-    def _at_leader(self, fault: Fault, amount_us: int) -> None:
+    def _resolve(self, injection: Injection) -> bool:
+        """Find the fault's targets; return False if it has none now, as without a leader."""
         leader = self.group.administrator.leader()
-        if leader is None or fault in self.isolated:
-            return
-        one, others = leader.id, [m for m in self.group.members if m != leader.id]
-        inward = [(other, one) for other in others]
-        outward = [(one, other) for other in others]
+        try:
+            injection.members, injection.links = resolve(
+                injection.fault, self.group.swarm, leader.id if leader else 0, self._random
+            )
+        except (faults.UnknownTarget, faults.UnsupportedFault):
+            self.evidence.withheld += 1
+            return False
+        return True
+
+    def _withheld(self) -> int:
+        return sum(count for count, _ in self.group.budget.withheld.values())
+
+    def _record(self, injection: Injection, end_s: float | None) -> None:
+        members = injection.members or list(self.group.members)
+        if len(injection.links) == 1:
+            members = list(injection.links[0])
+        self.evidence.count(injection.fault.name, [f"store/{number}" for number in members])
+        if self._recorder is not None:
+            self._recorder.fault(injection.fault, members, end_s)
+
+    # -- state that follows from the active faults ---------------------------------------
+
+    def _on(self, kind: type[F], target: int | Link | None = None) -> list[F]:
+        """Return the active faults of one kind on a member or a link, or anywhere."""
+        return [
+            active.fault
+            for active in self.active
+            if isinstance(active.fault, kind)
+            and (target is None or target in active.members or target in active.links)
+        ]
+
+    def _derive(self, changed: Injection) -> None:
         network = self.group.network
-        if fault.verb == "clog-leader":
-            self.isolated[fault] = inward
-            network.clogs.update(dict.fromkeys(inward, amount_us))
-            return
-        links = outward if fault.verb == "mute-leader" else inward + outward
-        self.isolated[fault] = links
-        network.cut(links)
+        match changed.fault:
+            case faults.Hold():
+                for link in changed.links:
+                    (network.hold if self._on(faults.Hold, link) else network.release)(link)
+            case faults.Delay():
+                for link in changed.links:
+                    network.clogs.pop(link, None)
+                    if delays := self._on(faults.Delay, link):
+                        network.clogs[link] = _us(sum(fault.delay_s for fault in delays))
+            case faults.Loss():
+                losses = self._on(faults.Loss)
+                network.loss = _any_of(losses) if losses else self.group.swarm.loss
+            case faults.SnapshotLoss():
+                network.lose_snapshots = _any_of(self._on(faults.SnapshotLoss))
+            case faults.Jitter():
+                network.reorder_us = _us(sum(fault.delay_s for fault in self._on(faults.Jitter)))
+            case _:
+                for number in changed.members:
+                    self._derive_member(changed.fault, self.group.members[number])
+        network.settle()
 
-    def _links(self, fault: Fault) -> list[Link]:
-        if fault.verb == "cut":
-            return [link_of(fault)]
-        side = [int(target) for target in fault.targets]
-        others = [member for member in self.group.members if member not in side]
-        inward = [(other, one) for other in others for one in side]
-        outward = [(one, other) for other in others for one in side]
-        if fault.verb == "cut-inward":
-            return inward
-        return outward if fault.verb == "cut-outward" else inward + outward
+    def _derive_member(self, changed: faults.Fault, member: SimulatedMember) -> None:
+        number, disk = member.id, member.disk
+        match changed:
+            case faults.Pause() if not self._on(faults.Pause, number):
+                self.group.resume(member)
+            case faults.CrashInWrite() if not self._on(faults.CrashInWrite, number):
+                member.crash_in_write, member.tears = 0.0, False
+            case faults.DiskSlow():
+                disk.slow_us = _us(sum(slow.delay_s for slow in self._on(faults.DiskSlow, number)))
+            case faults.DiskFailure() | faults.DiskFull() | faults.FsyncFailure():
+                latest = reversed(self._on(faults.Fault, number))
+                disk.failing = next((f.name for f in latest if isinstance(f, _FAILING)), "")
+            case faults.InboxLimit():
+                limits = self._on(faults.InboxLimit, number)
+                member.narrow = min((limit.capacity for limit in limits), default=None)
+            case faults.ClockDrift():
+                rate = math.prod(drift.rate for drift in self._on(faults.ClockDrift, number))
+                member.rate = min(max(rate, 0.1), 10.0)
+            case faults.ClockStop():
+                member.clock_stopped = bool(self._on(faults.ClockStop, number))
 
-    # -- members -------------------------------------------------------------------------
+    # -- what happens once, when a fault begins ------------------------------------------
 
-    def _clock(self, fault: Fault) -> None:
-        member = self.group.members[int(fault.targets[0])]
-        if fault.verb == "drift":
-            member.rate = max(fault.amount, 0.1)
-        elif fault.verb == "clock-back":
-            member.clock_stopped = True
-        else:
-            for _ in range(int(fault.amount)):
-                if member.raft is not None and not member.paused:
-                    member.raft.tick()
-                    self.group.settle(member)
+    def _stop_or_damage(self, fault: faults.Fault, member: SimulatedMember, until_us: int) -> None:
+        group, disk = self.group, member.disk
+        match fault:
+            case faults.Kill() | faults.Destroy():
+                group.crash(member, until_us, 0.0)
+            case faults.PowerLoss():
+                group.crash(member, until_us, fault.kept)
+            case faults.Crash():
+                group.crash(member, group.events.now_us + _us(RESTART_S), 1.0)
+            case faults.CrashInWrite(torn=True) if member.writing:
+                group.crash(member, until_us, fault.kept, torn=True)
+            case faults.CrashInWrite() if member.raft is not None:
+                member.tears = member.tears or fault.torn
+                member.crash_in_write, member.down_until_us = fault.kept or 0.01, until_us
+            case faults.Pause() if member.raft is not None:
+                member.paused = True
+                group.note(member, "pause")
+            case faults.CorruptLog() if disk.frames and group.budget.spend(member.id, "damaged"):
+                disk.rot(fault.position)
+            case faults.CorruptWrite() if group.budget.spend(member.id, "damaged"):
+                disk.rot_next = True
+            case faults.MisdirectedWrite() if group.budget.spend(member.id, "damaged"):
+                disk.misdirect_next = max(fault.position, 0.01)
+            case faults.CorruptRead():
+                disk.rot_on_read = True
+            case faults.DiskFailure() | faults.DiskFull() | faults.FsyncFailure():
+                member.down_until_us = max(member.down_until_us, until_us)
+            case faults.ReplaceMember():
+                self._lose_disk(member.id)
 
-    def _member(self, fault: Fault) -> None:
-        group = self.group
-        member = group.members[int(fault.targets[0])]
-        until_us = int((fault.until_s or group.swarm.faults_s) * 1e6)
-        disk = member.disk
-        spend: Callable[[], bool] = lambda: group.budget.spend(member.id, "damaged")  # noqa: E731
-        verb = fault.verb
-        if verb == "crash" or (verb == "torn" and member.writing):
-            group.crash(member, until_us, fault.amount, torn=verb == "torn")
-        elif verb == "torn" and member.raft is not None:
-            member.tears = True
-            member.crash_in_write = fault.amount or 0.01
-            member.down_until_us = until_us
-        elif verb == "crash-writing" and member.raft is not None:
-            member.crash_in_write = fault.amount or 0.01
-            member.down_until_us = until_us
-        elif verb == "pause" and member.raft is not None:
-            member.paused = True
-            group.note(member, "pause")
-        elif verb in LEADERSHIP and member.raft is not None and not member.paused:
-            self._disturb(verb, member, member.raft)
-            group.settle(member)
-        elif verb == "rot" and disk.frames and spend():
-            disk.rot(fault.amount)
-        elif verb == "rot-on-write" and spend():
-            disk.rot_next = True
-        elif verb == "misdirected" and spend():
-            disk.misdirect_next = max(fault.amount, 0.01)
-        elif verb == "rot-on-read":
-            disk.rot_on_read = True
-        elif verb == "slow-disk":
-            disk.slow_us = int(fault.amount * 1e6)
-        elif verb in FAILING:
-            disk.failing = verb
-            member.down_until_us = max(member.down_until_us, until_us)
-
-    def _disturb(self, verb: str, member: SimulatedMember, raft: Raft) -> None:
-        if verb == "campaign":
-            raft.campaign()
-        elif verb == "forget":
-            raft.forget_leader()
-        elif verb == "unreachable":
-            leader = self.group.administrator.leader()
-            if leader is not None and leader.raft is not None:
-                leader.raft.report_unreachable(member.id)
-                self.group.settle(leader)
-
-    def _end_at_member(self, fault: Fault) -> None:
-        member = self.group.members[int(fault.targets[0])]
-        verb = fault.verb
-        if verb == "pause":
-            self.group.resume(member)
-        elif verb == "slow-disk":
-            member.disk.slow_us = 0
-        elif verb in FAILING:
-            member.disk.failing = ""
-        elif verb in ("crash-writing", "torn"):
-            member.crash_in_write = 0.0
-            member.tears = False
-        elif verb == "full":
-            member.narrow = None
-        elif verb == "drift":
-            member.rate = 1.0
-        elif verb == "clock-back":
-            member.clock_stopped = False
+    def _operate(self, fault: faults.Fault, member: SimulatedMember) -> None:
+        group, raft = self.group, None if member.paused else member.raft
+        match fault:
+            case faults.Redeliver():
+                group.network.replay(member.id, fault.count)
+            case faults.TransferLeader():
+                group.administrator.transfer(member.id)
+            case (
+                faults.AddMember()
+                | faults.PromoteMember()
+                | faults.DemoteMember()
+                | faults.RemoveMember()
+            ):
+                group.administrator.ask(fault, (member.id,))
+            case faults.ClockJump():
+                for _ in range(fault.ticks):
+                    if member.raft is not None and not member.paused:
+                        member.raft.tick()
+                        group.settle(member)
+            case faults.StartElection() if raft is not None:
+                raft.campaign()
+                group.settle(member)
+            case faults.ForgetLeader() if raft is not None:
+                raft.forget_leader()
+                group.settle(member)
+            case faults.ReportUnreachable() if raft is not None:
+                leader = group.administrator.leader()
+                if leader is not None and leader.raft is not None:
+                    leader.raft.report_unreachable(member.id)
+                    group.settle(leader)
+                group.settle(member)
 
     def _lose_disk(self, number: int) -> None:
         group = self.group
@@ -257,42 +281,45 @@ class Injector:
             member.rate = 1.0
             if member.paused:
                 group.resume(member)
-        self.in_force = [
-            fault for fault in self.schedule.faults if fault.verb in RESIDUAL and self._stay(fault)
-        ]
+        self.active = []
+        for injection in self._permanent:
+            has_begun = bool(injection.members)
+            if not (has_begun or self._resolve(injection)):
+                continue
+            if not self._make_permanent(injection):
+                self.evidence.withheld += 1
+                continue
+            self.active.append(injection)
+            if not has_begun:
+                self._record(injection, None)
         network.settle()
 
-    def _stay(self, fault: Fault) -> bool:
-        """Begin a permanent fault; return False if it had no target or was withheld."""
-        group = self.group
-        if fault.verb == "slow-network":
-            group.network.delay_us = int(fault.amount * 5e5)
-            group.network.delay_span_us = int(fault.amount * 5e5)
-            group.final_disk_us = int(fault.amount * 1e6)
-            return True
-        if fault.verb == "slow-link":
-            group.network.clogs[link_of(fault)] = int(fault.amount * 1e6)
-            return True
-        link = (0, 0)
-        if fault.verb == "dead-leader":
-            leader = group.administrator.leader()
-            if leader is None:
-                return False
-            member = leader
-        else:
-            link = link_of(fault) if fault.verb == "deaf" else (0, int(fault.targets[0]))
-            member = group.members[link[1]]
-        if not group.budget.spend(member.id, fault.verb):
-            return False
-        if fault.verb == "deaf":
-            group.network.cut([link])
-        else:
-            group.crash(member, 0, 0.0)
-            member.gone = True
+    def _make_permanent(self, injection: Injection) -> bool:
+        """Apply a permanent fault; return False if the budget withheld all of it."""
+        group, network = self.group, self.group.network
+        match fault := injection.fault:
+            case faults.ResidualLatency():
+                network.delay_us = network.delay_span_us = _us(fault.delay_s / 2)
+                group.final_disk_us = _us(fault.delay_s)
+            case faults.ResidualDelay():
+                network.clogs.update(dict.fromkeys(injection.links, _us(fault.delay_s)))
+            case faults.ResidualCut():
+                links = [link for link in injection.links if group.budget.spend(link[1], "deaf")]
+                network.cut(links)
+                return bool(links)
+            case _:
+                dead = [n for n in injection.members if group.budget.spend(n, "dead")]
+                for number in dead:
+                    group.crash(group.members[number], 0, 0.0)
+                    group.members[number].gone = True
+                return bool(dead)
         return True
 
 
-def link_of(fault: Fault) -> Link:
-    """Read a target that is a link, such as ``1>2``."""
-    source, _, target = fault.targets[0].partition(">")
-    return int(source), int(target)
+def _us(time_s: float) -> int:
+    return int(time_s * 1e6)
+
+
+def _any_of(losses: Iterable[faults.Loss | faults.SnapshotLoss]) -> float:
+    """Return the probability that at least one of several independent losses occurs."""
+    return 1 - math.prod(1 - loss.probability for loss in losses)

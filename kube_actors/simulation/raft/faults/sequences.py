@@ -6,11 +6,22 @@ a sequence expects to lead may not be the leader.
 
 from random import Random
 
+from kube_actors import faults as kinds
+from kube_actors.simulation.raft.faults.generator import ISOLATE_LEADER
+from kube_actors.simulation.raft.faults.targets import stores
 from kube_actors.simulation.raft.swarm import TICK_US, SwarmConfig
-from kube_actors.simulation.schedule import Fault
+from kube_actors.simulation.schedule import CatalogueFault, at
 
 
-def joint_cut(random: Random, swarm: SwarmConfig) -> list[Fault]:
+def _cut(source: int, target: int) -> kinds.Partition:
+    return kinds.Partition([stores(source), stores(target)], one_way=True)
+
+
+def _hold(source: int, target: int) -> kinds.Hold:
+    return kinds.Hold(stores(source), peers=stores(target), direction="out")
+
+
+def joint_cut(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """Replace all voters but the leader, and isolate the outgoing ones before they learn of it.
 
     The outgoing voters are still needed in the joint configuration: without them there must be no
@@ -22,23 +33,23 @@ def joint_cut(random: Random, swarm: SwarmConfig) -> list[Fault]:
     coming = swarm.every_id[swarm.members :]
     at_s = round(random.uniform(0.2, swarm.faults_s - 1.1), 3)
     learn = [
-        Fault(round(at_s + 0.02 + 0.04 * n, 3), "add-learner", (str(member),))
+        at(round(at_s + 0.02 + 0.04 * n, 3), kinds.AddMember(stores(member), learner=True))
         for n, member in enumerate(coming)
     ]
     joint_s = round(at_s + random.uniform(0.2, 0.3), 3)
     cut_s = round(joint_s + random.choice((-0.001, 0.0, 0.001, 0.004)), 3)
     until_s = round(cut_s + random.uniform(0.4, 0.7), 3)
-    changes = tuple(map(str, sorted([*going, *coming])))
-    apart = Fault(cut_s, "partition", tuple(map(str, sorted(going))), until_s)
+    changes = stores(*sorted([*going, *coming]))
+    apart = at(cut_s, kinds.Partition(stores(*sorted(going))), until_s)
     return [
-        Fault(at_s, "transfer", (str(leader),)),
+        at(at_s, kinds.TransferLeader(stores(leader))),
         *learn,
-        Fault(joint_s, "joint", changes, None, float(random.choice((1, 2)))),
+        at(joint_s, kinds.JointChange(changes, random.choice((1, 2)))),
         apart,
     ]
 
 
-def restarted(random: Random, swarm: SwarmConfig) -> list[Fault]:
+def restarted(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """A leader is isolated, the others crash and restart at once, and one campaigns.
 
     This tests the leader's lease: each voter had just promised not to vote for another candidate,
@@ -51,34 +62,34 @@ def restarted(random: Random, swarm: SwarmConfig) -> list[Fault]:
     up_s = round(dies_s + random.uniform(0.001, 0.01), 4)
     asks_s = round(up_s + random.uniform(0.001, 0.015), 4)
     return [
-        Fault(at_s, "transfer", (str(leader),)),
-        Fault(round(at_s + 0.15, 3), "isolate-leader", (), round(at_s + 0.15 + 0.35, 3)),
-        *(Fault(dies_s, "crash", (str(member),), up_s, 1.0) for member in others),
-        Fault(asks_s, "campaign", (str(random.choice(others)),)),
+        at(at_s, kinds.TransferLeader(stores(leader))),
+        at(round(at_s + 0.15, 3), ISOLATE_LEADER, round(at_s + 0.15 + 0.35, 3)),
+        *(at(dies_s, kinds.PowerLoss(stores(member), 1.0), up_s) for member in others),
+        at(asks_s, kinds.StartElection(stores(random.choice(others)))),
     ]
 
 
-def late_handover(random: Random, swarm: SwarmConfig) -> list[Fault]:
+def late_handover(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """Delay a TimeoutNow until its leadership transfer is aborted and another member leads."""
     leader, heir = random.sample(swarm.ids, 2)
     timeout_s = swarm.election_ticks * TICK_US / 1e6
     at_s = round(random.uniform(0.1, max(0.11, swarm.faults_s - 0.4 - 5 * timeout_s)), 3)
     held_s = round(at_s + 0.12, 3)
     asked = [
-        Fault(round(held_s + 0.003 + 0.004 * turn, 3), "transfer", (str(heir),))
+        at(round(held_s + 0.003 + 0.004 * turn, 3), kinds.TransferLeader(stores(heir)))
         for turn in range(3)
     ]
     gone_s = round(held_s + random.choice((0.03, timeout_s * 1.2)), 3)
     back_s = round(gone_s + 2.5 * timeout_s, 3)
     return [
-        Fault(at_s, "transfer", (str(leader),)),
-        Fault(held_s, "hold", (f"{leader}>{heir}",), round(back_s + 0.05, 3)),
+        at(at_s, kinds.TransferLeader(stores(leader))),
+        at(held_s, _hold(leader, heir), round(back_s + 0.05, 3)),
         *asked,
-        Fault(gone_s, "isolate-leader", (), back_s),
+        at(gone_s, ISOLATE_LEADER, back_s),
     ]
 
 
-def late_word(random: Random, swarm: SwarmConfig) -> list[Fault]:
+def late_word(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """Delay a TimeoutNow until its leadership transfer is aborted and the leader is cut off.
 
     The transferee wins a forced election, which breaks the old leader's lease.
@@ -90,17 +101,17 @@ def late_word(random: Random, swarm: SwarmConfig) -> list[Fault]:
     apart_s = round(held_s + 0.01 + timeout_s * random.uniform(1.2, 1.6), 3)
     until_s = round(apart_s + timeout_s, 3)
     others = [member for member in swarm.every_id if member != leader]
-    links = [(f"{other}>{leader}", f"{leader}>{other}") for other in others if other != heir]
-    cut = [link for pair in links for link in pair] + [f"{heir}>{leader}"]
+    links = [((other, leader), (leader, other)) for other in others if other != heir]
+    cut = [link for pair in links for link in pair] + [(heir, leader)]
     return [
-        Fault(at_s, "transfer", (str(leader),)),
-        Fault(held_s, "hold", (f"{leader}>{heir}",), round(apart_s + 0.002, 3)),
-        *(Fault(round(held_s + 0.001 * n, 3), "transfer", (str(heir),)) for n in (1, 3, 5)),
-        *(Fault(apart_s, "cut", (link,), until_s) for link in cut),
+        at(at_s, kinds.TransferLeader(stores(leader))),
+        at(held_s, _hold(leader, heir), round(apart_s + 0.002, 3)),
+        *(at(round(held_s + 0.001 * n, 3), kinds.TransferLeader(stores(heir))) for n in (1, 3, 5)),
+        *(at(apart_s, _cut(*link), until_s) for link in cut),
     ]
 
 
-def overwritten(random: Random, swarm: SwarmConfig) -> list[Fault]:
+def overwritten(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """Replace a follower's log entries while its slow disk is still writing them.
 
     The leader is cut off from all members but that follower. The others elect a new leader, which
@@ -113,26 +124,26 @@ def overwritten(random: Random, swarm: SwarmConfig) -> list[Fault]:
     until_s = round(apart_s + 0.8, 3)
     late_s = random.choice((0.1, 0.2, 0.3))
     handed_s = apart_s + random.choice((0.18, 0.22, 0.27))
-    cuts = [(f"{leader}>{other}", f"{other}>{leader}") for other in others]
+    cuts = [((leader, other), (other, leader)) for other in others]
     heirs = random.sample(others, min(2, len(others)))
     return [
-        Fault(at_s, "transfer", (str(leader),)),
-        Fault(round(apart_s - 0.005, 3), "slow-disk", (str(follower),), until_s, late_s),
-        *(Fault(apart_s, "cut", (link,), until_s) for pair in cuts for link in pair),
+        at(at_s, kinds.TransferLeader(stores(leader))),
+        at(round(apart_s - 0.005, 3), kinds.DiskSlow(stores(follower), late_s), until_s),
+        *(at(apart_s, _cut(*link), until_s) for pair in cuts for link in pair),
         *(
-            Fault(round(handed_s + 0.02 * turn, 3), "transfer", (str(heir),))
+            at(round(handed_s + 0.02 * turn, 3), kinds.TransferLeader(stores(heir)))
             for turn, heir in enumerate(heirs)
         ),
     ]
 
 
-def lost_alone(random: Random, swarm: SwarmConfig) -> list[Fault]:
+def lost_alone(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """An isolated member loses its disk and is replaced."""
-    one = str(random.choice(swarm.ids))
+    one = stores(random.choice(swarm.ids))
     at_s = round(random.uniform(0.1, swarm.faults_s - 1.0), 3)
     lost_s = round(at_s + random.uniform(0.02, 0.3), 3)
     together_s = round(lost_s + random.uniform(0.05, 0.4), 3)
     return [
-        Fault(at_s, "partition", (one,), together_s),
-        Fault(lost_s, "lose-disk", (one,)),
+        at(at_s, kinds.Partition(one), together_s),
+        at(lost_s, kinds.ReplaceMember(one)),
     ]

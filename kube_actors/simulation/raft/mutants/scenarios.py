@@ -9,7 +9,10 @@ from typing import Final
 
 from attrs import evolve
 
+from kube_actors import faults as kinds
 from kube_actors.simulation.raft.faults import (
+    ISOLATE_LEADER,
+    LEADER,
     draw_fault,
     forgotten,
     handed_over,
@@ -20,10 +23,11 @@ from kube_actors.simulation.raft.faults import (
     reboots,
     restarted,
     silenced,
+    stores,
 )
 from kube_actors.simulation.raft.scenarios import RaftScenario, only
 from kube_actors.simulation.raft.swarm import SwarmConfig, draw_reads
-from kube_actors.simulation.schedule import Fault, FaultSchedule
+from kube_actors.simulation.schedule import FaultSchedule, at
 
 
 def _same_timeouts(random: Random) -> SwarmConfig:
@@ -39,7 +43,7 @@ def _same_timeouts(random: Random) -> SwarmConfig:
 
 
 def _leader_dies(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-    return FaultSchedule((Fault(swarm.faults_s, "dead-leader"),))
+    return FaultSchedule((at(swarm.faults_s, kinds.Destroy(LEADER)),))
 
 
 def _churn(random: Random) -> SwarmConfig:
@@ -57,14 +61,16 @@ def _churning(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Membership changes continually, and each leader is isolated or stopped."""
     faults = []
     for _ in range(60):
-        verb = random.choice(("joint", "joint", "remove", "add", "promote"))
-        change = draw_fault(random, swarm, verb)
+        name = random.choice(("joint", "joint", "remove", "add", "promote"))
+        change = draw_fault(random, swarm, name)
         at_s = round(change.at_s + random.choice((0.0, 0.002, 0.01)), 3)
         until_s = min(at_s + 0.2, swarm.faults_s)
         what = random.choice(("isolate-leader", "partition", "crash", ""))
-        faults.append(evolve(change, amount=0.0))
+        if isinstance(change.fault, kinds.JointChange):
+            change = evolve(change, fault=evolve(change.fault, transition=0))
+        faults.append(change)
         if what:
-            faults.append(evolve(draw_fault(random, swarm, what), at_s=at_s, until_s=until_s))
+            faults.append(at(at_s, draw_fault(random, swarm, what).fault, until_s))
     return FaultSchedule.of(faults)
 
 
@@ -76,19 +82,23 @@ def _dropping(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """A leader that drops itself is cut off or gone before the other one knows."""
     faults = []
     for at_s in (0.4, 0.8):
-        number = random.choice("12")
+        number = random.choice((1, 2))
         at_s += random.choice((0.0, 0.1))
         gone_s = round(at_s + random.choice((0.0, 0.001, 0.002)), 3)
-        faults.append(Fault(at_s, "remove", (number,)))
-        faults.append(Fault(gone_s, "isolate-leader", (), gone_s + 0.1))
+        faults.append(at(at_s, kinds.RemoveMember(stores(number))))
+        faults.append(at(gone_s, ISOLATE_LEADER, gone_s + 0.1))
     return FaultSchedule.of(faults)
 
 
 def _transfer_to_the_dead(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """A leader is asked to transfer leadership to a member that has just crashed."""
-    dead = (str(random.choice(swarm.ids)),)
+    dead = stores(random.choice(swarm.ids))
     return FaultSchedule(
-        (Fault(0.7, "crash", dead, 1.0), Fault(0.95, "transfer", dead), Fault(1.0, "dead", dead))
+        (
+            at(0.7, kinds.Kill(dead), 1.0),
+            at(0.95, kinds.TransferLeader(dead)),
+            at(1.0, kinds.Destroy(dead)),
+        )
     )
 
 

@@ -1,16 +1,16 @@
-"""Faults of a simulated store. It has the verbs, the generator and the injector."""
+"""Faults of a simulated store. It has the generator and the injector."""
 
 from kube_actors.simulation.store.faults.budget import spares
-from kube_actors.simulation.store.faults.injection import CLIENTS, SUPPORTED, StoreInjector
-from kube_actors.simulation.store.faults.verbs import (
+from kube_actors.simulation.store.faults.generator import (
     DISKS,
     MEMBERSHIP,
     NETWORK,
     OPERATIONS,
+    PATTERNS,
     PROCESS,
-    VERBS,
     draw_schedule,
 )
+from kube_actors.simulation.store.faults.injection import CLIENTS, SUPPORTED, StoreInjector
 
 __all__ = [
     "CLIENTS",
@@ -21,7 +21,7 @@ __all__ = [
     "NETWORK",
     "OPERATIONS",
     "PROCESS",
-    "VERBS",
+    "PATTERNS",
     "draw_schedule",
     "spares",
 ]

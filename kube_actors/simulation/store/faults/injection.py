@@ -3,24 +3,21 @@
 It derives the state of each link, disk and member from the active faults, so that they compose.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from functools import lru_cache, partial
-from typing import ClassVar, Final
+from typing import Final
 
 import anyio
 
 from kube_actors import faults
 from kube_actors.actor import LinkQuality, covering
 from kube_actors.simulation.harness import (
-    ALIASES,
     DAMAGING,
     POWER_OFF_S,
     ActiveFault,
-    Alias,
     LoggedNetwork,
     ScheduleInjector,
     damage_disk,
-    on_targets,
 )
 from kube_actors.simulation.schedule import FaultSchedule
 from kube_actors.simulation.store.faults.budget import spares
@@ -43,20 +40,7 @@ SUPPORTED: Final = tuple(
 class StoreInjector(ScheduleInjector):
     """Injects one schedule into one group, within the fault budget."""
 
-    aliases: ClassVar[Mapping[str, Alias]] = {
-        **ALIASES,
-        "lossy-clients": lambda _, amount: faults.Loss((CLIENTS,), amount),
-        "power-cut": lambda *_: faults.Kill(("store/*",)),
-        "disk-swapped": on_targets(faults.DiskSwap),
-        "compact": lambda _, amount: faults.Compact(int(amount)),
-        "move-leader": on_targets(faults.TransferLeader),
-        "defragment": on_targets(faults.Defragment),
-        "save": on_targets(faults.SaveSnapshot),
-        "add": on_targets(faults.AddMember),
-        "add-learner": lambda targets, _: faults.AddMember(targets, learner=True),
-        "promote": on_targets(faults.PromoteMember),
-        "remove": on_targets(faults.RemoveMember),
-    }
+    simulation = "store"
 
     def __init__(
         self,

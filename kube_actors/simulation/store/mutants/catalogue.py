@@ -6,10 +6,11 @@ from typing import Final
 
 from attrs import evolve
 
+from kube_actors.faults import DiskLoss, Kill, Partition
 from kube_actors.simulation.harness import forgets_what_was_synced, serves_what_is_damaged
 from kube_actors.simulation.mutant import Mutant
 from kube_actors.simulation.patching import Patch
-from kube_actors.simulation.schedule import Fault, FaultSchedule
+from kube_actors.simulation.schedule import FaultSchedule, at
 from kube_actors.simulation.store.mutants import incarnations, rules
 from kube_actors.simulation.store.scenarios import CROWDED, DISKS_ONLY, StoreScenario, of
 from kube_actors.simulation.store.swarm import SwarmConfig, draw
@@ -30,9 +31,9 @@ def _lost_alone(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     alone_s = round(lost_s + random.choice((0.05, 1.5)), 3)
     return FaultSchedule.of(
         [
-            Fault(cut_s, "isolate", (third,), alone_s),
-            Fault(lost_s, "kill", (second,), 7.0),
-            Fault(lost_s, "disk-lost", (first,), 7.5),
+            at(cut_s, Partition(third), alone_s),
+            at(lost_s, Kill(second), 7.0),
+            at(lost_s, DiskLoss(first), 7.5),
         ]
     )
 

@@ -1,19 +1,19 @@
-"""Translates a schedule of catalogue faults into the verbs of the Raft simulation. Pure.
+"""The released ``translate_schedule``, for scenarios that take only verbs. No built-in one does.
 
 A fault keeps its catalogue meaning. If the simulation cannot honour a fault, one of its fields or
 one of its selectors, the schedule is rejected with an error that names it.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from itertools import combinations, permutations
 from random import Random
 from typing import Final
 
-from attrs import evolve
+from attrs import evolve, frozen
 
 from kube_actors import faults
 from kube_actors.faults import UnsupportedFault
-from kube_actors.simulation.schedule import FAULTS_MAX, Fault, FaultSchedule, FaultSupport
+from kube_actors.simulation.schedule import FAULTS_MAX, Fault, FaultSchedule, VerbRule
 
 RESTART_S: Final = 0.01
 """Seconds until a crashed member restarts, in a simulation that has no supervisor."""
@@ -28,6 +28,31 @@ _AT_LEADER: Final[dict[faults.Fault, str]] = {
 _Link = tuple[str, str]
 _Effect = tuple[str, tuple[str, ...], float]
 """A verb, its targets and its amount."""
+
+
+@frozen
+class FaultSupport:
+    """How ``translate_schedule`` turns catalogue faults into the verbs of one run.
+
+    Attributes:
+        system: The simulation's name in error messages.
+        verbs: The verb that injects each supported catalogue fault.
+        rules: The rule of each verb.
+        end_s: The time at which all faults are healed.
+        hosts: The targets.
+        exclusive: The verbs of which only one can be active on a target.
+        prefix: The start of a target's name that the verbs leave out.
+        spares: The members that may be added; globs do not match them.
+    """
+
+    system: str
+    verbs: Mapping[str, str]
+    rules: Mapping[str, VerbRule]
+    end_s: float
+    hosts: tuple[str, ...]
+    exclusive: tuple[str, ...] = ()
+    prefix: str = ""
+    spares: tuple[str, ...] = ()
 
 
 def translate_schedule(
