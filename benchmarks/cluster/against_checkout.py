@@ -14,6 +14,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 
 from benchmarks.harness.report import Row, median, publish
@@ -68,10 +69,13 @@ def compare(other: Path, name: str, rounds: int, size: str, cache: str) -> list[
     return rows
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+def measure(
+    description: str, workloads: Sequence[str], smoke: str, title: str, figure: str
+) -> list[Row]:
+    """Compare the workloads that the command line chooses, and publish the rows."""
+    parser = argparse.ArgumentParser(description=description.splitlines()[0])
     parser.add_argument("--against", type=Path, default=ROOT, help="root of the other checkout")
-    parser.add_argument("--only", choices=NAMES, action="append", help="may be repeated")
+    parser.add_argument("--only", choices=workloads, action="append", help="may be repeated")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--cache", help="keep byte code in this directory between runs")
     parser.add_argument("--smoke", action="store_true", help="one small workload, once")
@@ -81,7 +85,7 @@ def main() -> None:
         parser.error(f"{options.against} is not a checkout: it has no directory kube_actors")
     if sys.platform == "linux":
         os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
-    names = options.only or (["actors"] if options.smoke else NAMES)
+    names = options.only or ([smoke] if options.smoke else workloads)
     rounds, size = (1, "smoke") if options.smoke else (options.rounds, "full")
     rows = []
     with tempfile.TemporaryDirectory() as temporary:
@@ -90,8 +94,13 @@ def main() -> None:
             run_pair([ROOT, options.against], "compile", size, cache)
         for name in names:
             rows += compare(options.against, name, rounds, size, cache)
-    workload = f"CPU time divided by that of {options.against}, median of {rounds}"
-    publish("cluster_against_checkout", workload, rows, as_json=options.json)
+    workload = f"{figure} divided by that of {options.against}, median of {rounds}"
+    publish(title, workload, rows, as_json=options.json)
+    return rows
+
+
+def main() -> None:
+    measure(__doc__, NAMES, "actors", "cluster_against_checkout", "CPU time")
 
 
 if __name__ == "__main__":

@@ -233,6 +233,76 @@ def simulate(scenario: str, seeds: int) -> None:
             found.run(seed)
 
 
+def per_simulated_second(part: str, run: Callable[[int], float], seeds: int) -> None:
+    """Record a campaign's CPU time, divided by the simulated seconds that ``run`` returns."""
+    with timed(part):
+        simulated_s = sum(map(run, range(1 if SMOKE else seeds)))
+    SPENT[part] /= simulated_s
+
+
+def sim_campaign(scenario: str, seeds: int) -> None:
+    from kube_actors.simulation import find_scenario
+
+    found = find_scenario(scenario)
+    per_simulated_second(f"sim: {scenario}", lambda seed: found.run(seed).simulated_s, seeds)
+
+
+def lab_campaign() -> None:
+    from kube_actors import lab
+
+    protocol, setup = lab.load_protocol("raft"), lab.Setup()
+
+    def run(seed: int) -> float:
+        lab.simulate(protocol, seed, lab.random_schedule(seed, setup), setup)
+        return setup.duration_s
+
+    per_simulated_second("lab run", run, 10)
+
+
+def chaos_campaign() -> None:
+    """Three Deployments with Services, under a written schedule that every release accepts."""
+    from kube_actors import faults, soak
+
+    manifests: list[Any] = []
+    for name in ("front", "cart", "db"):
+        labels, metadata = {"app": name}, {"name": name}
+        pod = {"containers": [{"name": name, "image": name, "ports": [{"containerPort": 80}]}]}
+        template = {"metadata": {"labels": labels}, "spec": pod}
+        spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
+        service = {"selector": labels, "ports": [{"port": 80}]}
+        manifests += [
+            {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec},
+            {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": service},
+        ]
+    entries = [
+        faults.Entry(5, faults.Kill("node/node-1"), 60),
+        faults.Entry(70, faults.Partition("master/2"), 20),
+        faults.Entry(110, faults.PodKill("1 of pod[app=cart]")),
+    ]
+    plan = soak.Plan(manifests, schedule=faults.Schedule(entries))
+    per_simulated_second("chaos run", lambda seed: soak.run_once(plan, seed).end_s, 2)
+
+
+def operator_campaign() -> None:
+    """The operator's own process is left out: it runs the same program in both checkouts."""
+    from pathlib import Path
+
+    from kube_actors import operators
+
+    folder = Path(operators.__file__).parents[2] / "examples" / "operators"
+    program = operators.Program(folder / "kopf_twice.py", {"MENDED": "1"})
+    test = operators.OperatorTest(
+        program, setup=folder / "setup.yaml", steps=[folder / "resize.yaml"], schedules=1
+    )
+    verdict = operators.search(test)
+
+    def run(seed: int) -> float:
+        point = verdict.possible[7 * seed % len(verdict.possible)]
+        return operators.run_once(test, seed, [point], verdict.fault_free, verdict.mask).lasted_s
+
+    per_simulated_second("test", run, 6)
+
+
 def compile_all() -> None:
     """Write the byte code of everything that the workloads import."""
     import compileall
@@ -259,6 +329,12 @@ WORKLOADS: dict[str, Callable[[], object]] = {
     "raft-sim": partial(simulate, "raft-bench", 20),
     "store-sim": partial(simulate, "store", 4),
     "cluster-sim": partial(simulate, "cluster", 1),
+    "campaign-raft": partial(sim_campaign, "raft-5", 30),
+    "campaign-store": partial(sim_campaign, "store", 3),
+    "campaign-cluster": partial(sim_campaign, "cluster", 2),
+    "campaign-chaos": chaos_campaign,
+    "campaign-test": operator_campaign,
+    "campaign-lab": lab_campaign,
 }
 
 if __name__ == "__main__":

@@ -194,7 +194,7 @@ def _raft_fault(old: Fault, swarm: "SwarmConfig") -> CatalogueFault | None:
     if old.verb in ("replay", "clock-step") and old.amount < 1:
         return None
     fault = PATTERNS[old.verb].fault(members, old.amount, swarm)
-    return fault and at(old.at_s, fault, old.until_s)
+    return at(old.at_s, fault, old.until_s) if fault else None
 
 
 READERS: Final = {"raft": _read_raft, "store": _read_store, "cluster": _read_cluster}

@@ -12,13 +12,14 @@ import click
 
 from kube_actors.cli.output import echo, echo_json
 from kube_actors.cli.parameters import JOBS, SEED, Duration
+from kube_actors.cli.progress import UNBOUNDED
 
 if TYPE_CHECKING:
     from kube_actors.simulation import Evidence, Finding
 
 Command = Callable[..., None]
 
-RUNS_MAX: Final = 10**8
+RUNS_MAX: Final = UNBOUNDED
 _OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
     "seed": ("Run this seed; with --runs, begin at it.", {"type": SEED, "multiple": True}),
     "runs": ("Run this many seeds.", {"type": click.IntRange(0, RUNS_MAX), "metavar": "N"}),
@@ -84,13 +85,14 @@ def campaign_options(
     """Add the shared options to a command, which gets them as ``campaign: CampaignOptions``.
 
     Args:
-        runs: The default number of seeds.
+        runs: The default number of seeds; 0 if the command chooses its own runs.
         bare_is_count: ``--seeds 20`` means twenty runs, not seed 20, and there may be no runs.
         without: The options that the command does not have.
         **helps: Replaces the help text of the option with this name.
     """
     names = [name for name in _OPTIONS if name not in without]
-    helps = {"runs": f"Run this many seeds [default: {runs}]."} | helps
+    if runs:
+        helps["runs"] = f"Run this many seeds [default: {runs}]."
 
     def decorate(command: Command) -> Command:
         @wraps(command)

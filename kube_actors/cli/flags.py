@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.parameters import InputPath, Number
 
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
 FILE = click.Path(dir_okay=False, path_type=Path)
@@ -154,7 +154,7 @@ def runtime(command: Any) -> Any:
         ("cri-socket", str, "/run/containerd/containerd.sock", "Socket of the cri runtime."),
         (
             "eviction-max-pod-grace-period",
-            int,
+            Number("s", whole=True),
             0,
             "Pod grace period in a soft eviction, in seconds.",
         ),

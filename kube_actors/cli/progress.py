@@ -6,6 +6,8 @@ from typing import Final, Self
 
 from kube_actors.cli.output import echo, is_terminal, show_progress
 
+UNBOUNDED: Final = 10**8
+"""From this total on, a command is expected to end by its time limit, so no total is shown."""
 _WIDTH: Final = 20
 _TERMINAL_INTERVAL_S: Final = 0.1
 _LOG_INTERVAL_S: Final = 15.0
@@ -57,6 +59,8 @@ class ProgressBar:
 
 def format_progress(done: int, total: int, unit: str, elapsed_s: float, note: str = "") -> str:
     """Return a line such as ``[#####     ] 5 of 20 seeds, about 3 min left``."""
+    if total >= UNBOUNDED:
+        return ", ".join(filter(None, [f"{done} {unit} in {_duration(elapsed_s)}", note]))
     filled = min(_WIDTH, _WIDTH * done // max(total, 1))
     parts = [f"[{'#' * filled:<{_WIDTH}}] {done} of {total} {unit}", note]
     if 0 < done < total:

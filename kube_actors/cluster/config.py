@@ -28,6 +28,7 @@ from kube_actors.node.runtimes.process import oci_program
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
 
+NODES_MAX = 65_536
 MASTER_COUNTS = (1, 3, 5)
 RuntimeName = Literal["process", "simulated", "oci", "runc", "crun", "cri"]
 Isolation = Literal["auto", "none"]
@@ -518,6 +519,8 @@ def node_specs(
     if isinstance(nodes, int):
         if nodes < 0:
             raise InvalidConfig(f"a cluster has 0 or more nodes, not {nodes}")
+        if nodes > NODES_MAX:
+            raise InvalidConfig(f"a cluster has at most {NODES_MAX:,} nodes, not {nodes:,}")
         nodes = [NodeSpec(runtime=runtime, isolation=isolation) for _ in range(nodes)]
     right = isinstance(nodes, list | tuple) and all(isinstance(node, NodeSpec) for node in nodes)
     check_argument(right, "nodes", "a count, or a list of NodeSpec", nodes)

@@ -11,6 +11,7 @@ from attrs import field
 from kube_actors._frozen import frozen
 from kube_actors.cluster.config import (
     MASTER_COUNTS,
+    NODES_MAX,
     IpFamily,
     Isolation,
     NodeSpec,
@@ -130,6 +131,8 @@ def read_cluster_file(path: Path) -> dict[str, Any]:
             raise Malformed("masters", master_count_error(options["masters"]))
         if options.get("nodes", 0) < 0:
             raise Malformed("nodes", "expected 0 or more")
+        if options.get("nodes", 0) > NODES_MAX:
+            raise Malformed("nodes", f"expected at most {NODES_MAX:,}")
         if "node_groups" in options and "nodes" in options:
             raise Malformed("nodeGroups", "give either nodes or nodeGroups")
         for index, group in enumerate(options.get("node_groups", ())):

@@ -5,6 +5,9 @@ Throughout this package a node is a member of the protocol's group, not a Kubern
 shrinks the faults of the first that fails. The package imports nothing of Kubernetes.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.lab.experiments import Estimate, Experiment, Results, Row, compare
 from kube_actors.lab.loader import Protocol, load_protocol
 from kube_actors.lab.models import Model
@@ -12,7 +15,7 @@ from kube_actors.lab.node import Effects, LabError, Node, Request, Status
 from kube_actors.lab.registers import Registers
 from kube_actors.lab.search import Bounds, Exploration, Limits, Progress, explore
 from kube_actors.lab.seeded import (
-    Finding,
+    Counterexample,
     Outcome,
     Setup,
     Summary,
@@ -26,11 +29,11 @@ from kube_actors.lab.stepper import Stepper, Trace
 
 __all__ = [
     "Bounds",
+    "Counterexample",
     "Effects",
     "Estimate",
     "Experiment",
     "Exploration",
-    "Finding",
     "LabError",
     "Limits",
     "Model",
@@ -56,3 +59,6 @@ __all__ = [
     "shrink",
     "simulate",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

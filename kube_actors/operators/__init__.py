@@ -30,7 +30,7 @@ from kube_actors.operators.run import run_once
 from kube_actors.operators.runners import Command, Program
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
 from kube_actors.operators.search import search
-from kube_actors.operators.verdict import Finding, OperatorBroken, Trigger, Verdict
+from kube_actors.operators.verdict import Diagnosis, OperatorBroken, Trigger, Verdict
 
 __all__ = [
     "Check",
@@ -53,7 +53,7 @@ __all__ = [
     "Command",
     "Deployment",
     "read_deployment",
-    "Finding",
+    "Diagnosis",
     "InjectionPoint",
     "OperatorBroken",
     "Program",

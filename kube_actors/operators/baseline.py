@@ -24,7 +24,7 @@ from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom
 from kube_actors.operators.run import run_once
 from kube_actors.operators.timing import extended, initial_timing, last_change_s, learn_timing
-from kube_actors.operators.verdict import Finding, Verdict
+from kube_actors.operators.verdict import Diagnosis, Verdict
 from kube_actors.simulation import Lost, run_in_order
 
 _PORT_TAKEN = re.compile(r"address (already )?in use", re.IGNORECASE)
@@ -107,7 +107,7 @@ class Baseline:
             self._run_long([0], 2 * late_s)
         return any(not self.differences(record, r) for r in (verdict.fault_free, self._long) if r)
 
-    def path_dependence(self, record: Record) -> tuple[Finding | None, Finding | None]:
+    def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
         """Blame the fault-free run for the fields in which ``record`` ends as direct creation does.
 
         A fault can hide a step from the operator, which must then reach the same state without it.
@@ -262,11 +262,11 @@ def _collided(record: Record, alone: Record) -> bool:
     return bool(_PORT_TAKEN.search(record.log)) or (record.exited and not alone.exited)
 
 
-def _finding(invariant: str, text: str, record: Record) -> Finding:
+def _finding(invariant: str, text: str, record: Record) -> Diagnosis:
     record = evolve(record, violations=dict(record.violations))
     record.violate(invariant, text)
     record.violations[invariant] = evolve(record.violations[invariant], text=text)
-    return Finding(invariant, (), record)
+    return Diagnosis(invariant, (), record)
 
 
 def _record(result: Record | Lost) -> Record:

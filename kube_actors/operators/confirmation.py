@@ -16,7 +16,7 @@ from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.record import SAFETY, Change, Record, Remark
 from kube_actors.operators.run import run_once
 from kube_actors.operators.timing import extended
-from kube_actors.operators.verdict import Finding
+from kube_actors.operators.verdict import Diagnosis
 from kube_actors.simulation import minimize
 
 Faults = tuple[InjectionPoint, ...]
@@ -41,8 +41,8 @@ class Outcome:
     """
 
     record: Record
-    confirmed: Sequence[Finding] = ()
-    unconfirmed: Sequence[Finding] = ()
+    confirmed: Sequence[Diagnosis] = ()
+    unconfirmed: Sequence[Diagnosis] = ()
     recovery_s: float = 0.0
 
 
@@ -79,17 +79,17 @@ class Attempt:
         flaky = [evolve(each, repeats=False) for each in new if each.invariant not in SAFETY]
         return Outcome(record, safety, () if recovery_s else flaky, recovery_s)
 
-    def findings(self, record: Record, faults: Faults) -> Iterator[Finding]:
+    def findings(self, record: Record, faults: Faults) -> Iterator[Diagnosis]:
         """Describe each violation of a run, with those of its ``faults`` that were injected."""
         injected = tuple(faults[index] for index in sorted(record.happened))
         for invariant in record.violations:
             if invariant != "final-state":
-                yield Finding(invariant, injected, record)
+                yield Diagnosis(invariant, injected, record)
                 continue
             if found := self.mask.compare(record, self.fault_free):
                 violation = evolve(record.violations[invariant], text=str(found[0]))
                 current = evolve(record, violations=record.violations | {invariant: violation})
-                yield Finding(invariant, injected, current, differences=tuple(found))
+                yield Diagnosis(invariant, injected, current, differences=tuple(found))
 
     def _run(self, seed: int, faults: Faults, *, longer: bool = False) -> Record:
         timing = self.fault_free.timing

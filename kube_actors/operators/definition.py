@@ -103,6 +103,8 @@ class OperatorTest:
         self.arguments = given_arguments(OperatorTest, locals(), skip="operator")
         if schedules < 1:
             raise InvalidTest(f"schedules takes 1 or more, not {schedules}")
+        if schedules > 10_000:
+            raise InvalidTest(f"schedules takes at most 10,000, not {schedules:,}")
         self.deployment, self.schedules = deployment, schedules
         self.namespace = deployment.namespace if deployment else "default"
         account = account or (deployment.account if deployment else "")

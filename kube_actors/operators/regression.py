@@ -9,10 +9,12 @@ from typing import Any
 from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.deployment import Deployment
 from kube_actors.operators.record import WARNINGS
-from kube_actors.operators.verdict import Finding
+from kube_actors.operators.verdict import Diagnosis
 
 
-def regression_tests(test: OperatorTest, findings: Sequence[Finding], strict: bool = False) -> str:
+def regression_tests(
+    test: OperatorTest, findings: Sequence[Diagnosis], strict: bool = False
+) -> str:
     """Return a module with one test for each finding, to be run in the same directory.
 
     Returns "" if an argument of the test cannot be written down: a function, or an inline Secret.
@@ -39,7 +41,7 @@ def regression_tests(test: OperatorTest, findings: Sequence[Finding], strict: bo
     return "\n\n".join(parts) if findings else ""
 
 
-def _search_arguments(finding: Finding, strict: bool) -> list[str]:
+def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
     seed = finding.record.seed
     if finding.scenario:
         points = finding.replay.partition("--inject ")[2].split()[:1]

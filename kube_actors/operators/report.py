@@ -12,7 +12,7 @@ from kube_actors.operators.comparison import COUNT, Difference
 from kube_actors.operators.record import INVARIANTS, LogLine, Remark, is_write
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.timeline import Entry, changed_fields, entries_of, recording_of
-from kube_actors.operators.verdict import Finding, Verdict
+from kube_actors.operators.verdict import Diagnosis, Verdict
 from kube_actors.simulation.report import (
     Block,
     Code,
@@ -44,7 +44,7 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
     directory.mkdir(parents=True, exist_ok=True)
     found = {f"finding-{n}": each for n, each in enumerate(verdict.findings, 1)}
     found |= {f"warning-{n}": each for n, each in enumerate(verdict.warnings, 1)}
-    for name, each in {"faultless": Finding("", (), verdict.fault_free), **found}.items():
+    for name, each in {"faultless": Diagnosis("", (), verdict.fault_free), **found}.items():
         lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in each.record.lines)
         (directory / f"{name}.jsonl").write_bytes(b"".join(lines))
         recording = recording_of(each.record, each.divergence)
@@ -61,7 +61,8 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
         *(_section(name, finding, verdict) for name, finding in found.items()),
         Section("Coverage", [*verdict.coverage, Text("The fault-free run", href="faultless.html")]),
     ]
-    report = Report(title, verdict.headline, not verdict.findings, blocks)
+    evidence = verdict.evidence if verdict.test else None
+    report = Report(title, verdict.headline, not verdict.findings, blocks, evidence)
     return report.write(directory, _cases(verdict))
 
 
@@ -91,12 +92,12 @@ def _cases(verdict: Verdict) -> list[junit.Case]:
     return cases
 
 
-def _failed(name: str, finding: Finding) -> junit.Case:
+def _failed(name: str, finding: Diagnosis) -> junit.Case:
     lines = finding.lines()
     return junit.Case(name, failure=lines[0], details=lines)
 
 
-def _section(name: str, finding: Finding, verdict: Verdict) -> Section:
+def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
     kind, _, number = name.partition("-")
     alike = verdict.same_symptom(finding) if kind == "finding" else []
     test = verdict.test and regression_tests(verdict.test, [finding], strict=kind == "warning")
@@ -135,7 +136,7 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
             yield ["number of objects" if field.path == COUNT else field.path, *cells]
 
 
-def _events(name: str, finding: Finding, verdict: Verdict) -> Events:
+def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
     """List the run with everything folded that is far from a fault, divergence or exception."""
     entries, output, error = entries_of(finding.record), finding.record.output, finding.error
     raised = {id(each) for each in output[error.first : error.last + 1]} if error else set()

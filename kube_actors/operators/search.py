@@ -22,7 +22,7 @@ from kube_actors.operators.injection_points import (
     random_points,
 )
 from kube_actors.operators.record import Record
-from kube_actors.operators.verdict import Finding, RunResult, Trigger, Verdict
+from kube_actors.operators.verdict import Diagnosis, RunResult, Trigger, Verdict
 from kube_actors.simulation import Lost, run_in_order
 
 _OVERLAP, _OVERLAPPING_MAX = 4, 16
@@ -42,6 +42,7 @@ def search(
     strict: bool = False,
     progress: Progress = lambda verdict, planned: None,
     option: str = "--",
+    expired: Callable[[], bool] = lambda: False,
 ) -> Verdict:
     """Run a test without faults, and then with them.
 
@@ -58,6 +59,7 @@ def search(
         strict: Turn warnings into findings.
         progress: Called with the verdict so far and the number of planned runs.
         option: The prefix of the options in replay commands.
+        expired: Asked after each run with faults; True ends the search.
 
     Raises:
         InvalidTest: The test cannot be run.
@@ -80,7 +82,7 @@ def search(
                 plans = _plans(test, verdict, (), True, option)
                 runs.make([each for each in plans if each.faults[0].fault in lost][:budget])
         else:
-            runs.make(_plans(test, verdict, seeds, explore, option)[:budget])
+            runs.make(_plans(test, verdict, seeds, explore, option)[:budget], expired)
     if strict:
         verdict.findings, verdict.warnings = verdict.findings + verdict.warnings, []
     verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
@@ -143,7 +145,7 @@ class _Runs:
         self._test, self._baseline, self._verdict = test, baseline, baseline.verdict
         self._findings_max, self._progress = findings_max, progress
 
-    def make(self, plans: Sequence[Plan]) -> None:
+    def make(self, plans: Sequence[Plan], expired: Callable[[], bool] = lambda: False) -> None:
         verdict, planned = self._verdict, self._verdict.runs + len(plans)
 
         def tasks() -> Iterator[tuple[Plan, Mask, list[Cause]]]:
@@ -169,13 +171,17 @@ class _Runs:
                 self._progress(verdict, planned)
                 if len(verdict.findings) >= self._findings_max:
                     break
+                if verdict.runs < planned and expired():
+                    verdict.notes.append("stopped early, by the time limit")
+                    break
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
         verdict, record = self._verdict, outcome.record
         verdict.runs += 1
         verdict.missed += not record.happened
         verdict.lasted_s += record.lasted_s
-        verdict.covered.update(plan.faults[index] for index in record.happened)
+        happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
+        verdict.covered.update(happened)
         if plan.replay.endswith(f"seed {plan.seed}"):
             verdict.digests[plan.seed] = record.digest
         seen = self._findings(record, plan.faults)
@@ -187,16 +193,15 @@ class _Runs:
                     verdict.warnings.append(self._completed(each, plan))
         indexes = [self._file(each, plan) for each in seen]
         verdict.broken += any(each.faults for each in seen)
-        result = RunResult(
-            plan.replay, plan.faults, bool(record.happened), min(indexes, default=None)
-        )
+        first = min(indexes, default=None)
+        result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
         verdict.results.append(result)
 
-    def _findings(self, record: Record, faults: tuple[InjectionPoint, ...]) -> list[Finding]:
+    def _findings(self, record: Record, faults: tuple[InjectionPoint, ...]) -> list[Diagnosis]:
         attempt = Attempt(self._test, self._verdict.fault_free, self._verdict.mask)
         return list(attempt.findings(record, faults))
 
-    def _unexcused(self, finding: Finding, plan: Plan) -> list[Finding]:
+    def _unexcused(self, finding: Diagnosis, plan: Plan) -> list[Diagnosis]:
         """Drop a final state that is possible without faults, or is that of direct creation."""
         if finding.invariant != "final-state":
             return [finding]
@@ -207,7 +212,7 @@ class _Runs:
         self._verdict.warnings += [self._completed(warning, plan)] if warning else []
         return [*filter(None, [error]), *self._remaining(finding)]
 
-    def _remaining(self, finding: Finding) -> list[Finding]:
+    def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
         """Describe the differences under the current mask; call those without faults a race."""
         differences = self._baseline.differences(finding.record, self._verdict.fault_free)
         if not differences:
@@ -222,13 +227,13 @@ class _Runs:
         found = evolve(finding, invariant=name, record=record, differences=tuple(differences))
         return [] if name in self._test.without else [found]
 
-    def _known(self, finding: Finding) -> int | None:
+    def _known(self, finding: Diagnosis) -> int | None:
         for index, each in enumerate(self._verdict.findings):
             if bool(each.faults) == bool(finding.faults) and each.cause.explains(finding.cause):
                 return index
         return None
 
-    def _file(self, finding: Finding, plan: Plan) -> int:
+    def _file(self, finding: Diagnosis, plan: Plan) -> int:
         """Add a failed run to the finding that has its cause, or as a new one; return the index."""
         findings, index = self._verdict.findings, self._known(finding)
         if index is None:
@@ -240,7 +245,7 @@ class _Runs:
         findings[index] = evolve(known, also=(*known.also, trigger))
         return index
 
-    def _completed(self, finding: Finding, plan: Plan) -> Finding:
+    def _completed(self, finding: Diagnosis, plan: Plan) -> Diagnosis:
         verdict = self._verdict
         divergence = verdict.mask.divergence(
             finding.record, finding.reference or verdict.fault_free

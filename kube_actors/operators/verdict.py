@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from typing import NamedTuple
 
-from attrs import Factory, define, field, frozen
+from attrs import Factory, define, evolve, field, frozen
 
 from kube_actors._compat_hooks import OldAttribute, accepts_old_fields, current_word
 from kube_actors.operators.causes import Cause, cause_of
@@ -14,6 +14,7 @@ from kube_actors.operators.logs import LoggedError, last_error
 from kube_actors.operators.record import INVARIANTS, Change, Record, Remark
 from kube_actors.operators.timing import describe_timing
 from kube_actors.serialization import printable
+from kube_actors.simulation import Evidence, Finding
 
 _LISTED_MAX = 4
 _NOTHING_HAPPENED = (
@@ -46,12 +47,13 @@ class RunResult(NamedTuple):
     injected: bool
     finding: int | None = None
     scenario: str = ""
+    happened: tuple[InjectionPoint, ...] = ()
 
 
 @accepts_old_fields
 @frozen
-class Finding:
-    """One cause of failed runs.
+class Diagnosis:
+    """One cause of failed runs, with the records that explain it.
 
     Attributes:
         invariant: The name of the violated invariant.
@@ -109,6 +111,13 @@ class Finding:
         faults = (m.at_s for m in moments if isinstance(m.what, Remark) and m.what.who == "fault")
         return last_error(self.record.output, next(faults, 0.0))
 
+    def to_finding(self) -> Finding:
+        """Return the finding that a campaign reports."""
+        record = self.record
+        violation = evolve(record.violations[self.invariant], faults=tuple(record.injected))
+        details = map(str, self.differences)
+        return Finding.of(self.scenario, record.seed, violation, self.replay, details)
+
     def lines(self) -> list[str]:
         """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
         more = len(self.differences) - _LISTED_MAX
@@ -162,7 +171,7 @@ class Verdict:
 
     fault_free: Record
     mask: Mask
-    findings: list[Finding] = Factory(list)
+    findings: list[Diagnosis] = Factory(list)
     possible: list[InjectionPoint] = Factory(list)
     pruned: int = 0
     covered: set[InjectionPoint] = Factory(set)
@@ -172,7 +181,7 @@ class Verdict:
     missed: int = 0
     lasted_s: float = 0.0
     lines: str = ""
-    warnings: list[Finding] = field(factory=list, kw_only=True)
+    warnings: list[Diagnosis] = field(factory=list, kw_only=True)
     results: list[RunResult] = field(factory=list, kw_only=True)
     slow: list[float] = field(factory=list, kw_only=True)
     notes: list[str] = field(factory=list, kw_only=True)
@@ -214,6 +223,28 @@ class Verdict:
         ]
         return list(filter(None, lines))
 
+    @property
+    def evidence(self) -> Evidence:
+        """The faults that reached their injection points, and the invariants that applied."""
+        evidence = Evidence()
+        for run in self.results:
+            evidence.withheld += len(run.faults) - len(run.happened)
+            for point in run.happened:
+                whole = "master" if point.fault == "kill:master" else "operator"
+                evidence.count(point.fault, [f"{point.verb} {point.resource}".strip() or whole])
+        if test := self.test:
+            needs = {
+                "expect": test.expect,
+                "always": test.always,
+                "race": self.fault_free_runs > 1,
+                "path-independence": test.example,
+                **dict.fromkeys(("final-state", "no-loss"), self.runs),
+                **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
+            }
+            evidence.checked = {name for name in INVARIANTS if needs.get(name, True)}
+            evidence.checked -= {*test.without}
+        return evidence
+
     def _scenario(self, test: OperatorTest) -> list[str]:
         timing, compared = self.fault_free.timing, ", ".join(sorted(written(self.fault_free)))
         return [
@@ -252,7 +283,7 @@ class Verdict:
         lines += [f"warning: {each}" for each in self.warnings]
         return "\n".join((*lines, *map(printable, self.coverage)))
 
-    def same_symptom(self, finding: Finding) -> list[int]:
+    def same_symptom(self, finding: Diagnosis) -> list[int]:
         """Return the numbers, counted from 1, of the other findings that have the same symptom."""
         others = ((n, each) for n, each in enumerate(self.findings, 1) if each is not finding)
         return [number for number, each in others if each.cause.same_symptom(finding.cause)]

@@ -30,7 +30,7 @@ def unit_of(name: str, bounds: object = None) -> str:
 
     It is ``s``, ``ms``, ``percent``, ``share`` (from 0 to 1), or empty for a plain number.
     """
-    if (suffix := name.rpartition("_")[2]) in ("s", "ms", "percent"):
+    if (suffix := name.rpartition("_")[2]) in ("s", "ms", "percent") and "_per_" not in name:
         return suffix
     return "share" if suffix == "probability" or bounds == (0, 1) else ""
 

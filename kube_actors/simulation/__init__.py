@@ -51,6 +51,7 @@ if TYPE_CHECKING:
         VerbRule,
     )
     from kube_actors.simulation.shrink import Shrunk, shrink_schedule
+    from kube_actors.simulation.variant import Variant, generating
     from kube_actors.simulation.virtual_time import backend_options
     from kube_actors.simulation.workers import Lost, WorkerPool, run_in_order
 
@@ -76,6 +77,7 @@ __all__ = [
     "Shrunk",
     "UnknownMutant",
     "UnknownScenario",
+    "Variant",
     "VerbRule",
     "Violation",
     "Violations",
@@ -85,6 +87,7 @@ __all__ = [
     "failures_as_findings",
     "find_mutants",
     "find_scenario",
+    "generating",
     "load_mutants",
     "load_scenarios",
     "minimize",
@@ -122,6 +125,7 @@ _FILES: Final = {
         "VerbRule",
     ),
     "shrink": ("Shrunk", "shrink_schedule"),
+    "variant": ("Variant", "generating"),
     "virtual_time": ("backend_options",),
     "workers": ("Lost", "WorkerPool", "run_in_order"),
 }

@@ -9,20 +9,23 @@ import signal
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from hashlib import sha256
 from importlib import import_module
+from itertools import takewhile
 from random import Random
 from typing import Final
 
 from attrs import Factory, define, frozen
 
+from kube_actors.simulation.evidence import Evidence
 from kube_actors.simulation.rarity import ROUND_RUNS, Rarity
-from kube_actors.simulation.scenario import Finding, Run, failures_as_findings, find_scenario
+from kube_actors.simulation.scenario import Finding, Run, failures_as_findings
 from kube_actors.simulation.schedule import FaultSchedule
 from kube_actors.simulation.shrink import Shrunk, shrink_schedule
+from kube_actors.simulation.variant import Variant
 from kube_actors.simulation.workers import Lost, WorkerPool
 
 NOTHING: Final = FaultSchedule()
@@ -60,6 +63,7 @@ class Campaign:
     total: int = 0
     events: Counter[str] = Factory(Counter)
     runs: Counter[str] = Factory(Counter)
+    evidence: Evidence = Factory(Evidence)
 
     @property
     def never(self) -> list[str]:
@@ -77,6 +81,7 @@ class Campaign:
         self.runs[run.scenario] += 1
         for name, count in run.events:
             self.events[name] += count
+        self.evidence.add(run.evidence)
         self.steps += run.steps
         self.simulated_s += run.simulated_s
         text = f"{run.scenario}/{run.seed}/{run.digest}"
@@ -101,28 +106,31 @@ def run_campaign(
     modules: Sequence[str] = (),
     on_run: Callable[[Campaign, Run], None] = lambda campaign, run: None,
     on_shrunk: Callable[[Run, Shrunk], None] = lambda run, shrunk: None,
+    faults: Sequence[str] = (),
+    mutant: str = "",
+    expired: Callable[[], bool] = lambda: False,
 ) -> Campaign:
     """Run every seed of every scenario; then shrink the first finding of each invariant.
 
     Ctrl-C ends it early, with ``interrupted`` set. Workers import ``modules``, which register more
     scenarios. With ``seek_rare``, the same number of runs favours scenarios that reach rare
-    coverage points (``Rarity``); each takes seeds from the first on, even beyond the last. Raises
-    UnknownScenario, DependencyError, and ValueError if there is nothing to run.
+    coverage points (``Rarity``); each takes seeds from the first on, even beyond the last.
+    ``faults`` and ``mutant`` are those of a ``Variant``. No further run starts once ``expired``.
+    Raises UnknownScenario, DependencyError, and ValueError if there is nothing to run.
     """
     if not scenarios or not seeds:
         raise ValueError("a campaign needs at least one scenario and one seed")
     _import_all(modules)
     for name in scenarios:
-        find_scenario(name)
+        Variant.find(name, faults, mutant)
     campaign = Campaign()
-    tasks: Iterator[Task] = (Task(name, seed, limit_s) for seed in seeds for name in scenarios)
-    rounds: Iterable[Iterator[Task]] = [tasks]
+    has_time = partial(_has_time, campaign, expired)
     rarity = Rarity(tuple(scenarios), Random(f"rare/{len(seeds)}"))
-    if seek_rare:
-        rounds = _rare_rounds(rarity, seeds, limit_s)
+    in_order = (Task(name, seed, limit_s) for seed in seeds for name in scenarios)
+    rounds = _rare_rounds(rarity, seeds, limit_s) if seek_rare else iter([in_order])
     with _ctrl_c() as asked_to_stop:
         pool = WorkerPool(
-            do_task,
+            partial(do_task, faults=tuple(faults), mutant=mutant),
             jobs,
             prepare=partial(_import_all, tuple(modules)),
             # A shrinking task checks its own limit between runs, so it may need one run more.
@@ -131,8 +139,8 @@ def run_campaign(
             stopped=asked_to_stop,
         )
         try:
-            for tasks in rounds:
-                for task, outcome in pool.results(tasks):
+            for tasks in takewhile(has_time, rounds):
+                for task, outcome in pool.results(takewhile(has_time, tasks)):
                     assert not isinstance(outcome, Shrunk)
                     run = _lost(task, outcome.reason) if isinstance(outcome, Lost) else outcome
                     campaign.record(run)
@@ -152,6 +160,10 @@ def run_campaign(
             pool.close()
         campaign.interrupted = asked_to_stop()
     return campaign
+
+
+def _has_time(campaign: Campaign, expired: Callable[[], bool], _: object) -> bool:
+    return not (campaign.seeds and expired())
 
 
 def _to_shrink(campaign: Campaign, jobs: int, shrink_s: float) -> Iterator[Task]:
@@ -210,9 +222,9 @@ def _import_all(modules: Sequence[str]) -> None:
         import_module(module)
 
 
-def do_task(task: Task) -> Run | Shrunk:
+def do_task(task: Task, faults: Sequence[str] = (), mutant: str = "") -> Run | Shrunk:
     """Run or shrink one seed; an exception is the run's finding."""
-    scenario = find_scenario(task.scenario)
+    scenario = Variant.find(task.scenario, faults, mutant)
     if task.run is None:
         return failures_as_findings(
             task.scenario, task.seed, NOTHING, lambda: scenario.run(task.seed)
@@ -243,11 +255,16 @@ def parse_seeds(text: str) -> range:
 
 
 def replay_command(
-    run: Run | Finding, schedule_file: str = "", modules: Sequence[str] = (), mutant: str = ""
+    run: Run | Finding,
+    schedule_file: str = "",
+    modules: Sequence[str] = (),
+    mutant: str = "",
+    faults: Sequence[str] = (),
 ) -> str:
     """Return the command that replays a run; ``modules`` register its scenario."""
     parts = [f"kube-actors sim replay {run.seed} --scenario {run.scenario}"]
     parts += [f"--import {module}" for module in modules]
     parts += [f"--mutant {shlex.quote(mutant)}"] if mutant else []
+    parts += [] if schedule_file else [f"--fault {shlex.quote(name)}" for name in faults]
     parts += [f"--schedule {shlex.quote(schedule_file)}"] if schedule_file else []
     return " ".join(parts)

@@ -108,7 +108,7 @@ class OperatorRecorder:
             record.moments.append(operators.Moment(window.begin_s, 0, remark))
         record.moments.sort(key=lambda moment: moment.at_s)
         diverged = operators.Mask().divergence(record, fault_free.record)
-        found = [operators.Finding(invariant, (), record, replay=replay, divergence=diverged)]
+        found = [operators.Diagnosis(invariant, (), record, replay=replay, divergence=diverged)]
         verdict = operators.Verdict(fault_free.record, operators.Mask(), found, runs=1, broken=1)
         operators.write_report(verdict, folder, title := f"seed {record.seed}")
         page = html.render(self.recording, title=title, command=replay)

@@ -14,7 +14,7 @@ from attrs import astuple, evolve, field, frozen
 
 from kube_actors.client import Client
 from kube_actors.operators import InvalidTest, Program, Verdict
-from kube_actors.simulation import FaultSchedule, Run, Shrunk, shrink_schedule
+from kube_actors.simulation import Evidence, FaultSchedule, Run, Shrunk, shrink_schedule
 from kube_actors.simulation.cluster import INVARIANTS, Change, ClusterSimulation, Part, Plan
 from kube_actors.simulation.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
@@ -92,7 +92,8 @@ class WorldBroken(AssertionError):
 class World:
     """The ``world`` fixture, which tests operators in simulated clusters with injected faults.
 
-    Call ``run`` once per test. Afterwards ``digests`` holds a hash of each passing run, by seed.
+    Call ``run`` once per test. Afterwards ``digests`` holds a hash of each passing run, by seed,
+    and ``evidence`` what was injected, what it hit, and what was checked.
     """
 
     def __init__(
@@ -100,6 +101,7 @@ class World:
     ) -> None:
         self.settings = settings
         self.digests: dict[int, str] = {}
+        self.evidence = Evidence()
         self._test = test
         self._trying = trying or OperatorSearch(test)
 
@@ -129,6 +131,7 @@ class World:
             )
         verdict = self._trying(Program(operator, env), **{"seeds": self.settings.seeds, **options})
         self.digests.update(verdict.digests)
+        self.evidence.add(verdict.evidence)
         return verdict
 
     def run(
@@ -170,6 +173,7 @@ class World:
             if run.findings:
                 self._tell(plan, always, run)
             self.digests[seed] = run.digest
+            self.evidence.add(run.evidence)
 
     def _live(
         self,

@@ -10,7 +10,7 @@ from kube_actors.operators import (
     FAULTS,
     Change,
     Command,
-    Finding,
+    Diagnosis,
     InjectionPoint,
     Key,
     Moment,
@@ -111,7 +111,7 @@ def test_the_pytest_test_repeats_the_arguments_and_the_faults() -> None:
     line, point = 'run "a\\b" \n é', InjectionPoint("conflict", 1, "update", "pods", 2)
     test = OperatorTest(Command(line, {"A": "1"}), setup=Path(SETUP), without=("no-leak",))
     module: dict[str, Any] = {}
-    exec(regression_tests(test, [Finding("final-state", (point,), Record(7))]), module)
+    exec(regression_tests(test, [Diagnosis("final-state", (point,), Record(7))]), module)
     calls = []
     module["test_survives_conflict_update_pods"](lambda who, **more: calls.append((who, more)))
     ((operator, options),) = calls
@@ -123,4 +123,4 @@ def test_the_pytest_test_repeats_the_arguments_and_the_faults() -> None:
         "seeds": [7],
     }
     with_function = OperatorTest(Command("true"), expect=lambda objects: True)
-    assert regression_tests(with_function, [Finding("expect", (), Record(0))]) == ""
+    assert regression_tests(with_function, [Diagnosis("expect", (), Record(0))]) == ""

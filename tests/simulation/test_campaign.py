@@ -85,7 +85,7 @@ def test_a_campaign_prints_findings_the_shortest_schedule_and_the_command(tmp_pa
     assert f"kube-actors sim replay 1 --scenario careless --import {BROKEN}" in done.stdout
     names = sorted(path.name for path in tmp_path.iterdir())
     assert "campaign.html" in names
-    squares = (tmp_path / "campaign.html").read_text().count('"seed":')
+    squares = (tmp_path / "campaign.html").read_text().count('title="seed ')
     assert squares == 3, "those that held as well, or one of a thousand looks like all"
     assert {"careless-1.html", "careless-1.schedule", "careless-1.trace.json"} <= {*names}
     told = json.loads((tmp_path / "campaign.json").read_text())
@@ -162,7 +162,7 @@ def test_a_replay_says_which_faults_were_withheld(tmp_path: Path) -> None:
         (["replay", "1", "--schedule=IMPOSSIBLE"], "IMPOSSIBLE, line 3: crash: there is no '77'"),
         (["replay", "1", "--report=SCHEDULE/x.html"], "SCHEDULE/x.html cannot be written: "),
         (["replay", "1", "--trace=SCHEDULE/x.json"], "SCHEDULE/x.json cannot be written: "),
-        (["run", "--seeds=0", "--report=SCHEDULE/x"], "SCHEDULE/x/campaign.html cannot be written"),
+        (["run", "--seeds=0", "--report=SCHEDULE/x"], "SCHEDULE/x cannot be written"),
         (["shrink", "5", "--out=SCHEDULE/x"], "SCHEDULE/x cannot be written"),
         (["list", "--import=tests.no_such_module"], "No module named 'tests.no_such_module'"),
         (["list", "--import=tests.simulation.unimportable"], "unimportable.py, line 3)"),

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.output import echo, echo_report
 
 if TYPE_CHECKING:
@@ -16,19 +17,17 @@ _PLOT_SUFFIXES = (".svg", ".png", ".pdf")
 
 @click.command()
 @click.argument("experiment")
-@click.option("--seeds", help="One seed, or FIRST..LAST, instead of the experiment's.")
-@click.option("--jobs", default=1, type=click.IntRange(1, 256), help="The number of processes.")
+@campaign_options(runs=0, without=("time", "fault", "mutant", "report", "json"))
 @click.option("--csv", type=_FILE, help="Also write the results to this file as CSV.")
 @click.option("--json", type=_FILE, help="Also write the results to this file as JSON.")
 @click.option("--plot", type=_FILE, help="Draw the results into this SVG, PNG or PDF file.")
-def compare(experiment: str, seeds: str | None, jobs: int, **files: Path | None) -> None:
+def compare(experiment: str, campaign: CampaignOptions, **files: Path | None) -> None:
     """Measure the protocols and options of EXPERIMENT, a YAML file or a built-in name.
 
     Exit with 1 if a run had a violation.
     """
     from kube_actors import lab
     from kube_actors.cli.progress import ProgressBar
-    from kube_actors.simulation import parse_seeds
 
     _check_files(files)
     try:
@@ -38,7 +37,7 @@ def compare(experiment: str, seeds: str | None, jobs: int, **files: Path | None)
                 bar.total = total
                 bar.update(done)
 
-            chosen = None if seeds is None else parse_seeds(seeds)
+            chosen, jobs = campaign.seeds if campaign.seeds_given else None, campaign.jobs or 1
             results = lab.compare(experiment, seeds=chosen, jobs=jobs, on_run=show)
     except ValueError as error:
         raise click.UsageError(str(error)) from error

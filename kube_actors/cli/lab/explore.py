@@ -10,7 +10,7 @@ import click
 from kube_actors.cli.lab.step import offer_trace
 from kube_actors.cli.lab.subject import F, given_options, subject_options
 from kube_actors.cli.output import echo, echo_report, is_terminal, show_progress
-from kube_actors.cli.parameters import parse_assignments
+from kube_actors.cli.parameters import Duration, parse_assignments
 
 if TYPE_CHECKING:
     from kube_actors.lab import Exploration, Progress
@@ -45,7 +45,9 @@ def _bound(name: str, default: int | None, text: str) -> Callable[[F], F]:
 @click.option("--exact", is_flag=True, help="Compare whole states instead of fingerprints.")
 @click.option("--max-states", type=click.IntRange(min=1), help="Give up after this many states.")
 @click.option("--max-depth", type=click.IntRange(min=1), help="Give up after this many steps.")
-@click.option("--max-seconds", type=click.FloatRange(min=0), help="Give up after this long.")
+@click.option(
+    "--max-seconds", "--time", type=Duration(zero_okay=True), help="Give up after this long."
+)
 @click.option(
     "--max-memory-mb",
     type=click.IntRange(min=1),

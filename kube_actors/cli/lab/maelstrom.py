@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.parameters import InputPath, Number
 
 
 @click.command(context_settings={"allow_interspersed_args": False})
@@ -16,8 +16,12 @@ from kube_actors.cli.parameters import InputPath
 @click.option("--nodes", default=3, show_default=True, help="The number of nodes.")
 @click.option("--clients", default=5, show_default=True, help="Concurrent clients.")
 @click.option("--keys", default=5, show_default=True, help="The number of registers.")
-@click.option("--duration", default=30.0, show_default=True, help="Seconds of real time.")
-@click.option("--faults", default="", help="Faults or groups to generate, with commas; or none.")
+@click.option(
+    "--duration", default=30.0, type=Number("s"), show_default=True, help="Seconds of real time."
+)
+@click.option(
+    "--faults", "--fault", multiple=True, help="Faults or groups to generate, with commas; or none."
+)
 @click.option("--schedule", type=InputPath(), help="A schedule file instead of generated faults.")
 @click.option(
     "--report",
@@ -30,6 +34,7 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
     from kube_actors.lab import Setup
     from kube_actors.lab.maelstrom import maelstrom_schedule, run_maelstrom
 
+    given["faults"] = ",".join(given["faults"])
     if given["schedule"] and given["faults"]:
         raise click.UsageError("--faults generates faults, so it cannot be used with --schedule")
     try:
@@ -57,4 +62,5 @@ def maelstrom(command: tuple[str, ...], report: Path | None, **given: Any) -> No
         echo_report(f"{counts}; not linearizable: {outcome.violation.text}")
     else:
         echo(f"{counts}, {'no violation' if outcome.completed else 'so nothing was checked'}")
+    echo(*outcome.evidence.lines())
     raise SystemExit(1 if outcome.violation or not outcome.completed else 0)

@@ -1,68 +1,78 @@
 """``kube-actors lab run``: simulate a protocol with many seeds, and save any violation's trace."""
 
 import shlex
-from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.lab.step import offer_trace
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import InputPath, parse_assignments
+from kube_actors.cli.parameters import InputPath, Number, parse_assignments
 
 if TYPE_CHECKING:
-    from kube_actors.lab import Finding, Summary
+    from kube_actors.lab import Counterexample, Summary
+    from kube_actors.simulation import Finding
 
 _SETUP = {"nodes": 3, "clients": 3, "keys": 1, "duration": 6.0}
 
 
 @click.command()
 @click.argument("protocol")
-@click.option("--seeds", default="0..99", show_default=True, help="One seed, or FIRST..LAST.")
+@campaign_options(
+    runs=100,
+    without=(),
+    fault="Generate only these faults or groups; or none.",
+    mutant="A built-in mutant of the protocol, or one of Raft's rules (see `sim mutants`).",
+)
 @click.option("--nodes", default=_SETUP["nodes"], show_default=True, help="The number of nodes.")
 @click.option("--option", multiple=True, help="A protocol option, as NAME=VALUE.")
 @click.option("--clients", default=_SETUP["clients"], show_default=True, help="Concurrent clients.")
 @click.option("--keys", default=_SETUP["keys"], show_default=True, help="The number of registers.")
 @click.option(
-    "--duration", default=_SETUP["duration"], show_default=True, help="Simulated seconds per seed."
+    "--duration",
+    default=_SETUP["duration"],
+    type=Number("s"),
+    show_default=True,
+    help="Simulated seconds per seed.",
 )
-@click.option("--faults", default="", help="Faults or groups to generate, with commas; or none.")
+@click.option("--faults", default="", help="The same as --fault, with commas.")
 @click.option("--schedule", type=InputPath(), help="A schedule file instead of generated faults.")
-@click.option("--jobs", default=1, type=click.IntRange(1, 256), help="The number of processes.")
-@click.option(
-    "--report",
-    type=click.Path(file_okay=False, path_type=Path),
-    help="A directory for JUnit XML and for a finding's schedule, trace and HTML report.",
-)
-def run(protocol: str, report: Path | None, **given: Any) -> None:
+def run(protocol: str, campaign: CampaignOptions, **given: Any) -> None:
     """Simulate PROTOCOL, a name or file.py:Class; exit with 1 at the first violation."""
+    from kube_actors.lab.system import find_mutant, with_mutant
+
+    given["faults"] = ",".join(filter(None, [given["faults"], *campaign.faults]))
+    findings = []
     try:
-        if report is not None:
-            report.mkdir(parents=True, exist_ok=True)
-        summary = _campaign(protocol, given)
+        protocol, given["mutant"] = with_mutant(protocol, campaign.mutant or "")
+        with find_mutant(given["mutant"])() if given["mutant"] else nullcontext():
+            summary = _campaign(protocol, campaign, given)
         problem = _print_summary(summary, given["clients"])
         if summary.finding is not None:
             _print_finding(summary.finding)
-            _save_finding(summary.finding, protocol, given, report)
-        if report is not None:
-            _save_junit(protocol, given["seeds"], problem, report / "junit.xml")
+            command = _save_finding(summary.finding, protocol, given, campaign.report)
+            findings.append(summary.finding.to_finding(protocol, command))
+        if campaign.report is not None:
+            _save_report(protocol, summary, findings, problem, campaign)
     except BrokenPipeError:
         raise
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from error
+    campaign.finish(summary.evidence, findings, passed=not problem, runs=summary.seeds)
     raise SystemExit(1 if problem else 0)
 
 
-def _campaign(protocol: str, given: dict[str, Any]) -> "Summary":
+def _campaign(protocol: str, campaign: CampaignOptions, given: dict[str, Any]) -> "Summary":
     from kube_actors.cli.progress import ProgressBar
     from kube_actors.faults import Schedule
     from kube_actors.lab import Setup, load_protocol, run_seeds
-    from kube_actors.simulation import parse_seeds
 
     if given["schedule"] and given["faults"]:
         raise click.UsageError("--faults generates faults, so it cannot be used with --schedule")
-    seeds = parse_seeds(given["seeds"])
+    seeds = campaign.seeds
     loaded = load_protocol(protocol, parse_assignments("--option", given["option"]))
     setup = Setup(given["nodes"], given["clients"], given["duration"], keys=given["keys"])
     schedule = Schedule.read(given["schedule"]) if given["schedule"] else None
@@ -73,7 +83,8 @@ def _campaign(protocol: str, given: dict[str, Any]) -> "Summary":
             setup,
             schedule=Schedule() if given["faults"] == "none" else schedule,
             faults=given["faults"].replace(",", " ").split(),
-            jobs=given["jobs"],
+            jobs=campaign.jobs or 1,
+            expired=campaign.expired,
             on_seed=lambda summary: bar.update(summary.seeds),
         )
 
@@ -96,7 +107,7 @@ def _print_summary(summary: "Summary", clients: int) -> str | None:
     return None
 
 
-def _print_finding(finding: "Finding") -> None:
+def _print_finding(finding: "Counterexample") -> None:
     entries = finding.schedule.entries
     count = f"Its faults, shrunk from {len(finding.original.entries)} to {len(entries)}:"
     echo("", count if entries else "It needs no fault.")
@@ -110,21 +121,23 @@ def _print_finding(finding: "Finding") -> None:
 
 
 def _save_finding(
-    finding: "Finding", protocol: str, given: dict[str, Any], report: Path | None
-) -> None:
+    finding: "Counterexample", protocol: str, given: dict[str, Any], report: Path | None
+) -> str:
     from attrs import evolve
 
     from kube_actors.simulation.report import html
 
-    words = ["kube-actors", "lab", "run", protocol, "--seeds", str(finding.seed)]
+    words = ["kube-actors", "lab", "run", protocol, "--seed", str(finding.seed)]
     words += [f"--{name}={given[name]}" for name in _SETUP if given[name] != _SETUP[name]]
     words += [f"--option={option}" for option in given["option"]]
-    trace = evolve(finding.trace, subject=evolve(finding.trace.subject, source=protocol))
+    words += ["--mutant", given["mutant"]] if given["mutant"] else []
+    subject = evolve(finding.trace.subject, source=protocol, mutant=given["mutant"])
+    trace = evolve(finding.trace, subject=subject)
     offer_trace(trace, report and report / f"seed-{finding.seed}.trace.json")
     if report is None:
         words += [f"--{name}={given[name]}" for name in ("faults", "schedule") if given[name]]
         echo(f"To save its schedule and report: {shlex.join(words)} --report DIRECTORY")
-        return
+        return shlex.join(words)
     schedule, page = (report / f"seed-{finding.seed}.{end}" for end in ("schedule.json", "html"))
     command = shlex.join([*words, "--schedule", str(schedule)])
     schedule.write_text(finding.schedule.to_text(), encoding="utf-8")
@@ -132,10 +145,29 @@ def _save_finding(
     text = html.render(details.recording, title=title, command=command, logs=details.logs())
     page.write_text(text, encoding="utf-8")
     echo(f"Report: {page}", f"To replay it: {command}")
+    return command
 
 
-def _save_junit(protocol: str, seeds: str, problem: str | None, path: Path) -> None:
-    from kube_actors.simulation.report import junit
+def _save_report(
+    protocol: str,
+    summary: "Summary",
+    findings: "list[Finding]",
+    problem: str | None,
+    campaign: CampaignOptions,
+) -> None:
+    from kube_actors.simulation.report import Report, Section, Text, junit
 
-    cases: Sequence[junit.Case] = [junit.Case(f"seeds {seeds}", failure=problem)]
-    path.write_text(junit.render(f"lab run {protocol}", cases), encoding="utf-8")
+    assert campaign.report is not None
+    seeds = campaign.seeds
+    if not campaign.seeds_given and campaign.time_s:
+        seeds = seeds[: summary.seeds]
+    is_range = isinstance(seeds, range) and len(seeds) > 1
+    name = f"{seeds[0]}..{seeds[-1]}" if is_range else ", ".join(map(str, seeds))
+    blocks = [
+        Section(f"Seed {f.seed}", [f, Text("Interactive timeline", href=f"seed-{f.seed}.html")])
+        for f in findings
+    ]
+    facts = {"seeds run": f"{summary.seeds:,}", "completed requests": f"{summary.completed:,}"}
+    title, verdict = f"lab run {protocol}", problem or "no violation"
+    report = Report(title, verdict, not problem, blocks, summary.evidence, facts=facts)
+    report.write(campaign.report, [junit.Case(f"seeds {name}", failure=problem)])

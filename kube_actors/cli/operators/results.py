@@ -2,21 +2,21 @@
 
 import shlex
 from collections.abc import Iterator
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 from attrs import evolve
 from click.core import ParameterSource
 
+from kube_actors.cli.campaign_options import CampaignOptions
 from kube_actors.cli.output import echo, echo_report, show_progress
 from kube_actors.cli.progress import ProgressBar
 
 if TYPE_CHECKING:
-    from kube_actors.operators import Finding, Trigger, Verdict
+    from kube_actors.operators import Diagnosis, Trigger, Verdict
 
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
-_NOT_REPLAYED |= {"scenarios", "time_s"}
+_NOT_REPLAYED |= {"scenarios", "time", "runs", "json"}
 
 
 class SearchOutput:
@@ -27,6 +27,7 @@ class SearchOutput:
 
     def __init__(self, context: click.Context) -> None:
         self.verdict: Verdict | None = None
+        self.is_complete = False
         self._context, self._options = context, dict(context.params)
         self._bar: ProgressBar | None = None
         show_progress("running without faults", err=True)
@@ -40,7 +41,7 @@ class SearchOutput:
         self._bar.total = planned
         self._bar.update(verdict.runs, f"{len(verdict.findings)} found")
 
-    def finish(self, report: Path | None, title: str) -> None:
+    def finish(self, campaign: CampaignOptions, title: str) -> None:
         """Print the verdict with a pytest test for each finding, and write the report."""
         from kube_actors import operators
 
@@ -55,14 +56,21 @@ class SearchOutput:
         echo_report(verdict)
         if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
             echo_report(f"\n# pytest tests that fail until the findings are fixed\n{tests}\n")
-        if report:
+        if report := campaign.report:
             echo(f"report: {operators.write_report(verdict, report, title)}")
+        campaign.finish(
+            verdict.evidence,
+            [diagnosis.to_finding() for diagnosis in verdict.findings],
+            passed=self.is_complete and not verdict.findings,
+            runs=verdict.runs,
+            warnings=[diagnosis.to_finding().to_data() for diagnosis in verdict.warnings],
+        )
 
-    def _with_commands(self, finding: "Finding") -> "Finding":
+    def _with_commands(self, finding: "Diagnosis") -> "Diagnosis":
         also = (each._replace(replay=self._command(each)) for each in finding.also)
         return evolve(finding, replay=self._command(finding), also=tuple(also))
 
-    def _command(self, run: "Finding | Trigger") -> str:
+    def _command(self, run: "Diagnosis | Trigger") -> str:
         words = run.replay.split() or ["--seeds", "0"]
         if run.scenario:
             words = ["--scenario", run.scenario, *words]

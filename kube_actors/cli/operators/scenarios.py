@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.campaign_options import CampaignOptions
 from kube_actors.cli.output import echo, show_progress
-from kube_actors.cli.parameters import InputPath, Limit
+from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
     from kube_actors.operators import OperatorTest, Verdict
@@ -25,13 +26,6 @@ _OPTIONS = (
         metavar="NAME",
         help="With --example: run only these scenarios; * is a wildcard.",
     ),
-    click.option(
-        "--time",
-        "time_s",
-        type=Limit(),
-        metavar="SECONDS",
-        help="With --example: start no further run after this time [default: 300].",
-    ),
     click.option("--list-scenarios", is_flag=True, help="With --example: list the scenarios."),
 )
 
@@ -43,7 +37,9 @@ def scenario_options(command: Callable[..., None]) -> Callable[..., None]:
     return command
 
 
-def make_search(options: dict[str, Any]) -> "Callable[..., Verdict] | None":
+def make_search(
+    options: dict[str, Any], campaign: CampaignOptions
+) -> "Callable[..., Verdict] | None":
     """Return a function that tests the operator on scenarios generated from ``--example``.
 
     Returns None without ``--example``. The options used are removed from ``options``. Raises
@@ -51,23 +47,24 @@ def make_search(options: dict[str, Any]) -> "Callable[..., Verdict] | None":
     """
     from kube_actors.operators import search_scenarios
 
-    names, time_s, listing = map(options.pop, ("scenarios", "time_s", "list_scenarios"))
+    names, listing = map(options.pop, ("scenarios", "list_scenarios"))
     if not options["example"]:
-        if names or time_s or listing:
-            raise click.UsageError("--scenario, --time and --list-scenarios need --example")
+        if names or listing:
+            raise click.UsageError("--scenario and --list-scenarios need --example")
         return None
-    seed, count, point, _ = map(options.pop, ("seed", "seeds", "place", "explore"))
-    if seed or count or point:
+    point, _ = map(options.pop, ("place", "explore"))
+    if point or (campaign.seeds_given and campaign.seeds):
         raise click.UsageError(
             "--example chooses its own runs: for --seeds, --seed or --point, give it as a --step"
         )
+    limit: dict[str, Any] = {"time_s": campaign.time_s} if campaign.time_s else {}
     search = partial(
         search_scenarios,
         scenarios=names,
-        with_faults=count is None,
+        with_faults=not campaign.seeds_given,
         findings_max=options.pop("findings"),
         **{name: options.pop(name) for name in ("budget", "jobs", "inject", "strict")},
-        **({"time_s": time_s} if time_s else {}),
+        **limit,
     )
     return _list if listing else search
 

@@ -2,17 +2,17 @@
 
 import sys
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import click
 
+from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
 from kube_actors.cli.operators.deployment import deployment_options, make_deployment
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
 from kube_actors.cli.output import echo
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.parameters import NODES, InputPath, Number
 
 _INPUT = InputPath(dir_okay=True)
 _COUNT = click.IntRange(1)
@@ -55,15 +55,17 @@ _SEEDS = 20
 @click.option(
     "--always", multiple=True, type=_INPUT, help="Invariant that must hold after every change."
 )
-@click.option(
-    "--seeds",
-    type=click.IntRange(0),
-    help=f"Number of runs with random faults [default: {_SEEDS}].",
+@campaign_options(
+    runs=_SEEDS,
+    bare_is_count=True,
+    seeds="Run these seeds, both ends included; a bare number is a count.",
+    time="Start no further run after this long [default with --example: 5m].",
+    jobs="Parallel runs [default: the cores; in real time, four for each].",
+    fault="Inject only these faults; see --list.",
 )
 @click.option(
     "--explore", is_flag=True, help="Try every fault at every injection point, one at a time."
 )
-@click.option("--seed", multiple=True, type=click.IntRange(0), help="Rerun this seed.")
 @click.option(
     "--point", "--place", "place", multiple=True, type=_COUNT, help="Rerun this run of --explore."
 )
@@ -84,10 +86,6 @@ _SEEDS = 20
     "--findings", default=5, show_default=True, type=_COUNT, help="Stop after this many findings."
 )
 @click.option(
-    "--jobs", type=_COUNT, help="Parallel runs [default: the cores; in real time, four for each]."
-)
-@click.option("--fault", "faults", multiple=True, help="Inject only these faults; see --list.")
-@click.option(
     "--without", multiple=True, metavar="ORACLE", help="Disable these oracles; see --list."
 )
 @click.option(
@@ -99,23 +97,20 @@ _SEEDS = 20
     help="The operator's service account, defined in --setup.",
 )
 @click.option("--masters", type=int, help="Number of masters: 1, 3 or 5 [default: 1].")
-@click.option("--nodes", type=int, help="Simulated nodes [default: 1].")
+@click.option("--nodes", type=click.IntRange(max=NODES.max), help="Simulated nodes [default: 1].")
 @click.option(
-    "--quiet", "quiet_s", type=float, help="Seconds without a write that count as quiescence."
+    "--quiet", "quiet_s", type=Number("s"), help="Seconds without a write that count as quiescence."
 )
 @click.option(
-    "--settle", "settle_s", type=float, help="Seconds that the operator gets to converge."
+    "--settle", "settle_s", type=Number("s"), help="Seconds that the operator gets to converge."
 )
 @click.option(
     "--pace", default=1.0, help="With --operator: speed up the cluster's clock by this factor."
 )
-@click.option(
-    "--report",
-    type=click.Path(file_okay=False, path_type=Path),
-    help="Write an HTML report and junit.xml to this directory.",
-)
 @click.option("--list", "listing", is_flag=True, help="List the faults and oracles.")
-def test(operator: str | None, python: str | None, listing: bool, **said: Any) -> None:
+def test(
+    operator: str | None, python: str | None, listing: bool, campaign: CampaignOptions, **said: Any
+) -> None:
     """Test an operator: with injected faults it must reach the same final state as without.
 
     ARGUMENTS, after --, are passed to the operator.
@@ -129,38 +124,35 @@ def test(operator: str | None, python: str | None, listing: bool, **said: Any) -
         invariants = (f"oracle {name:<17} {text}" for name, text in operators.INVARIANTS.items())
         echo(*faults, *invariants)
         return
-    pace, report, shown = (
-        said.pop("pace"),
-        said.pop("report"),
-        SearchOutput(click.get_current_context()),
-    )
+    pace, shown = said.pop("pace"), SearchOutput(click.get_current_context())
+    said |= {"faults": campaign.faults, "jobs": campaign.jobs}
     if (operator is None) == (python is None) or (python and pace != 1):
         raise click.UsageError(
             "give either --operator COMMAND, perhaps with --pace, or --python FILE"
         )
-    search = make_search(said) or partial(operators.search, **_search(said))
+    search = make_search(said, campaign) or partial(operators.search, **_search(said, campaign))
     try:
-        if report:
-            report.mkdir(parents=True, exist_ok=True)
         who = make_runner(operator, python, pace, said)
         said["deployment"] = make_deployment(said)
         test = operators.OperatorTest(who, **{k: v for k, v in said.items() if v not in (None, ())})
         shown.verdict = search(test, progress=shown.hear)
+        shown.is_complete = True
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     finally:
-        shown.finish(report, str(python or operator))
+        shown.finish(campaign, str(python or operator))
     sys.exit(bool(shown.verdict.findings))
 
 
-def _search(said: dict[str, Any]) -> dict[str, Any]:
-    seed, count, place, explore = map(said.pop, ("seed", "seeds", "place", "explore"))
-    if count is None:
-        count = 0 if place or explore or said["inject"] else _SEEDS
-    if said["inject"] and (count or place or explore or len(seed) > 1):
+def _search(said: dict[str, Any], campaign: CampaignOptions) -> dict[str, Any]:
+    place, explore = said.pop("place"), said.pop("explore")
+    is_directed = place or explore or said["inject"]
+    seeds = () if is_directed and not campaign.seeds_given else campaign.seeds
+    if said["inject"] and (place or explore or len(seeds) > 1):
         raise click.UsageError("--inject makes one run: of the search options it takes one --seed")
     return {
-        "seeds": seed or range(count),
+        "seeds": seeds,
+        "expired": campaign.expired,
         "explore": place or explore,
         "findings_max": said.pop("findings"),
         **{name: said.pop(name) for name in ("budget", "jobs", "inject", "strict")},

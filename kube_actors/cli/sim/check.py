@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from kube_actors.cli.output import echo_report
-from kube_actors.cli.parameters import InputPath, Limit
+from kube_actors.cli.parameters import Duration, InputPath, Limit
 from kube_actors.host import peak_memory_bytes
 
 if TYPE_CHECKING:
@@ -48,10 +48,9 @@ MODELS = ("register", "cas-register", "key-value", "set", "append")
 @click.option(
     "--timeout",
     "timeout_s",
-    type=Limit(),
+    type=Duration(),
     default=60.0,
     show_default=True,
-    metavar="SECONDS",
     help="Stop after this long, reading and shrinking included.",
 )
 @click.option(

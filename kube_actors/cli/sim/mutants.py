@@ -22,6 +22,7 @@ from kube_actors.cli.sim.options import FOUND_EXIT
 )
 @click.option(
     "--seeds",
+    "--runs",
     type=click.IntRange(1),
     metavar="N",
     help="Inject each mutant and run up to N seeds of its scenario, until an invariant fails.",

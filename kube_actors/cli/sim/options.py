@@ -7,6 +7,7 @@ imported by the first command that uses it, not by ``--help``.
 import re
 import sys
 import traceback
+from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
 
@@ -21,8 +22,6 @@ INTERRUPTED_EXIT = 130
 
 _FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", re.MULTILINE)
 
-SEED = click.IntRange(0)
-SEED.name = "seed"
 scenario_option = click.option(
     "--scenario", default="raft-5", show_default=True, help="Scenario name; see `sim list`."
 )
@@ -30,6 +29,13 @@ mutant_option = click.option(
     "--mutant",
     metavar="NAME",
     help="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
+)
+fault_option = click.option(
+    "--fault",
+    "only",
+    multiple=True,
+    metavar="NAME",
+    help="Inject only these faults, as `sim run` did.",
 )
 import_option = click.option(
     "--import",
@@ -74,30 +80,37 @@ def check_writable(path: Path) -> None:
         raise click.UsageError(f"{path} cannot be written: {error.strerror}") from None
 
 
-def find_scenario(name: str) -> "simulation.Scenario":
-    """Find a scenario by its name. Raises UsageError naming those that there are."""
-    try:
-        return simulation.find_scenario(name)
-    except simulation.UnknownScenario as error:
-        raise click.UsageError(str(error)) from None
+def find_variants(
+    names: Sequence[str], faults: Sequence[str], mutant: str
+) -> "list[simulation.Variant]":
+    """Look up scenarios; by default the mutant's, or else those of Raft that have the faults.
 
-
-def scenario_with_mutant(name: str, mutant: str | None) -> "simulation.Scenario":
-    """Look up a scenario, and inject the deliberate bug ``mutant`` until the command ends.
-
-    If the user named no scenario, the mutant's own is used. Raises UsageError.
+    Raises UsageError.
     """
-    if mutant is None:
-        return find_scenario(name)
     try:
-        (bug,) = simulation.find_mutants([mutant])
-    except simulation.UnknownMutant as error:
+        chosen = list(dict.fromkeys(names))
+        if mutant and not chosen:
+            chosen = [simulation.find_mutants([mutant])[0].scenario.name]
+        chosen = chosen or [
+            name for name in simulation.load_scenarios() if name.startswith("raft-")
+        ]
+        found = simulation.generating([simulation.Variant.find(n, faults, mutant) for n in chosen])
+    except ValueError as error:
         raise click.UsageError(str(error)) from None
-    context = click.get_current_context()
-    is_default = context.get_parameter_source("scenario") is ParameterSource.DEFAULT
-    found = bug.scenario if is_default or name == bug.scenario.name else find_scenario(name)
-    context.with_resource(bug.injected())
+    if idle := sorted({*names} - {variant.name for variant in found}):
+        raise click.UsageError(f"{idle[0]} generates none of these faults: leave the scenario out")
     return found
+
+
+def find_variant(name: str, faults: Sequence[str], mutant: str | None) -> "simulation.Variant":
+    """Look up the scenario of one run; if the user named none, the mutant's. Raises UsageError."""
+    context = click.get_current_context()
+    if faults and context.params["schedule"]:
+        raise click.UsageError(
+            "--fault selects generated faults and cannot be used with --schedule"
+        )
+    is_default = context.get_parameter_source("scenario") is ParameterSource.DEFAULT
+    return find_variants(() if mutant and is_default else (name,), faults, mutant or "")[0]
 
 
 def read_schedule(

@@ -1,20 +1,21 @@
 """Progress output and final summary of a simulation campaign."""
 
 import time
+from collections.abc import Callable
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo
-from kube_actors.cli.progress import ProgressBar
+from kube_actors.cli.progress import UNBOUNDED, ProgressBar
 from kube_actors.cli.sim.findings import print_coverage, print_findings
 
 
 class Progress:
     """Prints a campaign's findings as they come, below a progress bar."""
 
-    def __init__(self, total: int, modules: tuple[str, ...], findings_max: int) -> None:
+    def __init__(self, total: int, replay: Callable[..., str], findings_max: int) -> None:
         self.total = total
         self.findings_max = findings_max
-        self.modules = modules
+        self.replay = replay
         self.begun_s = time.monotonic()
         self.bar = ProgressBar(total, "seeds")
 
@@ -32,7 +33,7 @@ class Progress:
         echo(f"  {smaller.describe()}; {smaller.finding.text}")
         for line in smaller.after.to_json_lines().splitlines():
             echo(f"  {line}")
-        echo(f"  {simulation.replay_command(run, '', self.modules)}")
+        echo(f"  {self.replay(run)}")
 
     def end(self, campaign: "simulation.Campaign") -> None:
         """Print the summary of a simulation campaign.
@@ -49,12 +50,13 @@ class Progress:
         print_coverage(campaign)
         for run in campaign.found:
             if (run.scenario, run.seed) not in campaign.shrunk:
-                echo(simulation.replay_command(run, "", self.modules))
+                echo(self.replay(run))
         echo(f"{self._line(campaign)}, digest {campaign.digest}")
 
     def _line(self, campaign: "simulation.Campaign") -> str:
         passed_s = max(time.monotonic() - self.begun_s, 1e-6)
+        total = f" of {self.total}" if self.total < UNBOUNDED else ""
         return (
-            f"{campaign.seeds} of {self.total} seeds, {len(campaign.found)} with findings, "
+            f"{campaign.seeds}{total} seeds, {len(campaign.found)} with findings, "
             f"{campaign.seeds / passed_s:.1f} seeds/s, {campaign.simulated_s:.0f} simulated s"
         )

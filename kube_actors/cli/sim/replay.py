@@ -7,18 +7,18 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import InputPath
+from kube_actors.cli.parameters import SEED, InputPath
 from kube_actors.cli.sim.findings import print_findings, run_seed
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
-    SEED,
     check_writable,
+    fault_option,
+    find_variant,
     import_modules,
     import_option,
     mutant_option,
     read_schedule,
     scenario_option,
-    scenario_with_mutant,
 )
 
 
@@ -26,6 +26,7 @@ from kube_actors.cli.sim.options import (
 @click.argument("seed", type=SEED)
 @scenario_option
 @mutant_option
+@fault_option
 @click.option(
     "--schedule", type=InputPath(), help="Use this fault schedule instead of the seed's own."
 )
@@ -49,6 +50,7 @@ def replay(
     seed: int,
     scenario: str,
     mutant: str | None,
+    only: tuple[str, ...],
     schedule: Path | None,
     report: Path | None,
     trace: Path | None,
@@ -59,9 +61,9 @@ def replay(
     from kube_actors.simulation.report import html, perfetto
 
     import_modules(modules)
-    found = scenario_with_mutant(scenario, mutant)
+    found = find_variant(scenario, only, mutant)
     scenario = found.name
-    given = read_schedule(schedule, found)
+    given = read_schedule(schedule, found.scenario)
     for path in (report, trace):
         if path is not None:
             check_writable(path)
@@ -77,7 +79,9 @@ def replay(
     for text in outcome.withheld:
         echo(f"withheld at {text}", err=faults)
     if recording is not None:
-        command = simulation.replay_command(outcome, str(schedule or ""), modules, mutant or "")
+        command = simulation.replay_command(
+            outcome, str(schedule or ""), modules, mutant or "", only
+        )
         if report:
             title = f"{scenario} seed {seed}"
             report.write_text(
@@ -88,3 +92,4 @@ def replay(
     print_findings(outcome)
     if outcome.findings:
         sys.exit(FOUND_EXIT)
+    echo(*outcome.evidence.lines(), err=faults)

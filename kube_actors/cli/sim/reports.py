@@ -1,18 +1,37 @@
 """HTML reports of a campaign: a summary, and a report, trace and schedule per finding."""
 
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo
-from kube_actors.cli.sim.options import find_scenario
+
+
+def findings_of(
+    campaign: "simulation.Campaign", replay: Callable[..., str]
+) -> "list[simulation.Finding]":
+    """Return the first finding of each failed run, with its command and its shrunk schedule."""
+    from attrs import evolve
+
+    findings = []
+    for run in campaign.found:
+        details: tuple[str, ...] = ()
+        if smaller := campaign.shrunk.get((run.scenario, run.seed)):
+            details = (f"shrunk to {smaller.describe()}:", *map(str, smaller.after.faults))
+        findings.append(evolve(run.findings[0], replay=replay(run), details=details))
+    return findings
 
 
 def write_pages(
-    directory: Path, campaign: "simulation.Campaign", command: str, modules: tuple[str, ...]
+    directory: Path,
+    campaign: "simulation.Campaign",
+    command: str,
+    scenarios: "Mapping[str, simulation.Scenario]",
+    replay: Callable[..., str],
 ) -> None:
     """Write a page for the campaign, and a page, a trace and a schedule for each finding."""
     from kube_actors.simulation.report import campaign as campaign_page
-    from kube_actors.simulation.report import html, perfetto
+    from kube_actors.simulation.report import html, junit, perfetto
 
     results = []
     for run in campaign.found:
@@ -24,8 +43,8 @@ def write_pages(
             path = directory / f"{name}.schedule"
             path.write_text(schedule.to_text(), "utf-8")
             recording = simulation.Recording(run.scenario, run.seed)
-            find_scenario(run.scenario).run(run.seed, schedule=schedule, recording=recording)
-            shown = simulation.replay_command(run, str(path), modules)
+            scenarios[run.scenario].run(run.seed, schedule=schedule, recording=recording)
+            shown = replay(run, str(path))
             href = f"{name}.html"
             (directory / href).write_text(
                 html.render(recording, title=name, command=shown), encoding="utf-8"
@@ -42,7 +61,7 @@ def write_pages(
                 run.steps,
                 run.simulated_s,
                 href,
-                simulation.replay_command(run, "", modules),
+                replay(run),
             )
         )
     for scenario, seed, steps, simulated_s in campaign.sound:
@@ -50,9 +69,15 @@ def write_pages(
             campaign_page.SeedResult(scenario, seed, steps=steps, simulated_s=simulated_s)
         )
     results.sort(key=lambda result: (result.scenario, result.seed))
-    page = campaign_page.render(results, title="campaign", command=command, events=campaign.events)
-    (directory / "campaign.html").write_text(page, encoding="utf-8")
-    (directory / "campaign.json").write_text(
-        campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest)
+    found, runs, events = findings_of(campaign, replay), campaign.seeds, campaign.events
+    report = campaign_page.report_of(
+        results, found, campaign.evidence, runs=runs, title="sim", command=command, events=events
     )
-    echo(f"reports: {directory / 'campaign.html'}")
+    cases = [junit.Case(f"{f.scenario} seed {f.seed}", f.text, details=f.lines()) for f in found]
+    cases += [junit.Case(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound)]
+    page = report.write(directory, cases)
+    (directory / "campaign.html").write_bytes(page.read_bytes())  # Its name in earlier releases.
+    (directory / "campaign.json").write_text(
+        campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest), "utf-8"
+    )
+    echo(f"report: {page}")

@@ -3,30 +3,30 @@
 import shlex
 import sys
 import time
-from pathlib import Path
+from functools import partial
 
 import click
 
 from kube_actors import simulation
-from kube_actors.cli.parameters import Limit
+from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.parameters import Duration
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     INTERRUPTED_EXIT,
-    check_writable,
+    find_variants,
     import_modules,
     import_option,
 )
 from kube_actors.cli.sim.progress import Progress
-from kube_actors.cli.sim.reports import write_pages
+from kube_actors.cli.sim.reports import findings_of, write_pages
 
 
 @click.command()
-@click.option(
-    "--seeds",
-    default="0..99",
-    show_default=True,
-    metavar="FIRST..LAST",
-    help="The range of seeds to run.",
+@campaign_options(
+    runs=100,
+    without=(),
+    fault="Inject only these faults or groups of `chaos list`.",
+    mutant="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
 )
 @click.option(
     "--scenario",
@@ -35,21 +35,11 @@ from kube_actors.cli.sim.reports import write_pages
     help="Scenario to run; may be repeated. [default: all of raft-…]",
 )
 @click.option(
-    "--jobs",
-    default=1,
-    show_default=True,
-    type=click.IntRange(1, 256),
-    help="Number of parallel runs.",
-)
-@click.option(
-    "--report", type=click.Path(file_okay=False, path_type=Path), help="Write HTML reports here."
-)
-@click.option(
     "--limit",
     "limit_s",
     default=120.0,
     show_default=True,
-    type=Limit(),
+    type=Duration(),
     help="Seconds after which a run counts as hung.",
 )
 @click.option(
@@ -64,7 +54,7 @@ from kube_actors.cli.sim.reports import write_pages
     "shrink_s",
     default=30.0,
     show_default=True,
-    type=Limit(zero_okay=True),
+    type=Duration(zero_okay=True),
     help="Seconds to spend shrinking failing schedules.",
 )
 @click.option(
@@ -74,10 +64,8 @@ from kube_actors.cli.sim.reports import write_pages
 )
 @import_option
 def run(
-    seeds: str,
+    campaign: CampaignOptions,
     scenarios: tuple[str, ...],
-    jobs: int,
-    report: Path | None,
     limit_s: float,
     findings_max: int,
     shrink_s: float,
@@ -88,37 +76,32 @@ def run(
 
     A run depends only on its scenario and seed, even when --seek-rare chose it.
     """
-    try:
-        chosen = simulation.parse_seeds(seeds)
-    except ValueError as error:
-        raise click.UsageError(f"--seeds: {error}") from None
     import_modules(modules)
-    raft = (name for name in simulation.load_scenarios() if name.startswith("raft-"))
-    names = tuple(dict.fromkeys(scenarios)) or tuple(raft)
-    progress = Progress(len(chosen) * len(names), modules, findings_max)
-    if report is not None:
-        # Before the campaign, not after it: what it found must not be lost to a wrong path.
-        check_writable(report / "campaign.html")
-    try:
-        campaign = simulation.run_campaign(
-            names,
-            chosen,
-            clock=time.monotonic,
-            jobs=jobs,
-            limit_s=limit_s,
-            findings_max=findings_max,
-            shrink_s=shrink_s,
-            seek_rare=seek_rare,
-            modules=modules,
-            on_run=progress.ran,
-            on_shrunk=progress.shrunk,
-        )
-    except simulation.UnknownScenario as error:
-        raise click.UsageError(str(error)) from None
-    progress.end(campaign)
-    if report is not None:
-        write_pages(report, campaign, "kube-actors " + shlex.join(sys.argv[1:]), modules)
-    if campaign.interrupted:
-        sys.exit(INTERRUPTED_EXIT)
-    if campaign.found:
-        sys.exit(FOUND_EXIT)
+    faults, mutant = campaign.faults, campaign.mutant or ""
+    variants = {variant.name: variant for variant in find_variants(scenarios, faults, mutant)}
+    replay = partial(simulation.replay_command, modules=modules, mutant=mutant, faults=faults)
+    progress = Progress(len(campaign.seeds) * len(variants), replay, findings_max)
+    done = simulation.run_campaign(
+        list(variants),
+        campaign.seeds,
+        clock=time.monotonic,
+        jobs=campaign.jobs or 1,
+        limit_s=limit_s,
+        findings_max=findings_max,
+        shrink_s=shrink_s,
+        seek_rare=seek_rare,
+        modules=modules,
+        on_run=progress.ran,
+        on_shrunk=progress.shrunk,
+        faults=faults,
+        mutant=mutant,
+        expired=campaign.expired,
+    )
+    progress.end(done)
+    if campaign.report is not None:
+        command = "kube-actors " + shlex.join(sys.argv[1:])
+        write_pages(campaign.report, done, command, variants, replay)
+    passed, found = not (done.found or done.interrupted), findings_of(done, replay)
+    campaign.finish(done.evidence, found, passed=passed, runs=done.seeds, coverage=done.events)
+    if not passed:
+        sys.exit(INTERRUPTED_EXIT if done.interrupted else FOUND_EXIT)

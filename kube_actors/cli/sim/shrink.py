@@ -8,18 +8,18 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
-from kube_actors.cli.parameters import InputPath, Limit
+from kube_actors.cli.parameters import SEED, Duration, InputPath
 from kube_actors.cli.sim.findings import run_seed
 from kube_actors.cli.sim.options import (
     FOUND_EXIT,
-    SEED,
     check_writable,
+    fault_option,
+    find_variant,
     import_modules,
     import_option,
     mutant_option,
     read_schedule,
     scenario_option,
-    scenario_with_mutant,
 )
 
 
@@ -27,6 +27,7 @@ from kube_actors.cli.sim.options import (
 @click.argument("seed", type=SEED)
 @scenario_option
 @mutant_option
+@fault_option
 @click.option(
     "--schedule", type=InputPath(), help="Start from this fault schedule instead of the seed's own."
 )
@@ -38,7 +39,7 @@ from kube_actors.cli.sim.options import (
     "time_s",
     default=60.0,
     show_default=True,
-    type=Limit(),
+    type=Duration(),
     help="Seconds to spend shrinking.",
 )
 @import_option
@@ -46,6 +47,7 @@ def shrink(
     seed: int,
     scenario: str,
     mutant: str | None,
+    only: tuple[str, ...],
     schedule: Path | None,
     out: Path | None,
     time_s: float,
@@ -54,9 +56,9 @@ def shrink(
     """Find the shortest schedule with which SEED still fails."""
     end_s = time.monotonic() + time_s
     import_modules(modules)
-    found = scenario_with_mutant(scenario, mutant)
+    found = find_variant(scenario, only, mutant)
     scenario = found.name
-    outcome = run_seed(found, seed, read_schedule(schedule, found), schedule, None)
+    outcome = run_seed(found, seed, read_schedule(schedule, found.scenario), schedule, None)
     if out is not None:
         check_writable(out)
     if not outcome.findings:

@@ -15,6 +15,7 @@ from kube_actors.cluster.faults.links import link_state
 from kube_actors.cluster.faults.machines import Machine, machine_of
 from kube_actors.debug import FaultHit, FaultRule
 from kube_actors.faults import Direction, Target, UnknownTarget, select
+from kube_actors.serialization import in_unit
 
 _log = logging.getLogger(__name__)
 
@@ -432,10 +433,12 @@ class Faults(Injector):
         elif verb == "partition" and groups:
             self.partition(*targets)
         elif verb in ("lose", "delay"):
-            if len(groups) != 2 or not re.fullmatch(r"\d*\.?\d+", targets[1]):
+            if len(groups) != 2 or not re.fullmatch(r"\d*\.?\d+(%|[a-z][\w.]*)?", targets[1]):
                 raise ValueError("use lose TARGET PROBABILITY, or delay TARGET SECONDS")
+            text, unit = targets[1], "s" if verb == "delay" else "share"
+            amount = float(in_unit(text, unit) if text.strip("0123456789.") else text)
             for name in self._select(kinds.Partition(targets[0]), targets[:1]):
-                getattr(self, verb)(name, float(targets[1]))
+                getattr(self, verb)(name, amount)
         elif verb in TARGETED_VERBS and groups:
             getattr(self, verb)(targets)
         else:

@@ -223,8 +223,8 @@ def _count(value: Any, path: str, least: int, most: int) -> int:
 
 
 def _point(labels: Mapping[str, str], settings: _Settings, directory: Path) -> Point:
-    warmup_s = number(*settings["warmup_s"], 0, 1e5)
-    setup = _setup(settings, warmup_s + number(*settings["duration_s"], 0.001, 1e5))
+    warmup_s = number(*settings["warmup_s"], 0, 1e5, "s")
+    setup = _setup(settings, warmup_s + number(*settings["duration_s"], 0.001, 1e5, "s"))
     return Point(
         labels,
         _protocol(settings, setup.nodes, directory),
@@ -298,7 +298,7 @@ def _setup(settings: _Settings, duration_s: float) -> Setup:
     route, path = settings["route"]
     if route not in ROUTES:
         raise Malformed(path, f"expected one of {', '.join(ROUTES)}, got {shown(route)}")
-    reads = number(*settings["reads"], 0, 1)
+    reads = number(*settings["reads"], 0, 1, "share")
     return Setup(
         nodes=len(nodes),
         clients=len(clients),
@@ -313,7 +313,7 @@ def _setup(settings: _Settings, duration_s: float) -> Setup:
         ordered=settings.flag("ordered"),
         keys=_count(*settings["keys"], 1, 1_000_000),
         reads=reads,
-        cas=number(*settings["cas"], 0, round(1 - reads, 9)),
+        cas=number(*settings["cas"], 0, round(1 - reads, 9), "share"),
         timeout_s=number(*settings["timeout_ms"], 1) / 1000,
         route=route,
         regions=tuple(filter(None, nodes)),

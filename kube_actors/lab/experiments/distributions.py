@@ -6,12 +6,13 @@ from collections.abc import Callable, Collection, Mapping
 from random import Random
 from typing import Any, Final
 
-from kube_actors.serialization import Malformed, shown
+from kube_actors.serialization import Malformed, in_unit, shown
 
 Distribution = Callable[[Random], float]
 """Draws a duration in seconds."""
 
-_RANGE: Final = re.compile(r"([0-9]+(?:\.[0-9]+)?) *\.\. *([0-9]+(?:\.[0-9]+)?)")
+_TIME: Final = r"([0-9]+(?:\.[0-9]+)?) ?(us|ms|s|m|h)?"
+_RANGE: Final = re.compile(rf"{_TIME} *\.\. *{_TIME}")
 _KINDS: Final[Mapping[str, tuple[tuple[str, ...], Callable[..., float]]]] = {
     "uniform": (("LEAST", "MOST"), Random.uniform),
     "normal": (("MEAN", "DEVIATION"), lambda random, *both: max(random.normalvariate(*both), 0)),
@@ -23,8 +24,9 @@ _KINDS: Final[Mapping[str, tuple[tuple[str, ...], Callable[..., float]]]] = {
 }
 
 
-def number(value: Any, path: str, least: float = 0, most: float = 1e9) -> float:
-    """Return ``value`` if it is a number in the range. Raises Malformed."""
+def number(value: Any, path: str, least: float = 0, most: float = 1e9, unit: str = "ms") -> float:
+    """Return ``value`` as a number of ``unit``, if it is in the range. Raises Malformed."""
+    value = in_unit(value, unit, path)
     if isinstance(value, bool) or not isinstance(value, int | float) or not least <= value <= most:
         raise Malformed(path, f"expected a number from {least:g} to {most:g}, got {shown(value)}")
     return value
@@ -33,8 +35,9 @@ def number(value: Any, path: str, least: float = 0, most: float = 1e9) -> float:
 def distribution(value: Any, path: str) -> Distribution:
     """Parse milliseconds: ``5``, ``30..40``, or such as ``{normal: [35, 5]}``. Raises Malformed."""
     if isinstance(value, str) and (found := _RANGE.fullmatch(value.strip())):
-        value = {"uniform": [float(found[1]), float(found[2])]}
-    if isinstance(value, int | float):
+        unit = found[4] or "ms"
+        value = {"uniform": [found[1] + (found[2] or unit), found[3] + unit]}
+    if isinstance(value, int | float) or (isinstance(value, str) and re.fullmatch(_TIME, value)):
         constant_s = number(value, path) / 1000
         return lambda random: constant_s
     if not _is_named(value):

@@ -4,6 +4,7 @@ import csv
 import io
 import json
 import math
+import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -56,10 +57,11 @@ class Results:
         text, first = io.StringIO(), self.rows[0]
         writer = csv.writer(text, lineterminator="\n")
         columns = [name + end for name in first.metrics for end in ("", "_low", "_high")]
-        writer.writerow([*first.labels, "seeds", "violations", *columns])
+        writer.writerow(map(_inert, [*first.labels, "seeds", "violations", *columns]))
         for row in self.rows:
             values = [v for each in row.metrics.values() for v in (each.value, each.low, each.high)]
-            writer.writerow([*row.labels.values(), self.seeds, len(row.violations), *values])
+            labels = map(_inert, row.labels.values())
+            writer.writerow([*labels, self.seeds, len(row.violations), *values])
         return text.getvalue()
 
     def to_json(self) -> str:
@@ -108,3 +110,10 @@ def _cell(estimate: Estimate) -> str:
         if low == high == value
         else f"{value} [{low}, {high}]"
     )
+
+
+def _inert(text: str) -> str:
+    """Keep a spreadsheet from reading text as a formula, wherever it may split the line."""
+    if re.fullmatch(r"[+-]?[0-9.]+(e[+-]?[0-9]+)?", text):
+        return text
+    return re.sub(r"""(^|[;\t\r\n])(?=[\s"]*[=+@-])""", r"\1'", text)

@@ -7,7 +7,7 @@ A ``Watcher`` sees every event of a run.
 
 from kube_actors.lab.seeded.campaign import (
     GENERATED,
-    Finding,
+    Counterexample,
     Summary,
     random_schedule,
     run_seeds,
@@ -23,7 +23,7 @@ __all__ = [
     "GENERATED",
     "ROUTES",
     "SUPPORTED",
-    "Finding",
+    "Counterexample",
     "Operation",
     "Outcome",
     "Packet",

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from typing import Final
 
-from attrs import define, evolve, frozen
+from attrs import Factory, define, evolve, frozen
 
 from kube_actors.faults import CATALOGUE, Entry, Schedule, Topology, generate
 from kube_actors.invariants import Violation
@@ -17,7 +17,7 @@ from kube_actors.lab.seeded.setup import Setup
 from kube_actors.lab.seeded.simulator import Outcome, simulate
 from kube_actors.lab.stepper import Trace
 from kube_actors.lab.system import Subject
-from kube_actors.simulation import Lost, minimize, run_in_order
+from kube_actors.simulation import Evidence, Finding, Lost, minimize, run_in_order
 
 GENERATED: Final = tuple(name for name in SUPPORTED if name != "disk-loss")
 """The faults of a seed by default. Few protocols survive ``disk-loss``, so it must be asked for."""
@@ -29,7 +29,7 @@ _SHRINK_RUNS_MAX: Final = 80
 
 
 @frozen
-class Finding:
+class Counterexample:
     """A violation that ``run_seeds`` found, and what is needed to reproduce it.
 
     ``schedule`` holds the faults that cause it under ``seed``, shrunk from ``original``. ``replay``
@@ -43,6 +43,11 @@ class Finding:
     replay: Replay
     trace: Trace
 
+    def to_finding(self, protocol: str, command: str = "") -> Finding:
+        """Return the finding that a campaign reports; ``command`` replays it."""
+        faults = map(str, self.schedule.entries)
+        return Finding.of(protocol, self.seed, self.violation, command, faults)
+
 
 @define
 class Summary:
@@ -55,7 +60,8 @@ class Summary:
     steps: int = 0
     completed: int = 0
     stalled: tuple[int, ...] = ()
-    finding: Finding | None = None
+    finding: Counterexample | None = None
+    evidence: Evidence = Factory(Evidence)
 
 
 def random_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:
@@ -100,6 +106,7 @@ def run_seeds(
     faults: Collection[str] = (),
     jobs: int = 1,
     on_seed: Callable[[Summary], None] = lambda summary: None,
+    expired: Callable[[], bool] = lambda: False,
 ) -> Summary:
     """Run seeds in order until one has a violation, and shrink its faults.
 
@@ -111,6 +118,7 @@ def run_seeds(
         faults: The faults to generate, as for ``random_schedule``.
         jobs: The number of processes. It does not change the result.
         on_seed: Called after each seed.
+        expired: Asked after each seed; True ends the campaign.
 
     Raises:
         LabError: An argument cannot work, or the protocol is not deterministic.
@@ -120,7 +128,7 @@ def run_seeds(
     def faults_of(seed: int) -> Schedule:
         return random_schedule(seed, used, faults) if schedule is None else schedule
 
-    def run_one(seed: int) -> tuple[int, int, bool, bool]:
+    def run_one(seed: int) -> tuple[int, int, bool, bool, Evidence]:
         injected = faults_of(seed)
         outcome = simulate(protocol, seed, injected, used)
         if seed == seeds[0]:
@@ -128,14 +136,15 @@ def run_seeds(
         healed_s = max((entry.end_s for entry in injected.entries), default=0.0)
         last_s = max((o.invoked_s for o in outcome.operations if o.outcome == "ok"), default=-1)
         stalled = last_s < healed_s < used.duration_s and used.clients > 0
-        return outcome.steps, outcome.completed, stalled, outcome.violation is not None
+        return outcome.steps, outcome.completed, stalled, bool(outcome.violation), outcome.evidence
 
     summary = Summary()
     with closing(run_in_order(run_one, seeds, jobs=jobs)) as results:
         for seed, result in zip(seeds, results, strict=False):
             if isinstance(result, Lost):
                 raise LabError(f"seed {seed}: {result.reason}")
-            steps, completed, stalled, is_violated = result
+            steps, completed, stalled, is_violated, evidence = result
+            summary.evidence.add(evidence)
             summary.seeds += 1
             summary.steps += steps
             summary.completed += completed
@@ -143,17 +152,25 @@ def run_seeds(
             on_seed(summary)
             if is_violated:
                 break
+            if expired():
+                return summary
         else:
             return summary
-    smaller, outcome = shrink(protocol, seed, faults_of(seed), used)
+    summary.finding = _counterexample(protocol, seed, faults_of(seed), used)
+    return summary
+
+
+def _counterexample(
+    protocol: Protocol, seed: int, original: Schedule, setup: Setup
+) -> Counterexample:
+    smaller, outcome = shrink(protocol, seed, original, setup)
     assert outcome.violation is not None
-    details = replay(protocol, seed, smaller, used, outcome.violation.time_s)
+    details = replay(protocol, seed, smaller, setup, outcome.violation.time_s)
     defaults = protocol.node.defaults
     options = {name: value for name, value in protocol.options.items() if value != defaults[name]}
-    subject = Subject(protocol.node, used.nodes, options, slow_disks=True, recorded=True)
+    subject = Subject(protocol.node, setup.nodes, options, slow_disks=True, recorded=True)
     trace = Trace(subject, details.steps)
-    summary.finding = Finding(seed, outcome.violation, faults_of(seed), smaller, details, trace)
-    return summary
+    return Counterexample(seed, outcome.violation, original, smaller, details, trace)
 
 
 def shrink(

@@ -7,7 +7,7 @@ from itertools import count
 from random import Random
 from typing import Any, Final
 
-from attrs import Factory, define, evolve, frozen
+from attrs import Factory, define, evolve, field, frozen
 
 from kube_actors.faults import Crash, DiskLoss, Entry, Schedule, TornWrite, UnknownTarget
 from kube_actors.invariants import InvariantViolation, Violation
@@ -25,6 +25,7 @@ from kube_actors.lab.seeded.injector import (
     resolve,
 )
 from kube_actors.lab.seeded.setup import Setup
+from kube_actors.simulation import Evidence
 
 RESTART_S: Final = 0.01
 """How long a node stays down after ``crash``, ``torn-write`` or ``disk-loss``."""
@@ -56,6 +57,7 @@ class Outcome:
         statuses: The last status of each node that has ever run.
         messages: The number of messages between different nodes.
         steps: The number of handlers that ran.
+        evidence: What was injected, what it hit, and what was checked.
     """
 
     violation: Violation | None
@@ -63,6 +65,7 @@ class Outcome:
     statuses: dict[int, Status]
     messages: int
     steps: int
+    evidence: Evidence = field(factory=Evidence, repr=False)
 
     @property
     def completed(self) -> int:
@@ -155,6 +158,11 @@ class Simulation:
         self._nodes: list[Node] = []
         self._last_handler: object = None
         self._client_random = Random(3 * seed + 2)
+        self._evidence = Evidence(checked={"exception"})
+        if setup.check:
+            self._evidence.checked.update(
+                getattr(rule, "__name__", "invariant") for rule in protocol.node.invariants
+            )
 
     def run(self, schedule: Schedule, watcher: Watcher | None = None) -> Outcome:
         """Run to the end, or to the first violation. Raises LabError."""
@@ -174,7 +182,11 @@ class Simulation:
             for each, host in self.hosts.items()
         }
         operations = tuple(self._clients.operations)
-        return Outcome(violation, operations, statuses, self.messages, self.steps)
+        if self.setup.check and any(status.committed for status in statuses.values()):
+            self._evidence.checked.add("agreement")
+        if self.setup.check and operations:
+            self._evidence.checked.add("linearizability")
+        return Outcome(violation, operations, statuses, self.messages, self.steps, self._evidence)
 
     def after(self, delay_s: float, action: Callable[..., None], *arguments: object) -> None:
         """Schedule an action."""
@@ -293,6 +305,7 @@ class Simulation:
             return
         self.messages += packet.original is None
         if link.cut or (link.loss and random.random() < link.loss):
+            self._evidence.affected["messages dropped"] += 1
             self._drop(packet, "cut" if link.cut else "lost")
             return
         arrival_s = self.now_s + self.setup.link_s(random, *pair)
@@ -377,8 +390,11 @@ class Simulation:
         except UnknownTarget:  # It names a role, and there is no leader yet.
             if entry.for_s is None or self.now_s + _LEADER_POLL_S < entry.end_s:
                 self.after(_LEADER_POLL_S, self._inject, entry)
+            else:
+                self._evidence.withheld += 1
             return
         self.active.append(active)
+        self._evidence.count(entry.fault.name, [f"node/{node}" for node in active.nodes])
         self._apply_faults()
         if isinstance(entry.fault, DiskLoss):
             for host in map(self.hosts.__getitem__, active.nodes):

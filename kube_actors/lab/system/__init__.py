@@ -8,7 +8,7 @@ its duration. ``Subject`` names the protocol or model with its settings.
 from kube_actors.lab.system.observer import Observer, check_invariants
 from kube_actors.lab.system.process import Driver, Input, Output, Process, request_of
 from kube_actors.lab.system.raft import RaftTimers
-from kube_actors.lab.system.subject import Subject
+from kube_actors.lab.system.subject import Subject, find_mutant, with_mutant
 from kube_actors.lab.system.values import attributes, freeze, show
 
 __all__ = [
@@ -24,4 +24,6 @@ __all__ = [
     "freeze",
     "request_of",
     "show",
+    "find_mutant",
+    "with_mutant",
 ]

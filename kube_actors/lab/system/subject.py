@@ -94,10 +94,24 @@ class Subject:
             return Driver(protocol, self.nodes, self.slow_disks)
         if not is_raft:
             raise LabError(f"the mutant {self.mutant!r} changes Raft, and {self.name} is not Raft")
-        return Driver(protocol, self.nodes, self.slow_disks, _find_mutant(self.mutant))
+        return Driver(protocol, self.nodes, self.slow_disks, find_mutant(self.mutant))
 
 
-def _find_mutant(name: str) -> Any:
+def with_mutant(source: str, mutant: str) -> tuple[str, str]:
+    """Return the protocol to load for a mutant, and the mutant of Raft's rules to inject, if any.
+
+    ``no-sync`` of ``raft`` is the built-in protocol ``raft/no-sync``. Raises LabError.
+    """
+    own = [name.partition("/")[2] for name in SHIPPED if name.startswith(f"{source}/")]
+    if mutant in own:
+        return f"{source}/{mutant}", ""
+    if mutant and not issubclass(load_protocol(source).node, RaftNode):
+        raise LabError(f"{source} has no mutant {mutant!r}; it has {', '.join(own) or 'none'}")
+    return source, mutant
+
+
+def find_mutant(name: str) -> Any:
+    """Return the ``injected`` method of a mutant of Raft's rules. Raises LabError."""
     from kube_actors.simulation import load_mutants
 
     usable = {

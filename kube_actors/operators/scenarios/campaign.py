@@ -22,7 +22,7 @@ from kube_actors.operators.scenarios.generation import MID_RECONCILE, OWN, Scena
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
 from kube_actors.operators.search import Progress, confirm, default_jobs, search
-from kube_actors.operators.verdict import Finding, RunResult, Trigger, Verdict
+from kube_actors.operators.verdict import Diagnosis, RunResult, Trigger, Verdict
 from kube_actors.operators.vocabulary import suggestion
 from kube_actors.simulation import Lost, run_in_order
 
@@ -264,9 +264,10 @@ class _Campaign:
             )
         verdict.broken += any(each.faults for each in seen)
         index = min(indexes, default=None)
-        verdict.results.append(RunResult(replay, faults, bool(record.happened), index, name))
+        happened = faults if record.happened else ()
+        verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
 
-    def _is_warned_of(self, finding: Finding, scenario: str) -> bool:
+    def _is_warned_of(self, finding: Diagnosis, scenario: str) -> bool:
         """Check for a path dependence that may be intended, and which a fault has shown again."""
         warnings = [each for each in self._verdict.warnings if each.invariant == ORACLE]
         located = evolve(finding, scenario=scenario)
@@ -305,7 +306,7 @@ def _belongs(point: InjectionPoint, scenario: Scenario) -> bool:
     return point.step + point.span * (point.fault != "time-travel") >= last
 
 
-def _find(found: Sequence[Finding], finding: Finding) -> int | None:
+def _find(found: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
     """Return the index of the finding with the same cause."""
     for index, each in enumerate(found):
         if finding.invariant == each.invariant == ORACLE:
@@ -316,7 +317,7 @@ def _find(found: Sequence[Finding], finding: Finding) -> int | None:
     return None
 
 
-def _subject(finding: Finding) -> tuple[object, ...]:
+def _subject(finding: Diagnosis) -> tuple[object, ...]:
     """One resource that lags in the same way has one cause, whichever field was changed."""
     if not finding.differences:
         return (finding.cause.symptom,)
@@ -324,7 +325,7 @@ def _subject(finding: Finding) -> tuple[object, ...]:
     return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
 
 
-def _file(found: list[Finding], finding: Finding) -> int:
+def _file(found: list[Diagnosis], finding: Diagnosis) -> int:
     """Add a finding, or list it under the one with the same cause; return the index."""
     if (index := _find(found, finding)) is None:
         found.append(finding)

@@ -16,7 +16,7 @@ from kube_actors.operators.paths import ORACLE, compare_paths
 from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.timing import extended, reactions
-from kube_actors.operators.verdict import Finding
+from kube_actors.operators.verdict import Diagnosis
 
 _CONTROLS_MAX = 6
 """The number of other fields that are updated to see whether an operator reacts to any."""
@@ -38,8 +38,8 @@ class Probe:
     scenario: Scenario
     record: Record | None = None
     skipped: str = ""
-    finding: Finding | None = None
-    warning: Finding | None = None
+    finding: Diagnosis | None = None
+    warning: Diagnosis | None = None
     mask: Mask | None = None
 
 
@@ -82,7 +82,7 @@ class Prober:
             direct = None
         record = self._run(scenario.steps)
         if failures(record) and failures(record := self._run(scenario.steps, longer=True)):
-            found = Finding(failures(record)[0], (), record)
+            found = Diagnosis(failures(record)[0], (), record)
             # Without its server it cannot finish even the example, so a deletion may wait too.
             if found.invariant == "finalizers" and self._unmet and outside_calls(record):
                 return Probe(scenario, record, warning=found)
@@ -117,7 +117,7 @@ class Prober:
         known = [each[:2] for found in (finding, warning) if found for each in found.differences]
         return Probe(scenario, record, finding=finding, warning=warning, mask=mask.hide(known))
 
-    def _doubt(self, scenario: Scenario, finding: Finding, direct: Record) -> str:
+    def _doubt(self, scenario: Scenario, finding: Diagnosis, direct: Record) -> str:
         """Say why a confirmed difference from direct creation may be no bug, or return ""."""
         if calls := outside_calls(finding.record) - outside_calls(direct):
             return f"the update may need a real server: {', '.join(sorted(calls))}"
@@ -184,7 +184,7 @@ class Prober:
 
     def _compare(
         self, scenario: Scenario, changed: Record, direct: Record, mask: Mask
-    ) -> tuple[Finding | None, Finding | None]:
+    ) -> tuple[Diagnosis | None, Diagnosis | None]:
         """Return the finding and the warning, if any."""
         applied = [obj for step in scenario.direct for obj in step.applied]
         if _specs(changed, applied) != _specs(direct, applied):
@@ -193,10 +193,10 @@ class Prober:
         unmet = unmet_goals(changed, len(scenario.steps))
         stuck = unmet[0] if unmet and not unmet_goals(direct, len(scenario.direct)) else ""
 
-        def finding(differences: Sequence[Difference], text: str = "") -> Finding:
+        def finding(differences: Sequence[Difference], text: str = "") -> Diagnosis:
             record = evolve(changed, violations={})
             record.violate(ORACLE, text or f"{differences[0]} as after direct creation")
-            return Finding(ORACLE, (), record, differences=tuple(differences), reference=direct)
+            return Diagnosis(ORACLE, (), record, differences=tuple(differences), reference=direct)
 
         if errors:
             return finding([*errors, *doubtful]), None

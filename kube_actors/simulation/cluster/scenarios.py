@@ -3,11 +3,13 @@
 One seed gives different runs on asyncio and trio, so each scenario fixes its backend.
 """
 
+from collections.abc import Iterator
+from random import Random
 from typing import ClassVar
 
 from attrs import frozen
 
-from kube_actors.simulation.cluster.faults import SUPPORTED, Shape
+from kube_actors.simulation.cluster.faults import SUPPORTED, Shape, draw_schedule
 from kube_actors.simulation.cluster.simulator import ClusterSimulation, Plan
 from kube_actors.simulation.cluster.workloads import (
     apply_concurrently,
@@ -37,6 +39,13 @@ class ClusterScenario:
     backend: str = "asyncio"
     until: tuple[str, ...] = ()
     catalogue_faults: ClassVar[tuple[str, ...]] = SUPPORTED
+
+    def schedules(self, seed: int) -> Iterator[FaultSchedule]:
+        """Yield the seed's schedule, and then others for the same configuration."""
+        random = Random(f"{seed}/others")
+        while True:
+            yield draw_schedule(seed, self.plan.shape)
+            seed = random.getrandbits(64)
 
     def run(
         self,

@@ -3,7 +3,7 @@
 ``raft-bench`` is the benchmark's workload.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from hashlib import sha256
 from itertools import permutations
@@ -87,6 +87,14 @@ class RaftScenario:
         random = Random(f"{self.name}/{seed}")
         swarm = self.draw(random)
         return swarm, _within(self.draw_faults(random, swarm), swarm.faults_s)
+
+    def schedules(self, seed: int) -> Iterator[FaultSchedule]:
+        """Yield the seed's schedule, and then others for the same configuration."""
+        swarm, own = self.prepare(seed)
+        yield own
+        random = Random(f"{self.name}/{seed}/others")
+        while True:
+            yield _within(self.draw_faults(random, swarm), swarm.faults_s)
 
     def run(
         self,

@@ -1,4 +1,4 @@
-"""An HTML report of a campaign: a grid of seeds, with failures in red and linked to their runs."""
+"""The report of a seeded campaign: a grid of seeds, with failures linked to their runs."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -8,9 +8,11 @@ from typing import Final
 from attrs import frozen
 
 from kube_actors.serialization import StrictConverter
-from kube_actors.simulation.report.html import assemble
+from kube_actors.simulation.evidence import Evidence
+from kube_actors.simulation.report.page import Block, Grid, Report, Section, Table, Text
+from kube_actors.simulation.scenario import Finding
 
-__all__ = ["SeedResult", "render", "to_json"]
+__all__ = ["SeedResult", "report_of", "to_json"]
 
 _RESULTS: Final = StrictConverter()
 
@@ -47,24 +49,36 @@ def to_json(
     return json.dumps(told, indent=1, ensure_ascii=False) + "\n"
 
 
-def render(
+def report_of(
     results: Sequence[SeedResult],
+    findings: Sequence[Finding],
+    evidence: Evidence,
     *,
+    runs: int,
     title: str,
     command: str,
     events: Mapping[str, int] = MappingProxyType({}),
-) -> str:
-    """Return the HTML page of a campaign. Raises ValueError if a result's link is not relative.
+) -> Report:
+    """Describe a campaign of so many ``runs``; ``results`` may leave out some that passed.
 
-    ``events`` has the count of each coverage point, shown below the runs.
+    ``events`` has the count of each coverage point. Raises ValueError if a link is not relative.
     """
-    for result in results:
-        if ":" in result.href or result.href.startswith("/"):
-            raise ValueError(f"seed {result.seed}: {result.href!r} is not a relative path")
-    payload = {
-        "title": title,
-        "command": command,
-        "results": [_RESULTS.write(result) for result in results],
-        "events": dict(sorted(events.items(), key=lambda event: event[1])),
-    }
-    return assemble("campaign.html", "campaign.css", ("campaign.js",), title, payload)
+    pages = {(result.scenario, result.seed): result.href for result in results if result.property}
+    blocks: list[Block] = []
+    for scenario in dict.fromkeys(result.scenario for result in results):
+        squares = [_square(result) for result in results if result.scenario == scenario]
+        blocks.append(Section(scenario, [Grid(squares)]))
+    for finding in findings:
+        href = pages.get((finding.scenario, finding.seed))
+        link = Text("Interactive timeline", href=href) if href else ""
+        blocks.append(Section(f"{finding.scenario}, seed {finding.seed}", [finding, link]))
+    if events:
+        rows = [(name, events[name] or "never") for name in sorted(events, key=events.__getitem__)]
+        blocks.append(Section("Coverage", [Table(("situation", "count"), rows)], folded=True))
+    verdict = f"{len(pages) or runs:,} of {runs:,} seeds {'failed' if pages else 'passed'}"
+    return Report(title, verdict, not pages, blocks, evidence, command)
+
+
+def _square(result: SeedResult) -> Text:
+    tone = "failed" if result.property else ""
+    return Text(f"seed {result.seed}: {result.property or 'passed'}", tone, result.href)

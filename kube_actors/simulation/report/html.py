@@ -4,17 +4,15 @@ The page is assembled from the files in ``assets``. The recording is embedded as
 ``<`` escaped, and the page only ever draws its strings or inserts them as text.
 """
 
-import json
 from collections.abc import Mapping, Sequence
-from html import escape
 from pathlib import Path
-from string import Template
 from typing import Any
 
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.report.spans import commits, lanes_in_order, spans
+from kube_actors.simulation.report.templates import render_template
 
-__all__ = ["assemble", "embedded", "render"]
+__all__ = ["render"]
 
 ASSETS = Path(__file__).parent / "assets"
 SCRIPTS = ("data.js", "colours.js", "layout.js", "drawing.js", "timeline.js", "table.js", "page.js")
@@ -35,29 +33,7 @@ def render(
     payload = _payload(recording, title=title, command=command)
     if logs:
         payload["logs"] = list(logs.items())
-    return assemble("run.html", "run.css", SCRIPTS, title, payload)
-
-
-def assemble(
-    page: str, style: str, scripts: tuple[str, ...], title: str, payload: dict[str, Any]
-) -> str:
-    """Put a page's parts and its data into one file."""
-    return Template(_asset(page)).substitute(
-        title=escape(title),
-        style=_asset("page.css") + _asset(style),
-        script="\n".join(map(_asset, scripts)),
-        data=embedded(payload),
-    )
-
-
-def embedded(payload: dict[str, Any]) -> str:
-    """Return JSON that is safe inside a ``<script>`` element, whatever strings it contains."""
-    text = json.dumps(payload, separators=(",", ":"), allow_nan=False)
-    return text.replace("<", "\\u003c").replace(">", "\\u003e").replace("&", "\\u0026")
-
-
-def _asset(name: str) -> str:
-    return (ASSETS / name).read_text(encoding="utf-8")
+    return render_template("run.html", title=title, scripts=SCRIPTS, data=payload)
 
 
 def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any]:

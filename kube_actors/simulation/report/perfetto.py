@@ -17,7 +17,7 @@ __all__ = ["render"]
 
 PROCESS = 1
 MARKS = ("role", "commit")
-TOUCH_US = 1.0
+TOUCH_US = 0.5
 
 TraceEvent = dict[str, Any]
 
@@ -109,21 +109,29 @@ def _marks(recording: Recording) -> Iterator[TraceEvent]:
 
 
 def _messages(recording: Recording) -> Iterator[TraceEvent]:
-    threads = _threads(recording)
-    for number, message in enumerate(recording.messages):
-        arguments = {"text": message.text, "fate": message.fate, "step": message.step}
+    """Yield a slice for each end of each message, and the arrows between them.
+
+    An arrow attaches to the slice that encloses its time, and a simulation sends many messages at
+    one instant. So those of a thread are spread a microsecond apart; ``time_s`` is the true time.
+    """
+    threads, messages = _threads(recording), recording.messages
+    ends = [(message.sent_s, number, False) for number, message in enumerate(messages)]
+    ends += [(m.received_s, n, True) for n, m in enumerate(messages) if m.received_s is not None]
+    free_us: dict[int, float] = {}
+    sent_us: dict[int, float] = {}
+    for time_s, number, is_receipt in sorted(ends):
+        message = messages[number]
+        thread = threads[message.target if is_receipt else message.source] + 1
+        at_us = max(_us(time_s), free_us.get(thread, 0.0), sent_us.get(number, 0.0))
+        free_us[thread] = sent_us[number] = round(at_us + 2 * TOUCH_US, 3)
         name = message.kind if message.fate == "delivered" else f"{message.kind} ({message.fate})"
-        source, target = threads[message.source] + 1, threads[message.target] + 1
-        touch = {"dur": TOUCH_US, "args": arguments}
-        flow = {"id": number}
-        yield _event("X", f"{name} to {message.target}", "sent", message.sent_s, source) | touch
-        if message.received_s is None:
-            continue
-        yield _event("s", message.kind, "message", message.sent_s, source) | flow
-        received = f"{name} from {message.source}"
-        yield _event("X", received, "received", message.received_s, target) | touch
-        end = _event("f", message.kind, "message", message.received_s, target)
-        yield end | flow | {"bp": "e"}
+        name += f" from {message.source}" if is_receipt else f" to {message.target}"
+        facts = {"text": message.text, "fate": message.fate, "step": message.step, "time_s": time_s}
+        touch = _event("X", name, "received" if is_receipt else "sent", time_s, thread)
+        yield touch | {"ts": at_us, "dur": TOUCH_US, "args": facts}
+        if message.received_s is not None:
+            flow = _event("f" if is_receipt else "s", message.kind, "message", time_s, thread)
+            yield flow | {"ts": at_us, "id": number} | ({"bp": "e"} if is_receipt else {})
 
 
 def _windows(recording: Recording) -> Iterator[TraceEvent]:

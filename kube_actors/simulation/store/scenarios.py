@@ -1,6 +1,6 @@
 """The built-in store scenarios: each pairs a swarm configuration with a fault generator."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from random import Random
 from typing import ClassVar, Final
@@ -42,6 +42,14 @@ class StoreScenario:
         random = Random(f"{self.name}/{seed}")
         swarm = self.draw(random)
         return swarm, self.draw_faults(random, swarm)
+
+    def schedules(self, seed: int) -> Iterator[FaultSchedule]:
+        """Yield the seed's schedule, and then others for the same configuration."""
+        swarm, own = self.prepare(seed)
+        yield own
+        random = Random(f"{self.name}/{seed}/others")
+        while True:
+            yield self.draw_faults(random, swarm)
 
     def run(
         self,

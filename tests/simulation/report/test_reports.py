@@ -14,8 +14,24 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.simulation import Recording
-from kube_actors.simulation.report import campaign, html, perfetto
+from kube_actors.simulation import Evidence, Finding, Recording
+from kube_actors.simulation.report import (
+    Code,
+    Columns,
+    Event,
+    Events,
+    Grid,
+    Links,
+    Report,
+    Section,
+    Series,
+    Table,
+    Text,
+    Timeline,
+    campaign,
+    html,
+    perfetto,
+)
 from kube_actors.simulation.report.campaign import SeedResult
 from kube_actors.simulation.report.spans import Span, lanes_in_order, spans
 
@@ -88,9 +104,35 @@ def test_no_text_breaks_out_of_the_page() -> None:
 
 @given(st.text())
 def test_any_text_may_stand_in_the_data(text: str) -> None:
-    written = html.embedded({"text": text})
-    assert not set("<>&") & set(written)
-    assert json.loads(written) == {"text": text}
+    reader = Reader()
+    reader.feed(html.render(Recording(), title="", command=text))
+    assert not set("<>&") & set(reader.scripts[0])
+    assert json.loads(reader.scripts[0])["command"] == text
+
+
+def every_block(text: str) -> Report:
+    event = Event(0, text, text, [(text, text, text)], text)
+    blocks = [
+        text,
+        Links([Text(text, text, "a.html")]),
+        Code(text, text),
+        Table([text, text], [[text], [1, Text(text, text)]]),
+        Grid([Text(text, text)]),
+        Timeline(9, [(1, 2, text)], [Series(text, [(0, 1)], [1])]),
+        Events((text, text), [event, *[Event(1, text, folded=True)] * 3], text),
+        Finding(text, 0, text, text, 0, 1, text, (text,), text, (text,)),
+    ]
+    sections = [Section(text, [Columns(blocks, [])], text, fold, text) for fold in (True, False)]
+    return Report(text, text, False, sections, Evidence(checked={text}), text, {text: text})
+
+
+def test_no_block_of_a_report_lets_text_become_markup() -> None:
+    plain, nasty = Reader(), Reader()
+    plain.feed(every_block("plain").render())
+    nasty.feed(every_block('" onclick="x"></title><img>{{ 1 }}\ud800').render().encode().decode())
+    assert plain.tags["svg"] == 4
+    assert nasty.tags == plain.tags
+    assert [name for name, _ in nasty.attributes] == [name for name, _ in plain.attributes]
 
 
 def test_the_page_asks_nothing_of_any_network() -> None:
@@ -144,6 +186,19 @@ def test_the_trace_is_one_that_perfetto_reads() -> None:
     assert [e["s"] for e in events if e["name"] == "VIOLATED election safety"] == ["g"]
 
 
+def test_arrows_of_simultaneous_messages_attach_to_their_own_slices() -> None:
+    recording = Recording()
+    for number, (source, target) in enumerate(["ab", "ab", "ac", "ba", "ca", "aa"]):
+        recording.message(number, 0.5, source, target, 0.5, f"kind{number}", "", "delivered")
+    events = json.loads(perfetto.render(recording))["traceEvents"]
+    arrows = [event for event in events if event["ph"] in "sf"]
+    for arrow in arrows:
+        slices = (e for e in events if e["ph"] == "X" and e["tid"] == arrow["tid"])
+        enclosing = [e["name"] for e in slices if 0 <= arrow["ts"] - e["ts"] <= e["dur"]]
+        assert [name.split()[0] for name in enclosing] == [arrow["name"]]
+    assert [arrow["ph"] for arrow in sorted(arrows, key=lambda arrow: arrow["id"])] == [*"sf"] * 6
+
+
 def test_role_slices_of_a_thread_do_not_overlap() -> None:
     trace = json.loads(perfetto.render(recorded()))
     ends: dict[int, float] = {}
@@ -163,8 +218,8 @@ def results() -> list[SeedResult]:
 
 def test_a_campaign_links_only_to_files_beside_it() -> None:
     for href in ("javascript:alert(1)", "https://elsewhere", "/etc/passwd"):
-        with pytest.raises(ValueError, match=r"seed 3: .* is not a relative path"):
-            campaign.render([SeedResult("s", 3, href=href)], title="t", command="c")
+        with pytest.raises(ValueError, match="is not a relative path"):
+            Text("seed 3", href=href)
 
 
 def in_chromium(path: Path, tmp_path: Path, fragment: str = "", size: str = "1200,900") -> str:
@@ -256,12 +311,9 @@ def test_keys_wheel_pointer_and_filters_move_and_ask(tmp_path: Path) -> None:
     assert "data-errors" not in document
 
 
-@needs_chromium
-@pytest.mark.real_time
-def test_chromium_draws_a_campaign(tmp_path: Path) -> None:
-    path = tmp_path / "campaign.html"
-    path.write_text(campaign.render(results(), title=NASTY, command=NASTY), encoding="utf-8")
-    document = in_chromium(path, tmp_path)
-    assert drawn(document) == {"squares": 121, "broken": 1}
-    assert 'href="run-120.html"' in document
-    assert "1 of 121 seeds broke a promise" in document
+def test_a_campaign_has_a_square_for_each_seed() -> None:
+    report = campaign.report_of(results(), [], Evidence(), runs=121, title="t", command="c")
+    document = report.render()
+    assert document.count('title="seed ') == 121
+    assert 'class="failed" title="seed 120: liveness" href="run-120.html"' in document
+    assert "1 of 121 seeds failed" in document

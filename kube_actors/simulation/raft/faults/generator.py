@@ -186,7 +186,7 @@ def _draw(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault | Non
         until_s = round(min(at_s + random.uniform(*pattern.duration_s), swarm.faults_s), 3)
     members = _TARGETS[pattern.at](random, swarm)
     fault = pattern.fault(members, random.choice(pattern.amounts), swarm)
-    return fault and at(at_s, fault, until_s)
+    return at(at_s, fault, until_s) if fault else None
 
 
 def _residual(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
