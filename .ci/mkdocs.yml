@@ -19,6 +19,7 @@ nav:
       - plugins.md
       - faults.md
       - chaos-run.md
+      - campaigns.md
       - chaos-mesh.md
       - public-applications.md
       - real-pod-faults.md

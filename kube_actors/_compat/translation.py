@@ -13,8 +13,9 @@ from attrs import evolve, frozen
 
 from kube_actors import faults
 from kube_actors.faults import UnsupportedFault
-from kube_actors.simulation.schedule import FAULTS_MAX, Fault, FaultSchedule, VerbRule
+from kube_actors.simulation import Fault, FaultSchedule, VerbRule
 
+FAULTS_MAX: Final = 10_000
 RESTART_S: Final = 0.01
 """Seconds until a crashed member restarts, in a simulation that has no supervisor."""
 

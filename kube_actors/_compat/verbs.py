@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve
 
 from kube_actors import faults
-from kube_actors.simulation.schedule import CatalogueFault, Fault, VerbRule, at
+from kube_actors.simulation import CatalogueFault, Fault, VerbRule
 
 if TYPE_CHECKING:
     from kube_actors.simulation.harness import Pattern
@@ -153,7 +153,7 @@ def _read(schedule: Iterable[Fault], patterns: "Mapping[str, Pattern]") -> Itera
             yield old
         else:
             fault = patterns[old.verb].build(old.targets, old.amount)
-            yield evolve(at(old.at_s, fault, old.until_s), targets=old.targets)
+            yield evolve(CatalogueFault.at(old.at_s, fault, old.until_s), targets=old.targets)
 
 
 def _read_store(schedule: Iterable[Fault]) -> list[CatalogueFault]:
@@ -181,20 +181,22 @@ def _raft_fault(old: Fault, swarm: "SwarmConfig") -> CatalogueFault | None:
 
     members = [int(end) for target in old.targets for end in target.split(">")]
     if old.verb == "operations":
-        return at(old.at_s, faults.Operations(int(old.amount)))
+        return CatalogueFault.at(old.at_s, faults.Operations(int(old.amount)))
     if old.verb in ("dead", "dead-leader"):
-        return at(swarm.faults_s, faults.Destroy(stores(*members) if members else LEADER))
+        return CatalogueFault.at(
+            swarm.faults_s, faults.Destroy(stores(*members) if members else LEADER)
+        )
     if old.verb == "slow-network":
-        return at(old.at_s, faults.ResidualLatency(old.amount))
+        return CatalogueFault.at(old.at_s, faults.ResidualLatency(old.amount))
     if old.verb in ("deaf", "slow-link"):
         source, target = map(stores, members)
         cut = faults.ResidualCut(source, peers=target, direction="out")
         delay = faults.ResidualDelay(source, old.amount, peers=target, direction="out")
-        return at(old.at_s, cut if old.verb == "deaf" else delay)
+        return CatalogueFault.at(old.at_s, cut if old.verb == "deaf" else delay)
     if old.verb in ("replay", "clock-step") and old.amount < 1:
         return None
     fault = PATTERNS[old.verb].fault(members, old.amount, swarm)
-    return at(old.at_s, fault, old.until_s) if fault else None
+    return CatalogueFault.at(old.at_s, fault, old.until_s) if fault else None
 
 
 READERS: Final = {"raft": _read_raft, "store": _read_store, "cluster": _read_cluster}

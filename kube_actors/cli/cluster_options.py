@@ -20,6 +20,7 @@ from kube_actors.cli.output import first_error
 from kube_actors.cli.parameters import parse_assignments
 from kube_actors.client import read_manifest
 from kube_actors.cluster import (
+    NODES_MAX,
     Cluster,
     InvalidConfig,
     NodeSpec,
@@ -100,6 +101,8 @@ class ClusterOptions:
         if self.is_given("node_groups"):
             return expand_groups(self["node_groups"], **shared)
         count: int = self["nodes"]
+        if count > NODES_MAX:
+            return count  # The cluster rejects it, before a specification is made for each node.
         node = NodeSpec(**shared)
         return [node] * count if count > 0 else count
 

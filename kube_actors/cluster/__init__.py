@@ -11,6 +11,7 @@ from kube_actors.cluster.addresses import NoFreeBlock, claim_block
 from kube_actors.cluster.checks import Condition
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import (
+    NODES_MAX,
     ClusterConfig,
     InvalidConfig,
     IpFamily,
@@ -60,6 +61,7 @@ __all__ = [
     "PythonImage",
     "RuntimeName",
     "NoFreeBlock",
+    "NODES_MAX",
     "NodeSpec",
     "NotReady",
     "NotRunning",

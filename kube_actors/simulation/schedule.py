@@ -6,6 +6,7 @@ that of a user's own scenario, or of a schedule from an earlier release, which `
 """
 
 import json
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import combinations
 from random import Random
@@ -25,6 +26,8 @@ from kube_actors.serialization import (
 
 FAULTS_MAX: Final = 10_000
 FORMAT_VERSION: Final = 1
+_FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", re.MULTILINE)
+"""Only a file of the catalogue has the key ``faults``."""
 _BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
 
 
@@ -71,9 +74,15 @@ class CatalogueFault(Fault):
     fault: kinds.Fault = field(kw_only=True)
 
     @classmethod
+    def at(cls, at_s: float, fault: kinds.Fault, until_s: float | None = None) -> "CatalogueFault":
+        """Schedule a fault. Its end is rounded, so that a file, which has durations, repeats it."""
+        until_s = None if until_s is None else round(float(until_s), 8)
+        return cls(float(at_s), fault.name, until_s=until_s, fault=fault)
+
+    @classmethod
     def of(cls, entry: kinds.Entry) -> "CatalogueFault":
         """Convert an entry of a ``kube_actors.faults.Schedule``."""
-        return at(entry.at_s, entry.fault, None if entry.for_s is None else entry.end_s)
+        return cls.at(entry.at_s, entry.fault, None if entry.for_s is None else entry.end_s)
 
     @property
     def entry(self) -> kinds.Entry:
@@ -90,10 +99,7 @@ class CatalogueFault(Fault):
         return f"{self.fault} from {self.at_s:g} s{until}"
 
 
-def at(at_s: float, fault: kinds.Fault, until_s: float | None = None) -> CatalogueFault:
-    """Schedule a fault. Its end is rounded, so that a file, which has durations, repeats it."""
-    until_s = None if until_s is None else round(float(until_s), 8)
-    return CatalogueFault(float(at_s), fault.name, until_s=until_s, fault=fault)
+at = CatalogueFault.at
 
 
 @frozen
@@ -167,16 +173,18 @@ class FaultSchedule:
 
     @classmethod
     def from_json_lines(cls, text: str | bytes) -> "FaultSchedule":
-        """Read one fault per line; empty lines and ``#`` lines are skipped.
+        """Read what ``to_text`` or ``to_json_lines`` wrote; empty and ``#`` lines are skipped.
 
         Raises ScheduleError naming the first line that is not a valid fault.
         """
         found: list[tuple[Fault, int]] = []
         try:
-            lines = decode_text(text).split("\n")
+            text = decode_text(text)
+            if _FAULTS_KEY.search(text):
+                return cls.from_catalogue(kinds.Schedule.parse(text))
         except InputError as error:
             raise ScheduleError(error.line, error.problem) from None
-        for number, line in enumerate(lines, 1):
+        for number, line in enumerate(text.split("\n"), 1):
             if line.strip() and not line.lstrip().startswith("#"):
                 if len(found) == FAULTS_MAX:
                     raise ScheduleError(number, f"more than {FAULTS_MAX} faults")

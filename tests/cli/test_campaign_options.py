@@ -48,7 +48,7 @@ def test_the_options_choose_seeds_or_say_why_not(line, bare_is_count, seeds, not
     assert note in result.stderr if note else not result.stderr
 
 
-@pytest.mark.parametrize("command", ["sim run", "test", "lab run"])
+@pytest.mark.parametrize("command", ["sim run", "chaos run", "test", "lab run"])
 def test_every_campaign_has_the_shared_options(command):
     shared = {"--seed", "--runs", "--seeds", "--time", "--jobs", "--fault", "--report", "--json"}
     assert shared <= set(invoke(f"{command} --help").stdout.split())

@@ -102,7 +102,7 @@ def test_encoded_size_is_that_of_msgpack() -> None:
     ("text", "message"),
     [
         ("latency: 3", 'unknown field "latency"; did you mean latency_ms'),
-        ("latency_ms: 5 ms", "expected milliseconds"),
+        ("latency_ms: 5 km", "expected milliseconds"),
         ("latency_ms: 9..1", "runs backwards"),
         ("latency_ms: {normal: 3}", "expected .MEAN, DEVIATION"),
         ("latency_ms: {a: {b: 1}}\nnodes: [a, b, c]", 'no latency between "a" and "c"'),

@@ -66,7 +66,7 @@ def replay(tmp_path: Path, scenario: str, *entries: str) -> Result:
 def test_a_raft_group_runs_a_fault_as_it_runs_its_verbs(fault: faults.Fault, verbs: list) -> None:
     scenario = find_scenario("raft-storage")
     seed = next(seed for seed in range(20) if scenario.prepare(seed)[0].members == 3)
-    end_s = scenario.prepare(seed)[0].faults_s if fault.name == "destroy" else 0.375
+    end_s = None if fault.name == "destroy" else 0.375
     amount = {"delay": 0.1, "loss": 0.5, "crash-in-write": 0.5}.get(fault.name, 0.0)
     instant = ("add-learner", "joint", "dead")
     written = (Fault(0.25, v, names, None if v in instant else end_s, amount) for v, names in verbs)

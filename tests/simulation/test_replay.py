@@ -51,7 +51,7 @@ def test_a_replay_prints_the_active_faults(tmp_path: Path, monkeypatch: pytest.M
     path.write_text(FaultSchedule((over, lasting)).to_text())
     replayed = sim("replay", "0", "--scenario", "raft-3", "--schedule", str(path))
     assert replayed.stdout.endswith(
-        "  active faults: residual-delay store/1 peers=store/2 direction=out delay_s=0.0 from 0 s\n"
+        "  active faults: residual-delay store/1 delay_s=0.0 peers=store/2 direction=out from 0 s\n"
     )
 
 

@@ -4,7 +4,6 @@ Exit codes: 0 nothing found, 1 violation found, 2 usage error, 130 interrupted. 
 imported by the first command that uses it, not by ``--help``.
 """
 
-import re
 import sys
 import traceback
 from collections.abc import Sequence
@@ -19,8 +18,6 @@ from kube_actors.cli.output import echo
 
 FOUND_EXIT = 1
 INTERRUPTED_EXIT = 130
-
-_FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", re.MULTILINE)
 
 scenario_option = click.option(
     "--scenario", default="raft-5", show_default=True, help="Scenario name; see `sim list`."
@@ -118,20 +115,14 @@ def read_schedule(
 ) -> "simulation.FaultSchedule | None":
     """Read the fault schedule for a simulation from a file; return None if ``path`` is None.
 
-    The file lists either faults that ``kube-actors chaos list`` shows, or the simulator's own fault
-    actions as JSON lines. Raises UsageError, naming the invalid line or fault.
+    Raises UsageError, naming the invalid line or fault.
     """
     if path is None:
         return None
-    from kube_actors.faults import Schedule
     from kube_actors.serialization import InputError, read_bytes
 
     try:
-        content = read_bytes(path)
-        if _has_catalogue_faults(content):
-            schedule = simulation.FaultSchedule.from_catalogue(Schedule.parse(content, str(path)))
-        else:
-            schedule = simulation.FaultSchedule.from_json_lines(content)
+        schedule = simulation.FaultSchedule.from_json_lines(read_bytes(path))
     except simulation.ScheduleError as error:
         raise click.UsageError(f"{path}, {error}") from None
     except InputError as error:
@@ -145,13 +136,3 @@ def read_schedule(
         # Not an error: `sim shrink` writes this for a seed that fails without any fault.
         echo(f"warning: {path} has no faults, so none are injected", err=True)
     return schedule
-
-
-def _has_catalogue_faults(content: bytes) -> bool:
-    """Return True if a schedule file has the key ``faults``, which a file of verbs never has."""
-    from kube_actors.serialization import InputError, decode_text
-
-    try:
-        return _FAULTS_KEY.search(decode_text(content)) is not None
-    except InputError:
-        return False

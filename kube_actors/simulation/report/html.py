@@ -5,7 +5,6 @@ The page is assembled from the files in ``assets``. The recording is embedded as
 """
 
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from kube_actors.simulation.recording import Recording
@@ -14,7 +13,6 @@ from kube_actors.simulation.report.templates import render_template
 
 __all__ = ["render"]
 
-ASSETS = Path(__file__).parent / "assets"
 SCRIPTS = ("data.js", "colours.js", "layout.js", "drawing.js", "timeline.js", "table.js", "page.js")
 FATES = ("delivered", "lost", "cut", "duplicate")
 

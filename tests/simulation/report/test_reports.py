@@ -104,10 +104,10 @@ def test_no_text_breaks_out_of_the_page() -> None:
 
 @given(st.text())
 def test_any_text_may_stand_in_the_data(text: str) -> None:
-    reader = Reader()
-    reader.feed(html.render(Recording(), title="", command=text))
-    assert not set("<>&") & set(reader.scripts[0])
-    assert json.loads(reader.scripts[0])["command"] == text
+    document = html.render(Recording(), title="", command=text)
+    written = document.partition('id="data">')[2].partition("</script>")[0]
+    assert not set("<>&") & set(written)
+    assert json.loads(written)["command"] == text
 
 
 def every_block(text: str) -> Report:
