@@ -91,7 +91,7 @@ class _Test:
         is_swept = len(self.results) > 1
         if only and not (is_swept or is_broken):
             raise ValueError(
-                "the sweep is empty: it needs pods, and kill, drain, rollout-restart or pod-kill"
+                "the sweep is empty: there is no pod, or --fault names none of its faults"
             )
         if not (only or is_broken or (is_swept and campaign.expired())):
             runs = soak.run_seeds(plan, campaign.seeds, jobs=jobs, shrink=self._options["shrink"])
@@ -116,7 +116,7 @@ class _Test:
                 if self._campaign.expired() and result.injected:
                     echo(*["warning: --time ended the sweep"] * bool(result.group))
                     break
-                if total:
+                if done < total:
                     bar.update(done)
 
     def _print(self, result: "Result") -> None:

@@ -57,7 +57,9 @@ def run_sweep(plan: Plan, seed: int, *, jobs: int = 1, groups: Collection[str] =
             return evolve(result, group=experiment.group)
 
         yield (baseline := run(_BASELINE))
-        experiments = [] if baseline.violation else sweep(plan, baseline.application)
+        experiments = (
+            [] if baseline.violation else sweep(plan, baseline.application, baseline.scripted)
+        )
         wanted = (found for found in experiments if not groups or found.group in groups)
         yield from _run_all(run, wanted, jobs)
 

@@ -7,13 +7,14 @@ from typing import Final, NamedTuple
 
 from kube_actors import faults
 from kube_actors.faults import CATALOGUE, Entry, Fault, Schedule, Topology, UnsupportedFault
-from kube_actors.soak.application import ZONE, Application, can_roll, state_of
+from kube_actors.soak.application import ZONE, Application, Workload, can_roll, name_of, state_of
 from kube_actors.soak.plan import Plan
 
 _BEGIN_S: Final = 1.0
 _KILL_S: Final = 420.0
 """Long enough for a node's pods to be evicted, after 50 + 300 s, and to start elsewhere."""
 _DRAIN_S: Final = 120.0
+_PROGRAM_S: Final = 40.0
 _PAST_LIMIT_S: Final = 10.0
 _DISRUPTIVE: Final = ("kill", "pod-kill", "container-exit", "oom-kill", "shutdown")
 
@@ -35,7 +36,30 @@ def _zones(app: Application) -> list[str]:
     return [f"node[{ZONE}={zone}]" for zone in sorted(used) if {zone} != set(app.zones.values())]
 
 
-def sweep(plan: Plan, app: Application) -> list[Experiment]:
+def _runs_program(workload: Workload, scripted: Collection[str]) -> bool:
+    return any(found["image"] not in scripted for found in workload.pods[0]["spec"]["containers"])
+
+
+def _has_volume(workload: Workload) -> bool:
+    volumes = workload.pods[0]["spec"].get("volumes", ())
+    return any(volume.keys() & {"emptyDir", "persistentVolumeClaim"} for volume in volumes)
+
+
+def _program_faults(workload: Workload, app: Application) -> Iterator[Fault]:
+    """Yield the faults that try a program's own logic: its retries, timeouts and leadership."""
+    leaders = [name for name in map(name_of, workload.pods) if name in app.leaders]
+    followers = [name for name in map(name_of, workload.pods) if name not in leaders]
+    pod = leaders[0] if leaders else f"1 of {workload.selector}"
+    yield from (faults.Pause(pod), faults.Partition(pod))
+    if leaders and followers:
+        yield faults.ClockSkew(followers[0], 60)
+    if any(workload.name in served for served in app.services.values()):
+        yield faults.HttpAbort(workload.selector, phase="response", probability=0.3)
+    if _has_volume(workload):
+        yield faults.DiskSlow(pod, 2.0)
+
+
+def sweep(plan: Plan, app: Application, scripted: Collection[str]) -> list[Experiment]:
     """Return one experiment for each node, zone, drain, rollout and workload."""
     # A fault must outlast a limit, or the limit could never be exceeded.
     kill_s = max(_KILL_S, (plan.limits.outage_s or 0) + _PAST_LIMIT_S)
@@ -49,6 +73,9 @@ def sweep(plan: Plan, app: Application) -> list[Experiment]:
             if can_roll(workload.object):
                 yield f"rollout {name}", faults.RolloutRestart(name), None
             yield f"pod of {name}", faults.PodKill(f"1 of {workload.selector}"), None
+            if _runs_program(workload, scripted) and not plan.real_time:
+                inside = _program_faults(workload, app)
+                yield from ((f"{fault.name} {name}", fault, _PROGRAM_S) for fault in inside)
 
     return [
         Experiment(group, Schedule([Entry(_BEGIN_S, fault, for_s)]))
@@ -74,22 +101,9 @@ class _Aim:
         workloads = list(app.workloads.values())
         self._pods = [workload.selector for workload in workloads]
         self._rollable = [workload.name for workload in workloads if can_roll(workload.object)]
-        programs = [
-            workload
-            for workload in workloads
-            if any(
-                found["image"] not in scripted for found in workload.pods[0]["spec"]["containers"]
-            )
-        ]
+        programs = [workload for workload in workloads if _runs_program(workload, scripted)]
         self._programs = [workload.selector for workload in programs]
-        self._writers = [
-            workload.selector
-            for workload in programs
-            if any(
-                volume.keys() & {"emptyDir", "persistentVolumeClaim"}
-                for volume in workload.pods[0]["spec"].get("volumes", ())
-            )
-        ]
+        self._writers = [workload.selector for workload in programs if _has_volume(workload)]
 
     def _one(self, selectors: list[str]) -> str:
         return f"1 of {self.pick(selectors)} seed {self._random.randrange(1000)}"

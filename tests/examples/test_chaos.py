@@ -37,3 +37,10 @@ def test_the_broken_version_fails_and_the_fixed_one_passes(name, monkeypatch):
     fixed = CliRunner().invoke(main, shlex.split(command.replace("broken", "fixed")))
     assert fixed.exit_code == 0, fixed.output
     assert "warning" not in fixed.output
+
+
+def test_the_sweep_finds_the_bug_of_the_lease_without_a_schedule(monkeypatch):
+    monkeypatch.chdir(FOLDER)
+    command = COMMANDS["clock-skew"].replace("--schedule clock-skew/faults.yaml", "--sweep-only")
+    result = CliRunner().invoke(main, [*shlex.split(command)[1:], "--fault=clock", "--masters=1"])
+    assert OUTPUT["clock-skew"] in result.output
