@@ -13,7 +13,15 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import objects_of
 from kube_actors.cluster import Cluster, Timings
-from kube_actors.faults import Drain, Entry, RolloutRestart, Schedule
+from kube_actors.cluster.faults import FaultHandle
+from kube_actors.faults import (
+    Drain,
+    Entry,
+    RolloutRestart,
+    Schedule,
+    UnknownTarget,
+    UnsupportedFault,
+)
 from kube_actors.invariants import Violation
 from kube_actors.operators import Check, check_failure, find_unknown_name
 from kube_actors.simulation import minimize
@@ -31,6 +39,7 @@ from kube_actors.soak.diagnosis import describe_state
 from kube_actors.soak.dialer import REQUEST_S, SCRIPTED, Dialer
 from kube_actors.soak.experiments import combination
 from kube_actors.soak.load import Load, require_port
+from kube_actors.soak.misses import may_miss
 from kube_actors.soak.plan import Plan
 from kube_actors.soak.pod_logs import PodLogs
 from kube_actors.soak.result import Hit, Holdup, Result
@@ -87,6 +96,7 @@ class ChaosRun(ClusterRun[Result]):
         self, plan: Plan, seed: int, *, may_miss: bool = False, may_lose_pods: bool = False
     ) -> None:
         super().__init__(seed, real_time=plan.real_time, backend=plan.backend)
+        self._rejected: list[str] = []
         self._plan, self._result = plan, Result(seed)
         self._may_miss, self._may_lose_pods = may_miss, may_lose_pods
         self._before: Objects = {}
@@ -180,6 +190,16 @@ class ChaosRun(ClusterRun[Result]):
             )
         await self._settle("recovery", self._plan.expect)
 
+    def inject(self, entry: Entry) -> FaultHandle:
+        """Inject one entry, and note a rejection that makes the run an error."""
+        try:
+            return super().inject(entry)
+        except (UnknownTarget, UnsupportedFault) as error:
+            earlier = (injection.handle.fault for injection in self.injections.values())
+            if not may_miss(entry.fault, error, earlier, real_time=self._plan.real_time):
+                self._rejected.append(f"{entry}: {error}")
+            raise
+
     def outcome(self) -> Result:
         """Collect the observations, and make the checks that need the whole run."""
         plan, result = self._plan, self._result
@@ -193,8 +213,8 @@ class ChaosRun(ClusterRun[Result]):
                 remarks = filter(None, (*handle.warnings, handle.error))
                 result.warnings += (f"{handle.fault}: {text}" for text in remarks)
         # A generated fault may find its target down; a written one must not be left out.
-        if self.skipped and not (self._may_miss and result.injected) and not result.violation:
-            raise ValueError(f"a fault could not be injected: {self.skipped[0]}")
+        if self._rejected and not (self._may_miss and result.injected) and not result.violation:
+            raise ValueError(f"a fault could not be injected: {self._rejected[0]}")
         result.traffic, result.properties = self._load.traffic(), self.cluster.properties.results
         result.requests |= self._load.probe_requests()
         result.pod_logs = self._logs.lines(anyio.current_time() - result.end_s)

@@ -10,8 +10,10 @@ import pytest
 import yaml
 
 from kube_actors import Cluster, NodeSpec, faults
+from kube_actors.client import read_manifest
 from kube_actors.serialization import InputError
-from kube_actors.soak import read_faults
+from kube_actors.soak import Plan, read_faults, run_once
+from kube_actors.soak.misses import may_miss
 
 Read = Callable[[str, str], tuple[faults.Entry, ...]]
 ONE = "mode: one, selector: {labelSelectors: {app: web}}"
@@ -189,6 +191,30 @@ async def test_faults_of_one_experiment_hit_the_same_pod_of_a_cluster(read: Read
 )
 def test_schedule_starts_experiments_when_due(read: Read, spec: str, times: list[int]) -> None:
     assert [entry.at_s for entry in read("Schedule", f"type: PodChaos, schedule: {spec}")] == times
+
+
+def test_recurring_fault_may_find_its_container_down(read: Read) -> None:
+    chaos = f"podChaos: {{{ONE}, action: container-kill, containerNames: [c]}}"
+    entries = read("Schedule", f"schedule: '@every 2s', type: PodChaos, {chaos}")[:3]
+    pod = "metadata: {name: a, labels: {app: web}}, spec: {containers: [{name: c, image: c}]}"
+    manifests = read_manifest(f"{{apiVersion: v1, kind: Pod, {pod}}}")
+    result = run_once(Plan(manifests, schedule=faults.Schedule(entries), masters=1, nodes=1), 0)
+    assert result.violation is None
+    assert "no such container is running" in result.skipped[0]
+
+
+@pytest.mark.parametrize(
+    ("fault", "is_reported"),
+    [
+        (faults.ClockSkew(WEB, 1), True),
+        (faults.Delay(WEB, 1), True),
+        (faults.Delay(WEB, 1, peers=DB), False),
+        (faults.DnsError(WEB), False),
+    ],
+)
+def test_released_faults_of_real_pods_are_no_error(fault: faults.Fault, is_reported: bool) -> None:
+    assert may_miss(fault, faults.UnsupportedFault(), (), real_time=True) == is_reported
+    assert not may_miss(fault, faults.UnknownTarget(""), (), real_time=True)
 
 
 def workflow(**templates: str) -> str:
