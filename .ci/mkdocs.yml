@@ -22,6 +22,7 @@ nav:
       - campaigns.md
       - chaos-mesh.md
       - public-applications.md
+      - pod-faults.md
       - real-pod-faults.md
       - virtual-time.md
       - operators.md

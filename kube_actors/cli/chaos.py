@@ -95,12 +95,26 @@ def inject(
         if not equals or name in data or name == "fault":
             raise click.UsageError(f"--set {field}: expected FIELD=VALUE, once for each field")
         try:
-            data[name] = json.loads(text)
+            is_literal = _is_string(fault, name) and not text.startswith('"')
+            data[name] = text if is_literal else json.loads(text)
         except ValueError:
             data[name] = text
     body = {"inject": {"fault": fault, **data}, "forS": for_s}
     handle = request_json(kubeconfig, "chaos/faults", body)
     echo(f"fault {handle['id']}: {handle['text']} (on {','.join(handle['targets'])})")
+    _warn(handle)
+
+
+def _is_string(fault: str, field: str) -> bool:
+    from kube_actors.faults import CATALOGUE
+
+    fields = CATALOGUE[fault].fields if fault in CATALOGUE else ()
+    return any(known.name == field and known.type == "string" for known in fields)
+
+
+def _warn(handle: dict[str, Any]) -> None:
+    for text in handle.get("warnings", ()):
+        click.echo(f"warning: fault {handle['id']}: {text}", err=True)
 
 
 @chaos.command()
@@ -110,8 +124,12 @@ def end(kubeconfig: Kubeconfig, ids: tuple[int, ...]) -> None:
     """Heal only the faults with these ids, which `inject` and `status` print."""
     from kube_actors.cli.remote import request_json
 
-    request_json(kubeconfig, "chaos/faults", {"heal": list(ids)})
+    response = request_json(kubeconfig, "chaos/faults", {"heal": list(ids)})
     echo(*(f"healed fault {number}" for number in ids))
+    for handle in response.get("handles", ()):
+        if handle["affected"]:
+            echo(f"{handle['unit']} affected by fault {handle['id']}: {handle['affected']}")
+        _warn(handle)
 
 
 @chaos.command("list")
@@ -269,7 +287,11 @@ def list_rules(kubeconfig: Kubeconfig, output: str) -> None:
 @click.argument("rules", nargs=-1)
 def heal_rules(kubeconfig: Kubeconfig, rules: tuple[str, ...]) -> None:
     """Remove the named fault RULES, or all rules if none is named."""
+    active = _request_rules(kubeconfig)["rules"]
     _request_rules(kubeconfig, heal=list(rules), healAll=not rules)
+    for name in (one["rule"]["name"] for one in active if not one["struck"]):
+        if name in rules or not rules:
+            click.echo(f"warning: rule {name} affected no request", err=True)
     echo(" ".join(rules) + " healed" if rules else "all rules healed")
 
 

@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 from xml.etree import ElementTree
 
 import pytest
+from attrs import evolve
 from click.testing import CliRunner
 
 from kube_actors import faults
@@ -53,10 +54,10 @@ class Probe(Node):
         return Status("leader" if self.id == 2 else "follower", log=self.seen)
 
 
-def seen(kind: str, *injected: Fault, node: int = 1) -> list[Any]:
+def seen(kind: str, *injected: Fault, node: int = 1, setup: Setup = QUIET) -> list[Any]:
     """Return what a node saw in a run in which the faults last from 1.05 to 2.05 s."""
     schedule = Schedule(Entry(1.05, each, 1 if each.spec.lasting else None) for each in injected)
-    log: Any = simulate(load_protocol(Probe), 0, schedule, QUIET).statuses[node].log
+    log: Any = simulate(load_protocol(Probe), 0, schedule, setup).statuses[node].log
     return [round(e[1], 3) if len(e) == 2 else (round(e[1], 3), e[2]) for e in log if e[0] == kind]
 
 
@@ -74,6 +75,11 @@ def seen(kind: str, *injected: Fault, node: int = 1) -> list[Any]:
 def test_network_fault_affects_exactly_its_links(fault: Fault, received: tuple[int, ...]) -> None:
     links = [seen("from 2", fault), seen("from 3", fault), seen("from 1", fault, node=2)]
     assert tuple(map(len, links)) == received
+
+
+def test_a_healed_delay_does_not_hold_back_an_ordered_link() -> None:
+    delays_s = seen("from 2", faults.Delay("node/1", 100), setup=evolve(QUIET, ordered=True))
+    assert delays_s[10:] == [round(0.95 - n / 10, 3) for n in range(10)] + [0.01] * 10
 
 
 def test_delays_add_up_and_end() -> None:

@@ -101,7 +101,7 @@ class Injector:
         self._operations: Operations | None = None
         self._processes = Processes(system, root, self.machines)
         self._processes.power_changed = partial(self._derive, "network")
-        self._links = Links(network)
+        self._links = Links(network, system.timers)
         self._probes = ScriptedProbes(network, self.pod_started)
         self._pods = Pods(self.machines)
         self.disks = Disks(system.seed, self._processes.restart)

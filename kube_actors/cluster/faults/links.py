@@ -1,14 +1,17 @@
 """The state of each link of a cluster under the active network faults."""
 
 from collections.abc import Iterable
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final
 
 from kube_actors.actor import LinkQuality, MemoryNetwork
+from kube_actors.actor.loop import Timer, Timers
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import machine_of, owners
 from kube_actors.faults import LinkEnd, covers, link_between
 
+_HEALTH_CHECK_S: Final = 6.0
+"""When a load balancer gives up on a silent API server: after three checks, 2 s apart."""
 _CAUSES: Final = {
     "cut": "partition",
     "dropped": "loss",
@@ -22,8 +25,9 @@ _CAUSES: Final = {
 class Links:
     """Keeps a network's links as the active faults say, and counts what each fault affects."""
 
-    def __init__(self, network: MemoryNetwork) -> None:
-        self._network = network
+    def __init__(self, network: MemoryNetwork, timers: Timers) -> None:
+        self._network, self._timers = network, timers
+        self._health_checks: dict[str, Timer] = {}
         self._active: list[FaultHandle] = []
         self._powered_off: frozenset[str] = frozenset()
         self._causes: dict[tuple[str, str, str], list[FaultHandle]] = {}
@@ -31,18 +35,30 @@ class Links:
     def apply(self, active: list[FaultHandle], powered_off: frozenset[str]) -> None:
         """Set the network faults, and the machines that are silent because they have no power."""
         self._active, self._powered_off, self._causes = active, powered_off, {}
+        masters = (name for name in sorted(powered_off) if name.startswith("master/"))
+        servers = [name.replace("master", "apiserver") for name in masters]
+        for server in self._health_checks.keys() - servers:
+            self._health_checks.pop(server).cancel()
+        for server in servers:
+            if server not in self._health_checks:
+                refresh = partial(self._network.set_policy, self._state)
+                self._health_checks[server] = self._timers.after(_HEALTH_CHECK_S, refresh)
         self._network.on_effect = self._count
         self._network.set_policy(self._state if active or powered_off else None)
 
     def _state(self, source: str, target: str) -> tuple[bool, LinkQuality]:
         cut, quality = link_state(self._active, source, target)
-        if self._powered_off and not cut:
+        if self._powered_off and not (cut or self._refuses(source) or self._refuses(target)):
             one, other = link_end(source), link_end(target)
-            # A client is refused at once, as by a load balancer in front of the masters.
+            # The test's own client is refused at once, so that it fails over.
             cut = not (one.is_client or other.is_client) and (
                 one.names & self._powered_off != other.names & self._powered_off
             )
         return cut, quality
+
+    def _refuses(self, address: str) -> bool:
+        """Test whether an address is that of an API server that has failed its health checks."""
+        return address in self._health_checks and not self._health_checks[address].live
 
     def _count(self, source: str, target: str, effect: str) -> None:
         if (causes := self._causes.get((source, target, effect))) is None:

@@ -9,7 +9,7 @@ from kube_actors.faults import fault_from_data
 
 
 def change_faults(faults: Faults, change: FaultChange) -> dict[str, Any]:
-    """Inject a fault and return its handle as JSON data, or heal faults and return their ids.
+    """Inject a fault and return its handle as JSON data, or heal faults and return theirs.
 
     Raises ValueError or UnknownTarget, and then changes nothing.
     """
@@ -17,8 +17,9 @@ def change_faults(faults: Faults, change: FaultChange) -> dict[str, Any]:
         raise ValueError("give either a fault to inject or the ids of faults to heal")
     if change.inject is not None:
         return faults.inject(fault_from_data(change.inject), change.for_s).to_data()
+    handles = [handle for handle in faults.active if handle.id in change.heal]
     faults.heal(*change.heal)
-    return {"healed": list(change.heal)}
+    return {"healed": list(change.heal), "handles": [handle.to_data() for handle in handles]}
 
 
 def run_verb(faults: Faults, verb: str, targets: str | Sequence[str]) -> dict[str, Any]:
