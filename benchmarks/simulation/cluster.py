@@ -8,6 +8,7 @@ processor time of this process, so that other load on the machine counts less.
 """
 
 import argparse
+import statistics
 import time
 from collections.abc import Awaitable, Callable
 from random import Random
@@ -15,7 +16,7 @@ from random import Random
 import anyio
 
 from benchmarks.harness.report import Row, publish
-from kube_actors import Cluster
+from kube_actors import Cluster, run
 from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
 from kube_actors.invariants import Violations
@@ -99,6 +100,19 @@ def world() -> tuple[float, float, float]:
     return origin.simulated_s / took_s, times[0], times[1]
 
 
+def power_cut_s(seed: int) -> float:
+    """Return the simulated seconds from the kill of the leader's machine to the next write."""
+
+    async def main() -> float:
+        async with Cluster(3, 0, listen=None, seed=seed) as found:
+            await anyio.sleep(5)
+            kill = found.faults.kill("master/leader")
+            await found.client.create(register("after", 0))
+            return anyio.current_time() - kill.began_s
+
+    return run(main, virtual_time=True, seed=seed)
+
+
 def restore(objects: int) -> tuple[float, float, int]:
     """Return seconds to restore the store, and until a new cluster served from it, and its size."""
     found: list[float] = []
@@ -148,6 +162,8 @@ def main() -> None:
         Row("a new cluster serving from it, nodes ready", cluster_s * 1e3, "ms"),
         Row("its snapshot", size / 1e3, "kB"),
     ]
+    pause_s = statistics.median(map(power_cut_s, range(1 if options.smoke else 9)))
+    rows.append(Row("first write after the leader's power cut, median", pause_s, "simulated s"))
     publish("simulation_cluster", "3 masters, 5 nodes", rows, as_json=options.json)
 
 
