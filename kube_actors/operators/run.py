@@ -165,10 +165,16 @@ class OperatorRun(ClusterRun[Record]):
         if record.levelno < logging.ERROR:
             return
         if record.exc_info and record.exc_info[1]:
-            self.record.violate("internal-error", describe_exception(record.exc_info[1]))
+            text = describe_exception(record.exc_info[1])
         elif record.name.startswith("kube_actors.apiserver"):
             # What concerns secrets is logged without its exception.
-            self.record.violate("internal-error", record.getMessage().partition("\n")[0])
+            text = record.getMessage().partition("\n")[0]
+        else:
+            return
+        # A crash during the shutdown comes too late for the redaction in ``outcome``.
+        for secret, key in self._observer.secrets.items():
+            text = text.replace(secret, f"‹{key}›")
+        self.record.violate("internal-error", text)
 
     def suspend(self) -> bool:
         """End the operator's process, and remove the files that this fork made for it."""

@@ -12,7 +12,7 @@ from itertools import combinations
 from random import Random
 from typing import Any, Final, cast
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from kube_actors import faults as kinds
 from kube_actors._compat_hooks import old_verbs
@@ -157,6 +157,14 @@ class FaultSchedule:
     def verbs(self) -> tuple[str, ...]:
         """Every verb that occurs, once, in alphabetical order."""
         return tuple(sorted({fault.verb for fault in self.faults}))
+
+    def until(self, end_s: float) -> "FaultSchedule":
+        """Cut the schedule off at the time at which a run heals all faults."""
+        return FaultSchedule.of(
+            evolve(fault, until_s=end_s) if (fault.until_s or 0) > end_s else fault
+            for fault in self.faults
+            if fault.at_s <= end_s
+        )
 
     def to_json_lines(self) -> str:
         """Write one fault per line; ``from_json_lines`` reads it back."""

@@ -268,6 +268,10 @@ def test_the_report_has_the_log_after_the_fault_and_a_junit_case_for_each_run(
     timeline = page[page.index('id="diverged-finding-2"') :].partition('class="fold"')[0]
     assert 0 < timeline.index("→ 500") < timeline.index("&lt;b&gt;giving up")
     assert "it lacks a change of configmaps default/settings" in timeline
+    evidence = two_findings.evidence
+    assert evidence.injected.total() == two_findings.runs - two_findings.missed
+    assert evidence.checked & {"final-state", "always"} == {"final-state"}
+    assert evidence.lines()[0] in page
     suite = ElementTree.parse(tmp_path / "junit.xml").getroot()
     assert (suite.get("tests"), suite.get("failures")) == (
         str(1 + two_findings.runs),

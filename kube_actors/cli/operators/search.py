@@ -55,14 +55,6 @@ _SEEDS = 20
 @click.option(
     "--always", multiple=True, type=_INPUT, help="Invariant that must hold after every change."
 )
-@campaign_options(
-    runs=_SEEDS,
-    bare_is_count=True,
-    seeds="Run these seeds, both ends included; a bare number is a count.",
-    time="Start no further run after this long [default with --example: 5m].",
-    jobs="Parallel runs [default: the cores; in real time, four for each].",
-    fault="Inject only these faults; see --list.",
-)
 @click.option(
     "--explore", is_flag=True, help="Try every fault at every injection point, one at a time."
 )
@@ -84,6 +76,14 @@ _SEEDS = 20
 )
 @click.option(
     "--findings", default=5, show_default=True, type=_COUNT, help="Stop after this many findings."
+)
+@campaign_options(
+    runs=_SEEDS,
+    bare_is_count=True,
+    seeds="Run these seeds, both ends included; a bare number is a count.",
+    time="Start no further run after this long [default with --example: 5m].",
+    jobs="Parallel runs [default: the cores; in real time, four for each].",
+    fault="Inject only these faults; see --list.",
 )
 @click.option(
     "--without", multiple=True, metavar="ORACLE", help="Disable these oracles; see --list."

@@ -86,7 +86,7 @@ class RaftScenario:
         """Generate the configuration and the faults of a seed."""
         random = Random(f"{self.name}/{seed}")
         swarm = self.draw(random)
-        return swarm, _within(self.draw_faults(random, swarm), swarm.faults_s)
+        return swarm, self.draw_faults(random, swarm).until(swarm.faults_s)
 
     def schedules(self, seed: int) -> Iterator[FaultSchedule]:
         """Yield the seed's schedule, and then others for the same configuration."""
@@ -94,7 +94,7 @@ class RaftScenario:
         yield own
         random = Random(f"{self.name}/{seed}/others")
         while True:
-            yield _within(self.draw_faults(random, swarm), swarm.faults_s)
+            yield self.draw_faults(random, swarm).until(swarm.faults_s)
 
     def run(
         self,
@@ -149,15 +149,6 @@ def _validate(schedule: FaultSchedule, swarm: SwarmConfig) -> None:
     links = (f"{source}>{target}" for source, target in permutations(swarm.every_id, 2))
     rules, targets = verb_rules(schedule, "raft"), [*map(str, swarm.every_id), *links]
     schedule.check(rules, targets, end_s=swarm.faults_s, catalogue=partial(check_fault, swarm))
-
-
-def _within(schedule: FaultSchedule, end_s: float) -> FaultSchedule:
-    """Cut a generated schedule off where the run heals all faults, as a written one must be."""
-    return FaultSchedule.of(
-        evolve(fault, until_s=end_s) if (fault.until_s or 0) > end_s else fault
-        for fault in schedule.faults
-        if fault.at_s <= end_s
-    )
 
 
 def _swarm(*patterns: str, share: float = 0.35, most: int = 4) -> DrawSchedule:

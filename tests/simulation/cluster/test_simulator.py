@@ -163,6 +163,11 @@ def test_the_weather_knows_every_verb_and_keeps_to_its_budget() -> None:
     assert set(seen) == {pattern.build(("a", "b"), 1).name for pattern in PATTERNS.values()}
 
 
+def test_no_generated_fault_ends_after_a_phase_whose_length_is_not_round() -> None:
+    schedules = (draw_schedule(seed, Shape(faults_s=20 / 3)) for seed in range(10))
+    assert max(f.until_s or 0 for schedule in schedules for f in schedule.faults) == 20 / 3
+
+
 def test_scenarios_and_promises_say_what_they_are() -> None:
     scenarios = load_scenarios()
     assert all(scenarios[name].summary for name in ("cluster", "cluster-trio", "cluster-readonly"))

@@ -108,7 +108,7 @@ def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
     faults.extend(_majority_losses(draw, shape))
     if "dead" in shape.verbs:
         faults.extend(_residual(draw, shape))
-    return FaultSchedule.of(one_drift_at_a_time(faults))
+    return FaultSchedule.of(one_drift_at_a_time(faults)).until(shape.faults_s)
 
 
 def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault]:
