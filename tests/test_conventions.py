@@ -127,6 +127,8 @@ SLEEPING = {
     "tests/machine/programs/visitor.py": {"time.sleep"},
     "tests/simulation/ambient/test_sockets.py": {"time.sleep"},
     "tests/simulation/ambient/test_threads.py": {"time.sleep"},
+    # Real pods share the virtual-time procedure; only their soak cases reach its sleeps.
+    "tests/faults/effects/test_effects.py": {"anyio.sleep"},
     # One of its tests checks whether the host's clock advances.
     "tests/simulation/test_virtual_time.py": {"anyio.sleep"},
 }

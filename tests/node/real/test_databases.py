@@ -13,6 +13,7 @@ import pytest
 from kube_actors import Cluster, Timings
 from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes.process.disks import disks_unavailable
+from tests.polling import NotYet, eventually
 
 pytestmark = [
     pytest.mark.anyio,
@@ -104,6 +105,11 @@ spec:
 """
 
 
+@pytest.fixture(autouse=True)
+def _poll_slowly(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.polling.LOOK_AGAIN_S", 0.5)
+
+
 def program(name: str) -> Path:
     return Path(shutil.which(name) or pytest.skip(f"{name} is not installed"))
 
@@ -121,11 +127,12 @@ async def request(cluster: Cluster, pod: str, port: int, path: str, body: str = 
 
 
 async def until_ok(cluster: Cluster, pod: str, port: int, path: str, body: str = "") -> str:
-    with anyio.fail_after(PATIENCE_S):
-        while True:
-            if " 200 OK" in (response := await request(cluster, pod, port, path, body)):
-                return response
-            await anyio.sleep(0.5)
+    async def ask() -> str:
+        if " 200 OK" not in (response := await request(cluster, pod, port, path, body)):
+            raise NotYet
+        return response
+
+    return await eventually(ask, timeout_s=PATIENCE_S)
 
 
 async def test_patroni_fails_over_when_the_node_of_its_leader_is_isolated() -> None:
@@ -138,11 +145,11 @@ async def test_patroni_fails_over_when_the_node_of_its_leader_is_isolated() -> N
         return (await cluster.client.exec("default", pod, command)).stdout.decode().strip()
 
     async def until_rows(pod: str, count: int) -> None:
-        with anyio.fail_after(PATIENCE_S):
-            while True:
-                if await sql(pod, "select count(*) from orders") == str(count):
-                    return
-                await anyio.sleep(0.5)
+        async def ask() -> None:
+            if await sql(pod, "select count(*) from orders") != str(count):
+                raise NotYet
+
+        await eventually(ask, timeout_s=PATIENCE_S)
 
     async with Cluster(1, 2, pod_network="namespaces") as cluster:
         paths = {"patroni": patroni, "prefix": patroni.parents[1], "postgres": POSTGRES}
