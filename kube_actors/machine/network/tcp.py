@@ -222,9 +222,8 @@ class StreamSocket(Socket):
             data = bytes(self._unread[:size])
             if not peek:
                 del self._unread[:size]
-            if self._window_full and self._other and len(self._unread) <= BUFFER_BYTES // 2:
-                self._window_full = False
-                self._other._transmit()
+            if self._window_full:
+                self.update_window()
             return data
         if not self._peer_finished and (error := self.take_error()):
             raise error
@@ -232,6 +231,12 @@ class StreamSocket(Socket):
             return b""
         is_open = self._state in (_State.CONNECTED, _State.CONNECTING)
         raise os_error(errno.EAGAIN if is_open else errno.ENOTCONN)
+
+    def update_window(self) -> None:
+        """Let a sender go on that has filled the receive buffer, if there is room again."""
+        if self._window_full and self._other and len(self._unread) <= BUFFER_BYTES // 2:
+            self._window_full = False
+            self._other._transmit()
 
     def _transmit(self) -> None:
         if self._retransmission or self._other is None or self._state is not _State.CONNECTED:

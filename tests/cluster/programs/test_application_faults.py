@@ -62,6 +62,8 @@ async def test_http_faults_rewrite_messages_and_keep_their_framing():
             assert await post() == "204 "
         with faults.http_delay("pod/b", 1), faults.http_delay("pod/b", 1, phase="response"):
             assert (await post(b"x" * 2_000_000)).count("x") == 2_000_000
+            with faults.http_replace("pod/b", body="short"):
+                assert await post(b"x" * 2_000_000) == "200 POST /p?q=1 short"
         faults.http_delay("pod/b", 100, for_s=1)
         assert await post(b"") == "200 POST /p?q=1 "
 
@@ -126,6 +128,8 @@ async def test_file_faults_follow_their_filters_and_release_at_healing(kind):
         faults.disk_slow(SUBJECT, 100, for_s=2)
         assert await world.write() == "slow"
         if kind == "python":
+            with faults.partition(f"{SUBJECT},pod/peer", for_s=3):
+                assert await world.lookup() == "slow"  # The second attempt succeeds.
             with faults.disk_full(SUBJECT):
                 assert await world.database() == "database or disk is full"
             with faults.disk_slow(SUBJECT, 0.2):

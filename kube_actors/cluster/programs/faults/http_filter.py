@@ -130,6 +130,7 @@ class HttpFilter:
             yield
         del self._delayed[self]
         timer.cancel()
+        self._socket.update_window()
 
     def _read_body(self, head: Head) -> Generator[None, None, bytes]:
         body = bytearray()
