@@ -70,7 +70,6 @@ class _Test:
         self.results: list[Result] = []
         self.replays: dict[str, str] = {}
         self.rows: list[Row] | None = None
-        self._shown: set[tuple[str, str]] = set()
 
     def run(self, plan: "Plan") -> None:
         from kube_actors import soak
@@ -127,10 +126,8 @@ class _Test:
         echo(*(f"  not injected: {text}" for text in result.skipped))
         if found:
             replay = self.replays[result.name] = self._replay(result)
-            if not result.group or (found.invariant, found.object) not in self._shown:
-                echo_report(found)
-                echo(*(f"  {entry}" for entry in result.schedule.entries), f"replay: {replay}")
-            self._shown.add((found.invariant, found.object))
+            echo_report(found)
+            echo(*(f"  {entry}" for entry in result.schedule.entries), f"replay: {replay}")
 
     def _replay(self, result: "Result") -> str:
         """Return the command that repeats a failure, with its schedule in a file or in a pipe."""

@@ -190,7 +190,7 @@ class _Incident:
         active = [hit for hit in self._hits if hit.begin_s <= time_s < hit.end_s]
         lost = {name for hit in active if hit.fault.name not in _GRACEFUL for name in hit.targets}
         pods = self._pods(time_s)
-        if not pods:
+        if not pods or (workload.kind == "Pod" and pods[0].state == TERMINATING):
             return "nothing replaces its pod"
         pod = min(pods, key=lambda found: found.state == TERMINATING)
         if pod.state == TERMINATING:
@@ -215,10 +215,7 @@ class _Incident:
         has_probe = any(found.keys() & {"readinessProbe", "startupProbe"} for found in containers)
         # A server that closes its port at SIGTERM may go on running for a while.
         if is_graceful and (reason == STOPPED or (reason == NOT_LISTENING and has_probe)):
-            hooked = {
-                found["image"] for found in containers if "preStop" in found.get("lifecycle", {})
-            }
-            cause += "; its preStop hook was only simulated" * bool(hooked & self._result.scripted)
+            cause += _assumption(workload, self._result.scripted)
             return "stop", cause, remedies.sleep_before_stop(workload)
         if reason == NOT_LISTENING and not has_probe:
             return "start", cause, remedies.probe_readiness(workload)
@@ -228,6 +225,16 @@ class _Incident:
             cause += f", over {seconds(len(traffic.failures))}"
         can_retry = reason in (NODE_DOWN, STOPPED) and not self._is_outage
         return "errors", cause, Remedy("retry in its clients" if can_retry else "")
+
+
+def _assumption(workload: Workload, scripted: set[str]) -> str:
+    """Say what a lost request takes for granted about a program that did not run."""
+    containers = [
+        found for found in workload.pods[0]["spec"]["containers"] if found["image"] in scripted
+    ]
+    if any("preStop" in found.get("lifecycle", {}) for found in containers):
+        return ", if its preStop hook does not wait"
+    return ", if it exits at SIGTERM" if containers else ""
 
 
 def _hits_every_replica(hit: Hit) -> bool:

@@ -51,7 +51,7 @@ class Dialer:
         self._cluster, self._links = cluster, cluster.system.network
         self._machines = cluster.faults.machines
         self._real = {spec.name for spec in cluster.config.nodes if spec.runtime != "simulated"}
-        runtimes = (machine.runtime for machine in self._machines.values())
+        runtimes: list[object] = [machine.runtime for machine in self._machines.values()]
         self._programs: RunsPrograms | None = next(
             (found for found in runtimes if isinstance(found, RunsPrograms)), None
         )

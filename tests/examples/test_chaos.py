@@ -14,7 +14,7 @@ COMMANDS = {line.split()[4].split("/")[0]: line for line in LINES if line.starts
 OUTPUT = {
     "zone-outage": "zone a 2 replicas in one zone; tolerates 300 s spread over zones no outage",
     "drain-budget": "its budget allows no disruption maxUnavailable: 1 it finishes",
-    "rollout": "requests went to a stopped pod add a preStop sleep none fail",
+    "rollout": "went to a stopped pod, if it exits at SIGTERM add a preStop sleep none fail",
     "slow-disk": "requests timed out",
     "clock-skew": "by lease/default/worker: Lease worker: .spec.holderIdentity is 'worker-1'",
     "partition": "requests timed out",
