@@ -215,6 +215,8 @@ class ChaosRun(ClusterRun[Result]):
         # A generated fault may find its target down; a written one must not be left out.
         if self._rejected and not (self._may_miss and result.injected) and not result.violation:
             raise ValueError(f"a fault could not be injected: {self._rejected[0]}")
+        if self.skipped and not result.injected:
+            result.warnings.append("no fault was injected, so this run proves nothing")
         result.traffic, result.properties = self._load.traffic(), self.cluster.properties.results
         result.requests |= self._load.probe_requests()
         result.pod_logs = self._logs.lines(anyio.current_time() - result.end_s)

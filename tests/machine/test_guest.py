@@ -2,7 +2,6 @@
 
 import signal
 import sys
-import time
 
 import anyio
 import psutil
@@ -12,6 +11,7 @@ from kube_actors.machine.guest import Unsupported, channel, process
 from kube_actors.machine.guest.shim import location
 from kube_actors.machine.network import Network, connect
 from tests.machine.harness import Guest, running_timers
+from tests.polling import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.skipif(sys.platform != "linux", reason="seccomp")]
 IMPORTS = "import asyncio, os, signal, socket, sqlite3, sys, threading, time\n"
@@ -268,7 +268,5 @@ async def test_a_guest_that_has_ended_leaves_no_zombie(host, tmp_path):
     guest, processes = Guest(host, tmp_path), []
     host.timers.after(1, lambda: processes.append(psutil.Process(guest.process._channel._group)))
     await guest.run(IMPORTS + "time.sleep(2)")
-    deadline_s = time.monotonic() + 20
-    while processes[0].is_running():
-        assert time.monotonic() < deadline_s
-        await anyio.to_thread.run_sync(time.sleep, 0.01)
+    # In a thread of its own, the wait is on the machine's clock.
+    await anyio.to_thread.run_sync(anyio.run, until, lambda: not processes[0].is_running())

@@ -62,7 +62,7 @@ async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis()
         with pytest.raises(TypeError, match="list of strings"):
             await cluster.client.exec("default", "a", "ls -l")
         cluster.chaos("kill", "node/node-1")
-        with pytest.raises(StatusError, match="error dialing backend: kubelet/node-1 .* discon"):
+        with pytest.raises(StatusError, match=r"error dialing backend: kubelet/node-1 .* discon"):
             await cluster.client.exec("default", "a", ["ls"])
 
 
