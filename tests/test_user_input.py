@@ -36,14 +36,13 @@ NOT_USERS_TEXT = {
     "cli.examples": "package data, and the copies that it compares with them",
     "cli.store": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
-    "simulation.report.html": "package data",
+    "simulation.report.templates": "package data",
     "operators.runners.command": "/proc",
     "operators.runners.program": "a kubeconfig that it has just written",
     "machine.guest.launcher": "Python source, which declares its own encoding",
     "machine.guest.channel": "the guest's output",
     "machine.guest.shim.tls": "certificates",
     "machine.guest.shim.launch": "Python source, which declares its own encoding",
-    "operators.report": "package data",
 }
 UNITS = {"s": 1, "": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 

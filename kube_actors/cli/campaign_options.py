@@ -1,16 +1,15 @@
 """The options and the closing output that ``sim``, ``chaos run``, ``test`` and ``lab`` share."""
 
-import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import nullcontext, redirect_stdout
+from contextlib import nullcontext
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from kube_actors.cli.output import echo, echo_json
+from kube_actors.cli.output import all_to_stderr, echo, echo_json
 from kube_actors.cli.parameters import JOBS, SEED, Duration
 from kube_actors.cli.progress import UNBOUNDED
 
@@ -43,6 +42,7 @@ class CampaignOptions:
         seeds: The seeds to run. With ``--time`` alone they go on for as long as it allows.
         seeds_given: Whether ``--seed``, ``--runs`` or ``--seeds`` was given.
         jobs: None if the command's default applies.
+        result: With ``--json``, what ``finish`` left to be printed when the command ends.
     """
 
     def __init__(self, given: dict[str, Any], runs: int, bare_is_count: bool) -> None:
@@ -55,7 +55,8 @@ class CampaignOptions:
         chosen = _choose_seeds(given["seed"], given["runs"], given["seeds"], bare_is_count)
         self.seeds_given = chosen is not None
         self.seeds = range(RUNS_MAX if self.time_s else runs) if chosen is None else chosen
-        self._began_s, self._stdout = time.monotonic(), sys.stdout
+        self._began_s = time.monotonic()
+        self.result: dict[str, Any] | None = None
 
     def expired(self) -> bool:
         """Return whether ``--time`` has passed."""
@@ -75,8 +76,7 @@ class CampaignOptions:
         if self.json:
             found = [finding.to_data() for finding in findings]
             result = {"passed": passed, "runs": runs, "findings": found, **evidence.to_data()}
-            with redirect_stdout(self._stdout):
-                echo_json(result | more)
+            self.result = result | more
 
 
 def campaign_options(
@@ -101,8 +101,12 @@ def campaign_options(
             campaign = CampaignOptions(shared, runs, bare_is_count)
             if campaign.report:
                 _make_directory(campaign.report)
-            with redirect_stdout(sys.stderr) if campaign.json else nullcontext():
-                command(campaign=campaign, **given)
+            try:
+                with all_to_stderr() if campaign.json else nullcontext():
+                    command(campaign=campaign, **given)
+            finally:  # A command ends by raising its exit code.
+                if campaign.result is not None:
+                    echo_json(campaign.result)
 
         for name in reversed(names):
             text, settings = _OPTIONS[name]

@@ -114,7 +114,7 @@ def _is_string(fault: str, field: str) -> bool:
 
 def _warn(handle: dict[str, Any]) -> None:
     for text in handle.get("warnings", ()):
-        click.echo(f"warning: fault {handle['id']}: {text}", err=True)
+        echo(f"warning: fault {handle['id']}: {text}", err=True)
 
 
 @chaos.command()
@@ -291,7 +291,7 @@ def heal_rules(kubeconfig: Kubeconfig, rules: tuple[str, ...]) -> None:
     _request_rules(kubeconfig, heal=list(rules), healAll=not rules)
     for name in (one["rule"]["name"] for one in active if not one["struck"]):
         if name in rules or not rules:
-            click.echo(f"warning: rule {name} affected no request", err=True)
+            echo(f"warning: rule {name} affected no request", err=True)
     echo(" ".join(rules) + " healed" if rules else "all rules healed")
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
+from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, Duration, InputPath, Limit, Share
 
 if TYPE_CHECKING:
@@ -84,7 +85,7 @@ def read_plan(options: dict[str, Any], faults: Sequence[str]) -> "Plan":
         files,
         duration_s=options["duration"],
         namespace=namespace,
-        warn=lambda text: click.echo(f"warning: {text}", err=True),
+        warn=lambda text: echo(f"warning: {text}", err=True),
     )
     return soak.Plan(
         _read_manifests(options),

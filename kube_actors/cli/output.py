@@ -6,6 +6,7 @@ terminal nor forge a line, so only the caller can start a new line, never the te
 
 import json
 import sys
+from contextlib import AbstractContextManager, redirect_stdout
 from typing import Any
 
 import click
@@ -28,6 +29,11 @@ def echo_report(report: object, *, err: bool = False) -> None:
 def echo_json(value: Any, *, indent: int | None = 2) -> None:
     """Print a value as JSON, in ASCII."""
     echo_report(json.dumps(value, indent=indent))
+
+
+def all_to_stderr() -> AbstractContextManager[object]:
+    """Return a context in which standard output goes to standard error, and so stays empty."""
+    return redirect_stdout(sys.stderr)
 
 
 def show_progress(text: str, *, err: bool = False) -> None:

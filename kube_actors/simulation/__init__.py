@@ -10,8 +10,6 @@ Every name is imported on first use.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
-from kube_actors._compat_hooks import old_names
-
 if TYPE_CHECKING:
     from kube_actors.invariants import Invariant, InvariantViolation, Violation, Violations
     from kube_actors.simulation import determinism
@@ -138,4 +136,6 @@ def __getattr__(name: str) -> Any:
         return getattr(import_module(f"{__name__}.{_FILE_OF[name]}"), name)
     if name in ("Invariant", "InvariantViolation", "Violation", "Violations"):
         return getattr(import_module("kube_actors.invariants"), name)
+    from kube_actors._compat_hooks import old_names
+
     return old_names(__name__)(name)

@@ -31,3 +31,13 @@ def test_a_mutant_is_made_and_used_with_its_old_words() -> None:
     with mutant.planted() as patch:
         assert tuple(patch.changed) == known.where
     assert mutant.hunt(0).seeds == 0
+
+
+def test_catalogue_faults_are_still_translated_for_a_scenario_with_its_own_verbs() -> None:
+    from kube_actors.faults import Entry, Kill, Schedule
+    from kube_actors.simulation import Fault, FaultSupport, VerbRule, translate_schedule
+
+    rules = {"stop": VerbRule("stop a host", (1, 1))}
+    support = FaultSupport("mine", {"kill": "stop"}, rules, 9.0, ("host/1",), prefix="host/")
+    translated = translate_schedule(Schedule([Entry(1, Kill("host/*"))]), support, 0)
+    assert translated.faults == (Fault(1.0, "stop", ("1",), 9.0),)

@@ -1,5 +1,6 @@
 """HTML reports of a campaign: a summary, and a report, trace and schedule per finding."""
 
+import shutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -76,7 +77,7 @@ def write_pages(
     cases = [junit.Case(f"{f.scenario} seed {f.seed}", f.text, details=f.lines()) for f in found]
     cases += [junit.Case(f"{name} seed {seed}") for name, seed, *_ in sorted(campaign.sound)]
     page = report.write(directory, cases)
-    (directory / "campaign.html").write_bytes(page.read_bytes())  # Its name in earlier releases.
+    shutil.copyfile(page, directory / "campaign.html")  # Its name in earlier releases.
     (directory / "campaign.json").write_text(
         campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest), "utf-8"
     )
