@@ -127,6 +127,8 @@ class _TimedOutput(Output):
 class OperatorRun(ClusterRun[Record]):
     """The state of one run; the arguments are those of ``run_once``."""
 
+    input_errors = (InvalidTest,)
+
     def __init__(
         self,
         test: OperatorTest,

@@ -4,7 +4,7 @@ import logging
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any, Final, Generic, NoReturn, TypeVar
+from typing import Any, ClassVar, Final, Generic, NoReturn, TypeVar
 
 import anyio
 from anyio.abc import TaskGroup
@@ -43,10 +43,12 @@ class ClusterRun(ABC, Generic[R]):
         injections: Every fault that the cluster has had, by the id of its handle.
         skipped: The entries that ``play`` could not inject, with the reasons.
         errors: The first distinct errors that the cluster's components logged.
+        input_errors: The errors that a run from boot would raise too, which a fork passes on.
     """
 
     cluster: Cluster
     tasks: TaskGroup
+    input_errors: ClassVar[tuple[type[Exception], ...]] = ()
 
     def __init__(self, seed: int, *, real_time: bool = False, backend: str = "asyncio") -> None:
         self.seed, self.real_time, self.backend = seed, real_time, backend
@@ -175,6 +177,8 @@ class ClusterRun(ABC, Generic[R]):
         self._server = server
         try:
             server.reply(self.execute())
+        except self.input_errors as error:
+            server.reply(error)
         finally:
             server.exit()
 

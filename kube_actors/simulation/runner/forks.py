@@ -59,11 +59,14 @@ class Forks(Generic[R]):
     def fork(self, request: object, latest: int = 0) -> R | None:
         """Continue the run from its last checkpoint up to ``latest``, which returns ``request``.
 
-        The request and the outcome are pickled. Returns None if no fork gave an outcome.
+        The request and the outcome are pickled. Returns None if no fork gave an outcome. Raises
+        the run's ``input_errors``.
         """
         for point in sorted(self._controls.keys() - self._failed, reverse=True):
             if point <= latest:
-                outcome: R | None = ask(self._controls[point], request)
+                outcome: R | Exception | None = ask(self._controls[point], request)
+                if isinstance(outcome, Exception):
+                    raise outcome
                 if outcome is not None:
                     return outcome
                 self._failed.add(point)
