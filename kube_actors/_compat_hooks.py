@@ -3,7 +3,6 @@
 import inspect
 from collections.abc import Callable, Collection
 from functools import wraps
-from importlib import import_module
 from typing import Any, TypeVar, cast
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -37,7 +36,9 @@ def current_word(known: Collection[str], word: str) -> str:
 
 def old_verbs() -> Any:
     """Return the module that reads the verbs of earlier releases' schedules."""
-    return import_module("kube_actors._compat.verbs")
+    from kube_actors._compat import old_name
+
+    return old_name("kube_actors.simulation.schedule", "verbs")
 
 
 class OldAttribute:

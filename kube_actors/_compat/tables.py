@@ -47,6 +47,7 @@ NAMES: Final = {
     "kube_actors.simulation:translate_schedule": (
         "kube_actors._compat.translation:translate_schedule"
     ),
+    "kube_actors.simulation.schedule:verbs": "kube_actors._compat.verbs",
     "kube_actors.simulation.raft:RaftWorld": "kube_actors.simulation.raft:RaftSimulation",
     "kube_actors.simulation.raft:Weather": "kube_actors.simulation.raft:SwarmConfig",
     "kube_actors.simulation.store:StoreWorld": "kube_actors.simulation.store:StoreSimulation",

@@ -157,10 +157,10 @@ def _parse_range(text: str, bare_is_count: bool) -> range:
 
 def _make_directory(path: Path) -> None:
     """Fail before the campaign, so that its findings are not lost to a wrong path."""
-    from tempfile import TemporaryFile
+    from tempfile import mkdtemp
 
     try:
         path.mkdir(parents=True, exist_ok=True)
-        TemporaryFile(dir=path).close()
+        Path(mkdtemp(dir=path)).rmdir()
     except OSError as error:
         raise click.UsageError(f"--report: {path} cannot be written: {error.strerror}") from None
