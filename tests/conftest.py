@@ -1,5 +1,7 @@
 """Every async test runs on asyncio and on trio, on virtual time unless it is marked real_time."""
 
+import gc
+import logging
 import os
 from typing import Any
 
@@ -27,3 +29,30 @@ def anyio_backend(request: pytest.FixtureRequest) -> tuple[str, dict[str, Any]]:
 @pytest.fixture
 def anyio_backend_name(anyio_backend: tuple[str, dict[str, Any]]) -> str:
     return anyio_backend[0]
+
+
+@pytest.fixture(autouse=True)
+def restore_log_level():
+    """A command that a test runs in this process sets the level of the package's logger."""
+    logger = logging.getLogger("kube_actors")
+    level = logger.level
+    yield
+    if logger.level != level:
+        logger.setLevel(level)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Importing every test creates millions of objects and almost no garbage."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def freeze_heap():
+    """A seeded run begins with a full collection, which need not scan what other files loaded."""
+    gc.collect()
+    gc.freeze()
