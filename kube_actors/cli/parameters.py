@@ -45,7 +45,7 @@ class Limit(click.FloatRange):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Convert the argument to a number, and reject it unless it is positive."""
         if math.isnan(number := super().convert(value, param, ctx)):
-            self.fail(f"{value!r} is not a number.", param, ctx)
+            self.fail(f"{str(value)!r} is not a number.", param, ctx)
         return number
 
 

@@ -38,7 +38,8 @@ def test_every_promise_is_kept_in_any_weather(name: str) -> None:
 def test_everything_that_is_counted_happens_in_the_first_seeds() -> None:
     happened: Counter[str] = Counter()
     for name in SCENARIOS:
-        for seed in range(8):
+        # Storage faults are many, so each of them is rare.
+        for seed in range(20 if name == "raft-storage" else 8):
             happened.update(dict(ran(name, seed).events))
     assert sorted(happened) == sorted(COVERAGE_POINTS)
     assert [name for name, count in happened.items() if not count] == []
