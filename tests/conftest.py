@@ -3,6 +3,8 @@
 import gc
 import logging
 import os
+import zlib
+from collections import defaultdict
 from typing import Any
 
 import pytest
@@ -49,6 +51,18 @@ def pytest_collection():
         return (yield)
     finally:
         gc.enable()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Mark as ``soak`` all but n cases of a test with ``sample(n)``, always the same ones."""
+    campaigns = defaultdict(list)
+    for item in items:
+        if (sample := item.get_closest_marker("sample")) and not item.get_closest_marker("soak"):
+            campaigns[item.path, item.originalname, sample.args[0]].append(item)
+    for (*_, kept), cases in campaigns.items():
+        for case in sorted(cases, key=lambda case: zlib.crc32(case.name.encode()))[kept:]:
+            case.add_marker(pytest.mark.soak)
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -245,6 +245,7 @@ async def run_numbers(actor: Actor) -> None:
         actor.spawn(feed, delivery, delivery.message.count)
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize("seed", range(5))
 async def test_a_stream_over_a_faulty_link_is_exact(seed: int) -> None:
     async with world(seed) as one:

@@ -192,6 +192,7 @@ async def test_bad_peers_never_take_the_listener_down(tmp_path: Path) -> None:
         assert (await s.get("/api/v1/pods", client=s.admin))[0] == 200
 
 
+@pytest.mark.sample(1)
 @pytest.mark.kubectl
 async def test_kubectl_applies_diffs_and_edits(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
@@ -217,6 +218,7 @@ async def test_kubectl_applies_diffs_and_edits(tmp_path: Path) -> None:
         assert "deleted" in await kubectl("delete", "deployment", "web", "--cascade=background")
 
 
+@pytest.mark.sample(1)
 @pytest.mark.kubectl
 async def test_kubectl_creates_with_protobuf_and_learns_what_is_served(tmp_path: Path) -> None:
     async with site(tmp_path) as s:

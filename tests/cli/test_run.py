@@ -19,6 +19,7 @@ def run(*arguments, prefix=(), **options):
     return subprocess.run(command, capture_output=True, text=True, check=False, **options)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_command_gets_the_cluster_and_its_streams_and_leaves_nothing(tmp_path, backend):
     kubectl = os.path.join(os.path.dirname(sys.executable), "kubectl")
@@ -134,6 +135,7 @@ def project(tmp_path):
     return ("--config", str(tmp_path / "cluster.yaml"))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("user", [(), UNPRIVILEGED], ids=["root", "unprivileged"])
 def test_command_reaches_pods_and_services_that_share_a_port(project, user):
     done = run(*project, "--", sys.executable, "-c", CLIENT, prefix=(*offline(), *user))

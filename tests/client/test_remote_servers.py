@@ -192,6 +192,7 @@ async def test_the_client_works(server: Path) -> None:
             await client.wait_for("cm/a", "create")
 
 
+@pytest.mark.sample(2)
 async def test_a_custom_controller_runs_through_connect(server: Path) -> None:
     async with in_new_namespace(server) as client, anyio.create_task_group() as tasks:
         tasks.start_soon(attrs.evolve(SHELVES, namespace=client.namespace).run, client)

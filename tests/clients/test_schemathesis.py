@@ -23,6 +23,7 @@ CONFIG = """
 """
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("group", "examples"),
     [

@@ -63,6 +63,7 @@ async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list
         return await cluster.store.current_revision() - before, await story(cluster)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 5))]
 )

@@ -230,6 +230,7 @@ def test_what_was_asked_wrongly_is_said_and_exits_with_2(
     assert "Traceback" not in done.stderr
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("manifest", "says"),
     [

@@ -71,6 +71,7 @@ async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
             assert {key: new["status"].get(key) for key in counts} == counts, old["metadata"]
 
 
+@pytest.mark.sample(1)
 async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_change_does(stored):
     before = json.loads((stored / "objects.json").read_text())
     unchanged = [
@@ -101,6 +102,7 @@ async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_chan
         assert canary["spec"]["containers"][0]["image"] == "example/main:1"
 
 
+@pytest.mark.sample(1)
 async def test_a_data_directory_keeps_its_keys_and_opens_a_second_time(stored):
     keys = stored / "data" / "pki"
     async with opened(stored, "data") as cluster:

@@ -21,6 +21,7 @@ OUTPUT = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "name",
     [

@@ -28,6 +28,7 @@ def run(*command: str) -> str:
     return done.stdout
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 @pytest.mark.parametrize("name", sorted(SAYS))
 def test_a_program_says_what_it_promises(name: str, backend: str) -> None:
@@ -40,6 +41,7 @@ def test_the_chaos_test_passes_on_both_loops() -> None:
     assert "2 passed" in said
 
 
+@pytest.mark.soak
 def test_the_operators_that_a_world_tests_are_told_apart() -> None:
     said = run("-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "operator_test.py"))
     assert "2 passed" in said

@@ -16,6 +16,7 @@ TABLE = {
 }
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize("name", NAMES)
 def test_the_bug_shows_where_the_table_says(name: str) -> None:
     fault, invariant, run = TABLE[name]

@@ -95,6 +95,7 @@ for name in ("kopf_twice", "kr8s_missed_deletion", "client_half_done"):
 """
 
 
+@pytest.mark.soak
 def test_a_seed_is_the_same_run_in_another_process_and_after_other_seeds() -> None:
     env = os.environ | {"PYTHONHASHSEED": "0"}
     said = {

@@ -138,6 +138,7 @@ def test_a_race_is_reported_as_one_and_not_blamed_on_a_fault() -> None:
     assert [each.path for each in race.differences] == [".data.by"]
 
 
+@pytest.mark.soak
 def test_a_fault_that_hides_a_step_is_not_blamed_for_the_fault_free_runs_mistake() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         size = str(database["spec"]["size"])

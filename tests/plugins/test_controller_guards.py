@@ -155,6 +155,7 @@ async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reas
     assert "default/s" in line
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     ("result", "cause"),
     [

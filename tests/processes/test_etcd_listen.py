@@ -32,6 +32,7 @@ class Served(Masters):
         return ",".join(self.urls.values())
 
 
+@pytest.mark.soak
 def test_a_real_etcdctl_asks_three_processes(tmp_path: Path) -> None:
     masters = Served(tmp_path)
     pki = masters.pki.path

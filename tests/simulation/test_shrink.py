@@ -23,6 +23,7 @@ SMALL = {
 }
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", SMALL)
 def test_the_schedule_of_a_planted_bug_becomes_small(name: str) -> None:
     mutant = next(mutant for mutant in MUTANTS if mutant.name == name)

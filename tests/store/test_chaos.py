@@ -90,6 +90,7 @@ class Client:
             await anyio.sleep(0.03)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_whatever_broke_nothing_acknowledged_is_lost_and_members_agree(seed: int) -> None:

@@ -109,6 +109,7 @@ async def next_test(cluster):
     return before, await observe(cluster)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.anyio
 @pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
 @pytest.mark.parametrize("seeds", [[0, 33], pytest.param(range(40), marks=pytest.mark.soak)])

@@ -84,6 +84,7 @@ def agree_on_damage_said(codec: Codec, cls: type, examples: settings) -> None:
     check()
 
 
+@pytest.mark.sample(92)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
 def test_both_write_the_same_bytes_and_read_the_same_value(cls: type) -> None:
     @few
@@ -96,11 +97,13 @@ def test_both_write_the_same_bytes_and_read_the_same_value(cls: type) -> None:
     check()
 
 
+@pytest.mark.sample(46)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
 def test_both_refuse_the_same_damage_when_they_read(cls: type) -> None:
     agree_on_damage_heard(wire._codec, cls, few)
 
 
+@pytest.mark.sample(46)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
 def test_both_refuse_the_same_damage_when_they_write(cls: type) -> None:
     agree_on_damage_said(wire._codec, cls, few)
@@ -122,6 +125,7 @@ Agree = Callable[[Codec, type, settings], None]
 many = settings(few, max_examples=1000, phases=[Phase.generate], database=None)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("forgotten", "agree"),
     [

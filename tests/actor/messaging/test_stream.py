@@ -179,6 +179,7 @@ async def test_credit_must_be_positive() -> None:
             actor.stream("a", Items(), credit=0)
 
 
+@pytest.mark.sample(1)
 async def test_a_quiet_stream_on_a_sound_network_lives_for_ever() -> None:
     source = Source()
     async with (

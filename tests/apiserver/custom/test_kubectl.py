@@ -49,6 +49,7 @@ spec: {cronSpec: "0 3 * * *"%s}
 """
 
 
+@pytest.mark.sample(1)
 async def test_kubectl_takes_a_custom_kind_for_one_of_its_own(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         config = ControllersConfig(master=1, apiservers=(Address("apiserver/1"),), only=CONTROLLERS)

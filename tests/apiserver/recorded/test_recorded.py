@@ -31,6 +31,7 @@ def known_differences() -> dict[str, str]:
     return dict(line.rsplit(" -> ", 1) for line in lines if line and line[0] != "#")
 
 
+@pytest.mark.sample(10)
 @pytest.mark.anyio
 @pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("name", OBJECTS)
@@ -64,6 +65,7 @@ def known_outcomes() -> re.Pattern[str]:
     return re.compile("|".join(f"(?:{line})" for line in lines if line and line[0] != "#"))
 
 
+@pytest.mark.sample(8)
 @pytest.mark.anyio
 @pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("kind", SUBJECTS)
@@ -93,6 +95,7 @@ still somebody's, or is null in a custom object; `$patch: delete` in what is new
 place of a custom object's replicas is refused twice."""
 
 
+@pytest.mark.sample(1)
 @pytest.mark.anyio
 @pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("collection", CHOICES, ids=lambda path: path.rpartition("/")[2])

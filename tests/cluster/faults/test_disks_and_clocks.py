@@ -44,6 +44,7 @@ async def break_and_heal(cluster: Cluster, name: str, caplog: pytest.LogCaptureF
         await cluster.client.get("configmaps", f"during-{name}", "default")
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize(
     "name", ["disk-full", "disk-failure", "torn-write", "bit-rot", "disk-loss"]
 )

@@ -20,7 +20,11 @@ NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(os.geteuid() != 0 or bool(CHOSEN), reason="root tries these, once")
 @pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
-@pytest.mark.parametrize("suite", [test_contract, test_stock], ids=["contract", "stock"])
+@pytest.mark.parametrize(
+    "suite",
+    [pytest.param(test_contract, marks=pytest.mark.soak), test_stock],
+    ids=["contract", "stock"],
+)
 def test_the_contract_with_containerd_and_without_root(
     suite: ModuleType, chosen: str, tmp_path: Path
 ) -> None:

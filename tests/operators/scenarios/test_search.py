@@ -49,6 +49,7 @@ def test_a_removed_field_that_stays_violates_path_independence() -> None:
     assert 'scenarios="remove:spec.colour"' in regression_tests(test, [finding])
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("bug", "counts"),
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
@@ -61,6 +62,7 @@ def test_a_lost_update_is_a_finding_if_others_work_and_it_needs_only_the_api(
     assert (len(verdict.findings), len(verdict.warnings)) == counts
 
 
+@pytest.mark.soak
 def test_a_fault_that_hides_an_ignored_update_does_not_turn_its_warning_into_a_finding() -> None:
     async def create_pods() -> None:
         async with connect() as client:

@@ -66,6 +66,7 @@ async def calls_while_stalled(seed: int) -> Counter[str]:
     return network.calls
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("backend", determinism.BACKENDS)
 @pytest.mark.parametrize("seed", range(5, 12))
 def test_nobody_asks_in_a_circle_about_what_is_gone(seed: int, backend: str) -> None:

@@ -8,6 +8,7 @@ from kube_actors.simulation.cluster import ClusterScenario, ClusterSimulation, P
 from kube_actors.simulation.cluster.mutants import MUTANTS
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[mutant.name for mutant in MUTANTS])
 def test_a_planted_bug_is_found(mutant: Mutant) -> None:
     caught = mutant.search()

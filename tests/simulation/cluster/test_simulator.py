@@ -44,6 +44,7 @@ def lived(backend: str = "asyncio") -> ClusterSimulation:
     return simulation
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_one_seed_is_one_run_and_keeps_every_promise(backend: str) -> None:
     first = lived(backend)
@@ -56,6 +57,7 @@ def test_one_seed_is_one_run_and_keeps_every_promise(backend: str) -> None:
     assert len(first.registers.events) > 30
 
 
+@pytest.mark.soak
 def test_a_seed_of_the_general_scenario_keeps_every_promise() -> None:
     run = find_scenario("cluster").run(10)
     assert run.findings == ()

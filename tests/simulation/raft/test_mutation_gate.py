@@ -28,6 +28,7 @@ AS_SHIPPED = {
 }
 
 
+@pytest.mark.sample(13)
 @pytest.mark.parametrize("mutant", FOUND, ids=lambda mutant: mutant.name)
 def test_a_planted_bug_is_found(mutant: Mutant) -> None:
     caught = mutant.search()
@@ -55,6 +56,7 @@ def test_what_is_said_to_be_harmless_is(mutant: Mutant, name: str) -> None:
 
 
 # Those that ship are run unbroken by the bulk tests.
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", SMALL)
 def test_the_rules_unbroken_survive_the_same_runs(name: str) -> None:
     for seed in range(3):

@@ -20,6 +20,7 @@ RARE = {
 """Those that take more than a second or two to find."""
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize(
     "mutant",
     [

@@ -51,6 +51,7 @@ def test_what_a_schedule_cannot_do_is_refused_before_anything_runs() -> None:
         find_scenario("store").run(1, schedule=FaultSchedule((Fault(0.1, "crash", ("store/9",)),)))
 
 
+@pytest.mark.sample(14)
 @pytest.mark.parametrize("verb", RULES["store"])
 def test_every_verb_can_be_done_alone_and_is_survived(verb: str) -> None:
     rule = RULES["store"][verb]

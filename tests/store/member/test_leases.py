@@ -122,6 +122,7 @@ async def trouble_leaders(
         group.revive(leader)
 
 
+@pytest.mark.sample(4)
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_a_lease_is_never_over_early_and_always_soon_whoever_leads(seed: int) -> None:
