@@ -28,6 +28,7 @@ nav:
       - operators.md
       - operator-verdicts.md
       - python-operators.md
+      - go-operators.md
       - public-operators.md
       - public-programs.md
       - operator-deployments.md

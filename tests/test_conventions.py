@@ -52,6 +52,7 @@ ALLOWED = {
     "kube_actors/actor/loop/clock.py": {"time.time"},
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
+    "kube_actors/machine/skipping/loop.py": {"time.monotonic", "time.sleep"},
     # Disables them for the whole process during a run.
     "kube_actors/simulation/determinism.py": {
         "os.urandom",

@@ -4,6 +4,7 @@ This is the task of a worker process. A violation is confirmed by a run that wai
 an operator that is only slow to recover is not reported.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -19,6 +20,7 @@ from kube_actors.operators.timing import extended
 from kube_actors.operators.verdict import Diagnosis
 from kube_actors.simulation import minimize
 
+_REPETITIONS = 3
 Faults = tuple[InjectionPoint, ...]
 
 
@@ -66,12 +68,14 @@ class Attempt:
         tries = [smallest] * (1 + self.test.operator.real_time) + [faults] * (smallest != faults)
         safety = [evolve(each, repeats=False) for each in new if each.invariant in SAFETY]
         recovery_s = 0.0
-        for each in tries:
+        for index, each in enumerate(tries):
             if recovery_s and each == smallest:
                 continue
             again = self._run(plan.seed, each, longer=True)
             if again.violations:
                 repeated = list(self.findings(again, each))
+                if self.test.operator.real_time:
+                    repeated = self._counted(repeated, each, tries[: index + 1].count(each))
                 rest = (f for f in safety if f.invariant not in again.violations)
                 return Outcome(record, [*repeated, *rest])
             if again.lasted_s > record.lasted_s or not self.test.operator.real_time:
@@ -90,6 +94,19 @@ class Attempt:
                 violation = evolve(record.violations[invariant], text=str(found[0]))
                 current = evolve(record, violations=record.violations | {invariant: violation})
                 yield Diagnosis(invariant, injected, current, differences=tuple(found))
+
+    def _counted(self, repeated: list[Diagnosis], faults: Faults, made: int) -> list[Diagnosis]:
+        """Say how often each violation recurs. It showed in the last of ``made`` repetitions."""
+        is_cheap = repeated and getattr(self.test.operator, "skips_idle", False)
+        more = [
+            self._run(repeated[0].record.seed, faults)
+            for _ in range(_REPETITIONS - made if is_cheap else 0)
+        ]
+        counts = Counter(invariant for record in more for invariant in record.violations)
+        return [
+            evolve(finding, recurrence=(1 + counts[finding.invariant], made + len(more)))
+            for finding in repeated
+        ]
 
     def _run(self, seed: int, faults: Faults, *, longer: bool = False) -> Record:
         timing = self.fault_free.timing

@@ -103,6 +103,8 @@ def default_jobs(test: OperatorTest) -> int:
         return 1  # The lines that ran in a worker would not be counted.
     affinity = getattr(os, "sched_getaffinity", None)
     cores = len(affinity(0)) if affinity else os.cpu_count() or 1
+    if getattr(test.operator, "skips_idle", False):
+        return cores
     return max(cores, min(_OVERLAP * cores, _OVERLAPPING_MAX)) if test.operator.real_time else cores
 
 

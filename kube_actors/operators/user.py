@@ -12,6 +12,7 @@ import orjson
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.client import ApiRequest, Client
+from kube_actors.machine.skipping import real_time_only
 from kube_actors.operators.definition import InvalidTest, OperatorTest, Step, StepRejected
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import Key
@@ -79,7 +80,8 @@ class User:
                     _, name, namespace = step.deleted
                     await self._delete(kind, _key(kind, name, namespace or self._test.namespace))
             if step.done:
-                await step.done(self._client)
+                with real_time_only():
+                    await step.done(self._client)
         except (StatusError, UnknownKind) as error:
             raise StepRejected(f"{step.text}: {error}") from None
 

@@ -68,6 +68,7 @@ class Diagnosis:
         scenario: The name of the generated scenario, if there is one.
         reference: The run that it was compared with, unless that is the verdict's fault-free one.
         revealed_by: For a bug that takes no fault, the faults of the run that showed it.
+        recurrence: In how many of how many repetitions it showed again, if runs can differ.
     """
 
     invariant: str = field(converter=_invariant_name)
@@ -82,6 +83,7 @@ class Diagnosis:
     scenario: str = field(default="", kw_only=True)
     reference: Record | None = field(default=None, kw_only=True, repr=False)
     revealed_by: tuple[InjectionPoint, ...] = field(default=(), kw_only=True)
+    recurrence: tuple[int, int] | None = field(default=None, kw_only=True)
 
     again = OldAttribute()
     mishaps = OldAttribute()
@@ -133,6 +135,9 @@ class Diagnosis:
             *(self.record.injected or ["it takes no fault at all"]),
             f"last exception: {error.text[:300]}" if (error := self.error) else "",
             "" if self.repeats else "a second run did not show it: it depends on timing",
+            "it recurred in {} of {} repetitions".format(*self.recurrence)
+            if self.recurrence
+            else "",
             also and f"same cause ({self.cause.situation}), in further runs: {also}",
             f"also in: {_some(others, ', ')}" if others else "",
             self.replay and f"replay: {self.replay}",

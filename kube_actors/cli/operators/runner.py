@@ -14,7 +14,7 @@ def make_runner(
 ) -> "Command | Program":
     """Describe how to start the operator under test: as a command or as a Python program.
 
-    ``interpreter``, ``arguments`` and ``env`` are read and removed from ``options``. Raises
+    ``interpreter``, ``arguments``, ``env`` and ``skip_idle`` are removed from ``options``. Raises
     UsageError or ValueError.
     """
     from kube_actors import operators
@@ -25,9 +25,12 @@ def make_runner(
         if not name or not equals:
             raise click.UsageError(f"--env takes NAME=VALUE, not {setting!r}")
         env[name] = value
+    skip_idle = options.pop("skip_idle")
+    if python and skip_idle is not None:
+        raise click.UsageError("--skip-idle needs --operator: --python runs on virtual time")
     if python:
         return operators.Program(python, env, args=arguments, interpreter=interpreter)
     if interpreter:
         raise click.UsageError("--interpreter needs --python")
     line = f"{operator} {shlex.join(arguments)}" if arguments else operator
-    return operators.Command(line or "", env, pace)
+    return operators.Command(line or "", env, pace, skip_idle=skip_idle)

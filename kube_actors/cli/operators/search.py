@@ -23,7 +23,7 @@ _SEEDS = 20
 @click.option(
     "--operator",
     metavar="COMMAND",
-    help="Run this command as the operator, in real time, with $KUBECONFIG set.",
+    help="Run this command as the operator, with $KUBECONFIG set.",
 )
 @click.option(
     "--python",
@@ -106,6 +106,11 @@ _SEEDS = 20
 )
 @click.option(
     "--pace", default=1.0, help="With --operator: speed up the cluster's clock by this factor."
+)
+@click.option(
+    "--skip-idle/--no-skip-idle",
+    default=None,
+    help="With --operator: jump over the time in which everything waits [default: for Go].",
 )
 @click.option("--list", "listing", is_flag=True, help="List the faults and oracles.")
 def test(

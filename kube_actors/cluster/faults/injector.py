@@ -27,7 +27,7 @@ from kube_actors.cluster.faults.pods import Pods, cached, extend_to
 from kube_actors.cluster.faults.probes import ScriptedProbes
 from kube_actors.cluster.faults.processes import Processes
 from kube_actors.cluster.faults.reach import link_problem, needs_program, no_effect, volume_problem
-from kube_actors.cluster.faults.real_pods import warn_of_unreached_pods
+from kube_actors.cluster.faults.real_pods import skew_real_pods, warn_of_unreached_pods
 from kube_actors.debug import FaultRule
 from kube_actors.faults import (
     BUILTIN_FAULTS,
@@ -461,6 +461,7 @@ class Injector:
             self.disks.apply(active)
         elif group == "clock":
             self.clocks.apply(active)
+            skew_real_pods(self.machines.values(), active)
         elif group == "pod":
             self._pods.apply(active)
         if self._probes.follow(self.active):

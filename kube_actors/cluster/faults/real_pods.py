@@ -1,13 +1,14 @@
-"""Which faults reach real pods, and the pauses and power cuts of their processes."""
+"""Which faults reach real pods, and the pauses, clocks and power cuts of their processes."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from kube_actors.api import Object
 from kube_actors.api.storage import DISK_PROVISIONER
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.cluster.faults.machines import Machine
-from kube_actors.faults import Fault, Pause
+from kube_actors.faults import ClockSkew, Fault, Pause
 from kube_actors.node.runtimes import HaltsProcesses
 
 _NEEDS_NAMESPACES: Final = 'the pod network "namespaces", on process or oci nodes in one process'
@@ -24,6 +25,8 @@ def real_pod_obstacle(fault: Fault, pod: Object, machine: Machine) -> str:
         if _processes(machine) is None:
             return f"its node is down or runs in another process; {instead}"
         return ""
+    if isinstance(fault, ClockSkew):
+        return _skew_obstacle(machine)
     if group == "network":
         if not machine.has_own_network:
             return f"it is a real pod, whose traffic has faults only in {_NEEDS_NAMESPACES}"
@@ -44,7 +47,8 @@ def warn_of_unreached_pods(handle: FaultHandle, machines: Mapping[str, Machine])
         if machine.runtime is not None and not machine.runtime.sandboxes():
             continue
         if group == "clock":
-            handle.warn("it cannot reach the clocks of real pods, only the node's components")
+            if not isinstance(handle.fault, ClockSkew) or _skew_obstacle(machine):
+                handle.warn("it cannot reach the clocks of real pods, only the node's components")
         elif not machine.has_own_network:
             handle.warn(
                 "it cannot reach the pods' traffic, only the node's components: "
@@ -58,6 +62,31 @@ def pause_real_pods(machines: Iterable[Machine], paused: Iterable[str]) -> None:
     for machine in machines:
         if runtime := _processes(machine):
             runtime.pause_pods(pods)
+
+
+def skew_real_pods(machines: Iterable[Machine], active: Sequence[FaultHandle]) -> None:
+    """Give the real pods the offsets of the ``active`` faults, their nodes' included."""
+    skews = [(h, h.fault.offset_s) for h in active if isinstance(h.fault, ClockSkew)]
+
+    def offset_s(node: str, pod: str) -> float:
+        names = (node, f"pod/{pod}")
+        return sum(skew_s for handle, skew_s in skews for n in names if n in handle.remaining)
+
+    def warn(text: str) -> None:
+        for handle, _ in skews:
+            handle.warn(text)
+
+    for machine in machines:
+        if (runtime := _processes(machine)) and not _skew_obstacle(machine):
+            runtime.skew_pods(partial(offset_s, machine.name) if skews else None, warn)
+
+
+def _skew_obstacle(machine: Machine) -> str:
+    from kube_actors.machine.skipping import shifting_obstacle
+
+    if _processes(machine) is None:
+        return "its node uses a CRI runtime, is down, or runs in another process"
+    return shifting_obstacle()
 
 
 def cut_power(machine: Machine | None, *, is_orderly: bool = False) -> None:

@@ -139,3 +139,9 @@ def real_time_only() -> AbstractContextManager[None]:
     """Return a context manager for code that may wait for anything, in which nothing is skipped."""
     loop = asyncio.get_running_loop()
     return loop.held() if isinstance(loop, SkippingLoop) else nullcontext()
+
+
+def skipped_s() -> float:
+    """Return by how much the running asyncio loop's clock has jumped."""
+    loop = asyncio.get_running_loop()
+    return loop.skipped_s if isinstance(loop, SkippingLoop) else 0.0

@@ -1,4 +1,4 @@
-"""Reads from /proc what a process waits for. Each function raises OSError if the process is gone."""
+"""Reads from /proc what a process waits for. Each function raises OSError if it is gone."""
 
 import os
 import time

@@ -48,17 +48,17 @@ def _ptrace(request: int, pid: int, data: int = 0) -> None:
 
 def _spawn(command: list[str]) -> int:
     gate, opener = os.pipe()
-    if child := os.fork():
-        _ptrace(_SEIZE, child, _FOLLOW_FORK_VFORK_CLONE_EXEC)
-        os.write(opener, b"\n")
-        return child
-    os.close(opener)
-    if not os.read(gate, 1):
-        os._exit(1)
-    # Python ignores these, and a program would inherit that.
-    for number in (signal.SIGPIPE, signal.SIGXFSZ):
-        signal.signal(number, signal.SIG_DFL)
-    os.execv(command[0], command)
+    if not (child := os.fork()):
+        os.close(opener)
+        if not os.read(gate, 1):
+            os._exit(1)
+        # Python ignores these, and a program would inherit that.
+        for number in (signal.SIGPIPE, signal.SIGXFSZ):
+            signal.signal(number, signal.SIG_DFL)
+        os.execv(command[0], command)
+    _ptrace(_SEIZE, child, _FOLLOW_FORK_VFORK_CLONE_EXEC)
+    os.write(opener, b"\n")
+    return child
 
 
 def _resume(pid: int, event: int, number: int) -> None:

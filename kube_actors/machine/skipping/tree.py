@@ -83,14 +83,17 @@ class ProcessTree:
 
     Args:
         pid: The child.
-        known_ports: The ports that our event loop serves; None if the tree can reach nothing else.
+        served_ports: Returns those of our event loop; None if the tree can reach nothing else.
         note: Gets each reason that has kept the tree in real time for a while, once.
     """
 
     def __init__(
-        self, pid: int, known_ports: Collection[int] | None, note: Callable[[str], None]
+        self,
+        pid: int,
+        served_ports: Callable[[], Collection[int] | None],
+        note: Callable[[str], None],
     ) -> None:
-        self._root, self.known_ports, self._note = pid, known_ports, note
+        self._root, self._served_ports, self._note = pid, served_ports, note
         self._programs: dict[int, _GoProcess] = {}
         self._children: dict[int, tuple[int, list[int]]] = {}
         self._offset_s = 0.0
@@ -130,7 +133,7 @@ class ProcessTree:
             program.clocks.shift(offset_s)
 
     def wake(self, idle_at_s: float | None = None) -> None:
-        """Make the programs read their clocks. Give the time if ``idle_until`` has just succeeded."""
+        """Make the programs read their clocks. Give the time if ``idle_until`` just succeeded."""
         for program in self._programs.values():
             program.wake(idle_at_s)
 
@@ -165,8 +168,9 @@ class ProcessTree:
             if state != "Z" and not _is_wrapper(pid, name):
                 reason = f"{name} runs on the machine's clock"
                 raise _Busy(reason if due_s else "the command runs no Go program")
+        ports = self._served_ports()
         for program in self._programs.values():
-            if self.known_ports is not None and (peer := program.outside_peer(self.known_ports)):
+            if ports is not None and (peer := program.outside_peer(ports)):
                 raise _Busy(f"it is connected to {peer}, outside the cluster")
         # Threads are read one by one, so one of them may have woken another that was already read.
         if not due_s or any(procfs.cpu_ns(pid) != before for pid, before in used_ns.items()):
@@ -190,7 +194,7 @@ def _calls(pid: int) -> dict[int, Call]:
 
 
 def _is_wrapper(pid: int, name: str) -> bool:
-    """Check whether a process only waits for a child, as a shell does, or for input, as tee does."""
+    """Check whether a process only waits for a child, like a shell, or for input, like tee."""
     try:
         calls = list(_calls(pid).values())
     except PermissionError:

@@ -63,7 +63,7 @@ def _mapping(pid: int | str) -> range:
     for line in Path(f"/proc/{pid}/maps").read_bytes().splitlines():
         if line.endswith(b" [vdso]"):
             return range(*(int(address, 16) for address in line.split()[0].split(b"-")))
-    raise OSError("the process has no vDSO")
+    raise ProcessLookupError("the process has no vDSO")
 
 
 @cache
@@ -90,6 +90,15 @@ def shifting_obstacle() -> str:
     except (OSError, AttributeError) as error:
         return f"the vDSO cannot be used: {error}"
     return ""
+
+
+def can_shift_now(pid: int) -> bool:
+    """Check that no thread of a process runs, or has stopped inside the vDSO. Raises OSError."""
+    mapping = _mapping(pid)
+    counters = (
+        path.read_bytes().split()[-1] for path in Path(f"/proc/{pid}").glob("task/*/syscall")
+    )
+    return all(word != b"running" and int(word, 16) not in mapping for word in counters)
 
 
 class ShiftedClocks:

@@ -1,6 +1,6 @@
 """Optional container runtime interfaces beyond ``ContainerRuntime``."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
@@ -51,6 +51,11 @@ class HaltsProcesses(Protocol):
 
     def pause_pods(self, names: frozenset[str]) -> None:
         """Keep exactly these pods stopped, each given as NAMESPACE/NAME."""
+
+    def skew_pods(
+        self, offset_s: Callable[[str], float] | None, warn: Callable[[str], None]
+    ) -> None:
+        """Shift each pod's wall clock by ``offset_s(NAMESPACE/NAME)``; None ends all skew."""
 
     def cut_power(self, *, is_orderly: bool) -> None:
         """Halt all pods before the runtime is closed. Unless orderly, unsynced writes are lost."""

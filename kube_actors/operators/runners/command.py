@@ -1,12 +1,12 @@
-"""An operator as a process: any language, over HTTPS, in real time."""
+"""An operator as a process: any language, over HTTPS, in real or skipped time."""
 
 import asyncio
 import os
 import selectors
 import shlex
 import signal
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,9 +14,11 @@ from typing import Any
 import anyio
 
 from kube_actors.host import runs_processes
+from kube_actors.machine.skipping import ProcessTree, SkippingLoop, traced
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
+from kube_actors.operators.runners.skipping import Choice, choose_time
 
 
 class Command:
@@ -26,6 +28,9 @@ class Command:
     environment, plus ``env`` and $KUBECONFIG. In-cluster configuration works too, if Linux allows a
     mount namespace for the pod's files. The cluster's clock runs ``pace`` times as fast as the
     operator's, which speeds up leases, CronJobs and back-offs.
+
+    With ``skip_idle``, the clocks of a Go program and of the cluster jump ahead together whenever
+    both wait. That is the default for Go; where it is not possible, the result says why.
     """
 
     quiet_s, settle_s, linger_s = 1.0, 30.0, 0.0
@@ -36,6 +41,8 @@ class Command:
         command: str | Sequence[str | Path],
         env: Mapping[str, str] | None = None,
         pace: float = 1.0,
+        *,
+        skip_idle: bool | None = None,
     ) -> None:
         self.arguments = given_arguments(Command, locals())
         if not runs_processes():
@@ -44,10 +51,17 @@ class Command:
             raise ValueError("an operator is a command, and its cluster's pace is from 1 to 100")
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))
         self._env, self.pace = dict(env or {}), pace
+        self._time = choose_time(self._line, skip_idle, pace)
+
+    @property
+    def skips_idle(self) -> bool:
+        """True if runs are expected to skip their idle time, and so to keep a core busy."""
+        return self._time.traces and self._time.expects_go
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
-        """Run ``main`` on the machine's clock, or a multiple of it."""
-        anyio.run(main, backend_options={"loop_factory": partial(_HurriedLoop, self.pace)})
+        """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
+        make_loop = SkippingLoop if self._time.traces else partial(_HurriedLoop, self.pace)
+        anyio.run(main, backend_options={"loop_factory": make_loop})
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """Return no options: a cluster with real sockets must not derive its keys from a seed."""
@@ -59,7 +73,7 @@ class Command:
         ours = {k: v for k, v in os.environ.items() if not k.startswith("KUBERNETES_")}
         config = {"KUBECONFIG": stage.kubeconfig(stage.cluster.url), "PYTHONUNBUFFERED": "1"}
         line = f"{self._line.rstrip()} {shlex.join(stage.args)}" if stage.args else self._line
-        return _Process(line, {**ours, **stage.env, **self._env, **config}, stage)
+        return _Process(line, {**ours, **stage.env, **self._env, **config}, stage, self._time)
 
     def lines_missed(self) -> str:
         """Return "": line coverage is left to the tools of the operator's own language."""
@@ -67,24 +81,49 @@ class Command:
 
 
 class _Process:
-    def __init__(self, line: str, env: Mapping[str, str], stage: Stage) -> None:
+    def __init__(self, line: str, env: Mapping[str, str], stage: Stage, time: Choice) -> None:
         self._namespaces = Namespaces(stage)
         command = self._namespaces.command(("/bin/sh", "-c", line))
-        self._spawn = behind_shell(command, Path.cwd(), env)
-        self._output = stage.output
+        self._spawn = behind_shell(traced(command) if time.traces else command, Path.cwd(), env)
+        self._output, self._note, self._time = stage.output, stage.note, time
+        self._tree: ProcessTree | None = None
         self._code, self._last = 0, ""
 
     async def run(self) -> str:
         with self._namespaces.prepared(), closing(GroupWatch()) as watch:
             self._group = ProcessGroup(self._spawn)
             watch.admit(self._group, self._said, self._ended)
-            async with anyio.create_task_group() as tasks:
-                self._scope = tasks.cancel_scope
-                tasks.start_soon(self._namespaces.serve)
-                await watch.run()
+            with self._skipping():
+                async with anyio.create_task_group() as tasks:
+                    self._scope = tasks.cancel_scope
+                    tasks.start_soon(self._namespaces.serve)
+                    await watch.run()
         if self._code in (126, 127):
             raise ValueError(f"the operator cannot be run: {self._last}")
         return f"exit code {self._code}: {self._last}".rstrip(": ")
+
+    @contextmanager
+    def _skipping(self) -> Iterator[None]:
+        loop = asyncio.get_running_loop()
+        if not isinstance(loop, SkippingLoop):
+            if self._time.obstacle and self._time.expects_go:
+                self._note(
+                    f"it ran in real time, as idle time cannot be skipped: {self._time.obstacle}"
+                )
+            yield
+            return
+
+        def blocked(reason: str) -> None:
+            if self._time.expects_go or loop.skipped_s:
+                self._note(f"some waiting was in real time: {reason}")
+
+        self._tree = ProcessTree(self._group.pid, self._namespaces.served_ports, blocked)
+        try:
+            with loop.following(self._tree):
+                yield
+        finally:
+            if loop.skipped_s:
+                self._note("idle time was skipped")
 
     def _said(self, stream: str, data: bytes) -> None:
         self._output.write(data)
@@ -99,6 +138,8 @@ class _Process:
         self._group.signal(signal.SIGKILL)
 
     def busy(self) -> bool:
+        if self._tree:
+            return self._tree.is_running()
         return any(map(_wants_to_run, group_members(self._group.pid)))
 
 

@@ -38,6 +38,10 @@ class Namespaces:
         network = "private" if self._private else "host"
         return [sys.executable, "-I", "-S", str(_SCRIPT), *where, network, *words]
 
+    def served_ports(self) -> set[int] | None:
+        """Return the ports that this process serves; None if the operator reaches no others."""
+        return None if self._private else {self._api_port}
+
     @contextmanager
     def prepared(self) -> Iterator[None]:
         """Write the pod's files, and open the control socket for the namespace setup script."""

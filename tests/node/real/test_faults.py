@@ -1,5 +1,7 @@
 """Faults of real pods, as the pods themselves observe them."""
 
+import re
+import time
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -7,6 +9,7 @@ from typing import Any
 import pytest
 
 from kube_actors import Cluster, faults
+from kube_actors.machine.skipping import skipping_obstacle
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from tests.node.real.site import SERVE, Site
 
@@ -61,6 +64,26 @@ def test_partition_between_pods_holds_through_a_service_and_for_new_pods(site: S
     )
     site.cluster.chaos("heal")
     site.comes(partial(site.fetch, "client-2", address), "web-1")
+
+
+@pytest.mark.parametrize("target", ["pod", "node"])
+def test_skewed_pod_reads_another_time_until_it_is_healed(site: Site, target: str) -> None:
+    if obstacle := skipping_obstacle():
+        pytest.skip(obstacle)
+    report = "while sleep 0.1; do echo; done | awk '{print \"now\", systime(); fflush()}'"
+    site.running("watch", report, "", "nodeName: node-1")
+
+    def days_ahead() -> list[int]:
+        logs = site.cluster.cluster._files.glob("nodes/node-1/pods/*/logs/**/*.log")
+        times = [re.findall(r"now (\d+)\n", log.read_text())[-1:] for log in logs]
+        return sorted({round((int(last[0]) - time.time()) / 86400) for last in times if last} - {0})
+
+    selector = pod(site, "watch") if target == "pod" else "node/node-1"
+    handle = inject(site, faults.ClockSkew(selector, -3 * 86400))
+    site.comes(days_ahead, [-3])
+    site.cluster.chaos("heal")
+    site.comes(days_ahead, [])
+    assert not handle.warnings
 
 
 def test_pod_fails_its_probes_while_it_is_cut_off_or_paused(site: Site) -> None:

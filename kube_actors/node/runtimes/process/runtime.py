@@ -20,6 +20,7 @@ from attrs import evolve
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.process.cgroups import find_parents
+from kube_actors.node.runtimes.process.clocks import PodClocks
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.disks import DiskVolumes
 from kube_actors.node.runtimes.process.exec import ProcessExec
@@ -103,6 +104,7 @@ class ProcessRuntime:
         self._deleting = anyio.CapacityLimiter(1)
         self._closed = self._paused = self._lost_power = False
         self._paused_pods: frozenset[str] = frozenset()
+        self._clocks = PodClocks(self._pods.values, self._is_paused)
         self._disks = DiskVolumes(self._isolation)
         self.provide_disk = self._disks.provide
         self._faked_exits: dict[str, tuple[int, str]] = {}
@@ -414,6 +416,12 @@ class ProcessRuntime:
             if was_paused != self._is_paused(pod):
                 self._signal_pause(pod)
 
+    def skew_pods(
+        self, offset_s: Callable[[str], float] | None, warn: Callable[[str], None]
+    ) -> None:
+        """Fault injection: shift each pod's wall clock by ``offset_s(NAMESPACE/NAME)``."""
+        self._clocks.skew(offset_s, warn)
+
     def cut_power(self, *, is_orderly: bool) -> None:
         """Halt all pods before ``aclose``. Unless it is orderly, unsynced writes are lost."""
         self._lost_power = True
@@ -438,6 +446,7 @@ class ProcessRuntime:
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._pulls.run, self._changed, self._now)
             tasks.start_soon(self._stragglers.run)
+            tasks.start_soon(self._clocks.run)
             await self._watch.run()
 
     def close(self) -> None:

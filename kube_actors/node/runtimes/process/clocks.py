@@ -1,0 +1,92 @@
+"""Clock skew for the processes of real pods."""
+
+import os
+import signal
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from typing import Final
+
+import anyio
+
+from kube_actors.machine.skipping import WALL_CLOCKS, ShiftedClocks, can_shift_now
+from kube_actors.node.runtimes.process.group import family
+from kube_actors.node.runtimes.process.pod import ProcessPod
+
+_SCAN_S, _STOP_POLL_S = 0.1, 0.002
+_STOP_POLLS: Final = 25
+
+
+class PodClocks:
+    """Keeps the wall clock of each process in ``pods()`` at its pod's offset."""
+
+    def __init__(
+        self, pods: Callable[[], Iterable[ProcessPod]], is_paused: Callable[[ProcessPod], bool]
+    ) -> None:
+        self._pods, self._is_paused = pods, is_paused
+        self._offset_s: Callable[[str], float] | None = None
+        self._warn: Callable[[str], None] = lambda text: None
+        self._shifted: dict[int, ShiftedClocks | None] = {}
+        self._skewed: set[str] = set()
+        self._changed = anyio.Event()
+
+    def skew(self, offset_s: Callable[[str], float] | None, warn: Callable[[str], None]) -> None:
+        """Follow the offsets by NAMESPACE/NAME from now on; None restores the true time."""
+        self._offset_s, self._warn = offset_s, warn
+        self._changed.set()
+
+    async def run(self) -> None:
+        """Look for new processes while any skew lasts, until cancelled."""
+        try:
+            while True:
+                with anyio.move_on_after(_SCAN_S if self._offset_s or self._skewed else None):
+                    await self._changed.wait()
+                self._changed = anyio.Event()
+                await self._scan()
+        finally:
+            self._release(set())
+
+    async def _scan(self) -> None:
+        before, self._skewed, present = self._skewed, set(), set()
+        for pod in list(self._pods()):
+            name = f"{pod.config.namespace}/{pod.config.name}"
+            offset_s = self._offset_s(name) if self._offset_s else 0.0
+            # A fork inherits the offset, so healing has to look for new processes too.
+            if offset_s or name in before:
+                groups = [c.group for c in pod.containers if c.group and c.group.pidfd >= 0]
+                pids = [pid for group in groups for pid in family(group.pid)[group.stands_in :]]
+                reached = [await self._shift(pod, pid, offset_s) for pid in pids]
+                if offset_s or not all(reached):
+                    self._skewed.add(name)
+                    present.update(pids)
+        self._release(present)
+
+    async def _shift(self, pod: ProcessPod, pid: int, offset_s: float) -> bool:
+        """Return False if the process has to be tried again."""
+        if (clocks := self._shifted.get(pid)) and not clocks.is_current():
+            self._release(self._shifted.keys() - {pid})
+        elif pid in self._shifted:
+            if clocks:
+                clocks.shift(offset_s)
+            return True
+        try:
+            os.kill(pid, signal.SIGSTOP)
+            for _ in range(_STOP_POLLS):
+                await anyio.sleep(_STOP_POLL_S)
+                if can_shift_now(pid):
+                    clocks = self._shifted[pid] = ShiftedClocks(pid, WALL_CLOCKS)
+                    clocks.shift(offset_s)
+                    break
+        except OSError as error:
+            self._shifted[pid] = None
+            if not isinstance(error, FileNotFoundError | ProcessLookupError):
+                self._warn(f"it cannot shift the clock of a process of {pod.config.name}: {error}")
+        finally:
+            if not self._is_paused(pod):
+                with suppress(OSError):
+                    os.kill(pid, signal.SIGCONT)
+        return pid in self._shifted
+
+    def _release(self, kept: set[int]) -> None:
+        for pid in self._shifted.keys() - kept:
+            if clocks := self._shifted.pop(pid):
+                clocks.close()
