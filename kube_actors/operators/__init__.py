@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING
 
 from kube_actors._compat_hooks import old_names
 from kube_actors.operators.checks import Check, check_failure, find_unknown_name, read_checks
-from kube_actors.operators.comparison import Difference, Mask
+from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import InvalidTest, OperatorTest
 from kube_actors.operators.deployment import Deployment, read_deployment
+from kube_actors.operators.fields import Difference
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
 from kube_actors.operators.record import (
     INVARIANTS,

@@ -17,18 +17,20 @@ from math import inf
 from attrs import evolve
 
 from kube_actors.operators.checks import unknown_resource
-from kube_actors.operators.comparison import COUNT, Difference, Mask, field_rank
+from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
-from kube_actors.operators.goal import unmet_goals
+from kube_actors.operators.fields import COUNT, Difference, field_rank
+from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom
+from kube_actors.operators.relaxation import relaxed
 from kube_actors.operators.run import run_once
 from kube_actors.operators.timing import extended, initial_timing, last_change_s, learn_timing
 from kube_actors.operators.verdict import Diagnosis, Verdict
 from kube_actors.simulation import Lost, run_in_order
 
 _PORT_TAKEN = re.compile(r"address (already )?in use", re.IGNORECASE)
-_GOALS_MAX = 3
+_GOALS_MAX, _RELAXATIONS_MAX = 3, 8
 Field = tuple[Key, str]
 
 
@@ -38,12 +40,48 @@ class Baseline:
     It creates ``verdict``, to which the search then adds its results. Raises InvalidTest.
 
     Attributes:
+        test: The test for further runs, which tolerates what fails without faults.
         jobs: The number of runs that may overlap; 1 if instances of the operator collide.
         usable: Whether the runs passed, so that runs with faults can be compared with them.
     """
 
     def __init__(self, test: OperatorTest, jobs: int) -> None:
-        self._test, self.jobs = test, jobs
+        self.test, self.jobs = test, jobs
+        self._failed: list[Record] = []
+        self._begin()
+        while not self.usable and self._relax():
+            pass
+        self.verdict.test = test
+        if not self.usable:
+            self.verdict.notes.append("no fault was injected: there is no final state to compare")
+        elif failed := sorted({name for run in self._failed for name in _failures(run)}):
+            skipped = ", ".join(sorted(self.test.without - test.without))
+            self.verdict.notes.append(
+                f"the other runs tolerate what fails without faults ({', '.join(failed)})"
+                + (skipped and f", and do not check {skipped}")
+            )
+
+    def _relax(self) -> bool:
+        """Begin again without the check that failed, and keep its finding; False if impossible."""
+        earlier = self.verdict
+        if len(self._failed) == _RELAXATIONS_MAX:
+            return False
+        if (test := relaxed(self.test, earlier.fault_free)) is None:
+            return False
+        self.test = test
+        self._failed.append(earlier.fault_free)
+        try:
+            self._begin()
+        except StepRejected:  # The step may depend on what has failed.
+            self.verdict, self.usable = earlier, False
+            return False
+        known = {finding.cause for finding in earlier.findings}
+        new = [finding for finding in self.verdict.findings if finding.cause not in known]
+        self.verdict.findings = earlier.findings + new
+        return True
+
+    def _begin(self) -> None:
+        test = self.test
         self._long: Record | None = None
         self._widened, self._long_s = False, 0.0
         # Seed 0 comes later: the first run of a process is that in which libraries are imported.
@@ -51,7 +89,7 @@ class Baseline:
         idle = test.steps and not first.wrote and "progress" not in test.without
         if idle or _failures(first) - set(SAFETY):
             first = run_once(test, 1, timing=extended(test, initial_timing(test)))
-        mask = Mask(test.ignore).learn_standing(first)
+        mask = Mask(test.ignore, given=test.given).learn_standing(first)
         if first.leaks and not _failures(first):
             first, mask = _without_standing_objects(test, first, mask)
         if "idempotent" in first.violations and _is_due_anyway(test, first, mask):
@@ -67,10 +105,10 @@ class Baseline:
             self._learn(first)
 
     def _learn(self, first: Record) -> None:
-        test, verdict = self._test, self.verdict
+        test, verdict = self.test, self.verdict
         verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
         self._timing = learn_timing(test, first, verdict.mask)
-        goals = unmet_goals(first, len(test.steps))
+        goals = unfinished_work(first, len(test.steps))
         if goals and "goal" not in test.without:
             more = f"; and {len(goals) - _GOALS_MAX} more" * (len(goals) > _GOALS_MAX)
             verdict.warnings.append(_finding("goal", "; ".join(goals[:_GOALS_MAX]) + more, first))
@@ -88,7 +126,7 @@ class Baseline:
     def reused(self) -> "Baseline":
         """Return a copy for a further search, whose verdict has no results yet."""
         other = copy(self)
-        other.verdict = Verdict(self.verdict.fault_free, self.verdict.mask, test=self._test)
+        other.verdict = Verdict(self.verdict.fault_free, self.verdict.mask, test=self.test)
         return other
 
     def excuses(self, record: Record) -> bool:
@@ -97,7 +135,7 @@ class Baseline:
         The first call tries more schedules. If the run still changed something long after its last
         step, a fault-free run gets as much time, since the change may be due in any case.
         """
-        test, verdict = self._test, self.verdict
+        test, verdict = self.test, self.verdict
         if not self._widened:
             self._widened = True
             seeds = range(test.schedules + 1, 2 * test.schedules)
@@ -114,7 +152,7 @@ class Baseline:
         Returns the finding and the warning, if any, and masks their fields.
         """
         verdict, fault_free = self.verdict, self.verdict.fault_free
-        if ORACLE in self._test.without or (direct := self._direct) is None:
+        if ORACLE in self.test.without or (direct := self._direct) is None:
             return None, None
         fields = {each[:2] for each in self.differences(record, fault_free)}
         fields -= {each[:2] for each in self.differences(record, direct)}
@@ -131,12 +169,12 @@ class Baseline:
 
     @cached_property
     def _direct(self) -> Record | None:
-        if (steps := direct_steps(self._test.steps)) is None:
+        if (steps := direct_steps(self.test.steps)) is None:
             return None
         slowest_s = max(self._timing.steps_s, default=0.0)
         timing = evolve(self._timing, steps_s=(0.0, *[slowest_s] * len(steps)))
         try:
-            record = run_once(variant(self._test, steps), 0, mask=self.verdict.mask, timing=timing)
+            record = run_once(variant(self.test, steps), 0, mask=self.verdict.mask, timing=timing)
         except StepRejected:
             return None
         return None if _failures(record) else record
@@ -149,7 +187,7 @@ class Baseline:
         def one(seed: int) -> Record:
             schedule = seed if seed > 1 else 0
             return run_once(
-                self._test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
+                self.test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
             )
 
         seeds = list(seeds)
@@ -157,7 +195,7 @@ class Baseline:
             return [_record(each) for each in results]
 
     def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
-        timing = extended(self._test, self._timing)
+        timing = extended(self.test, self._timing)
         runs = self._run(seeds, evolve(timing, final_wait_s=min(wait_s, timing.settle_s)))
         self._long = next((each for each in runs if not each.seed), self._long)
         self._long_s = wait_s
@@ -167,7 +205,7 @@ class Baseline:
 
     def _confirmed(self, record: Record) -> Record:
         if _failures(record) - set(SAFETY):
-            (record,) = self._run([record.seed], extended(self._test, self._timing))
+            (record,) = self._run([record.seed], extended(self.test, self._timing))
         self.verdict.fault_free_runs += 1
         self.verdict.mask = evolve(self.verdict.mask, leaks=self.verdict.mask.leaks | record.leaks)
         self._report(record)
@@ -190,7 +228,7 @@ class Baseline:
         varying = verdict.mask.variations(self._runs)
         racy = {field: values for field, values in varying.items() if _is_race(field, values)}
         verdict.mask = verdict.mask.hide(varying.keys() - racy.keys())
-        if racy and "race" not in self._test.without:
+        if racy and "race" not in self.test.without:
             self._report_race(racy)
         verdict.mask = verdict.mask.hide(racy)
 
@@ -200,7 +238,7 @@ class Baseline:
         others = [
             r for r, value in zip(self._runs[2:], values[2:], strict=True) if value != values[1]
         ]
-        real_time = self._test.operator.real_time
+        real_time = self.test.operator.real_time
         seeds = [each.seed for each in (self._runs[1:] if real_time else others[:1])]
         runs = self._run_long(sorted({0, *seeds}))
         reference = runs[0]
@@ -217,9 +255,8 @@ class Baseline:
         )
         race = partial(evolve, _finding("race", text, record), differences=tuple(differences))
         found = self.verdict.findings if repeated else self.verdict.warnings
-        found.append(
-            race(repeats=bool(repeated), divergence=self.verdict.mask.divergence(record, expected))
-        )
+        divergence = self.verdict.mask.divergence(record, expected, differences)
+        found.append(race(repeats=bool(repeated), divergence=divergence, reference=expected))
 
     def _racy(self, record: Record, expected: Record, racy: Iterable[Field]) -> list[Difference]:
         return [each for each in self.differences(record, expected) if each[:2] in racy]

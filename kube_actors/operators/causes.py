@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from attrs import frozen
 
-from kube_actors.operators.comparison import COUNT, Difference
+from kube_actors.operators.fields import COUNT, Difference
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.record import Record
 

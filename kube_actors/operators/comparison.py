@@ -1,7 +1,7 @@
 """Comparison of the final states of runs, without the values that differ between any two. Pure.
 
-Some volatile values are known: uids, times, addresses and revisions. The rest is learned from the
-fault-free runs. Objects with generated names are matched by owner and shape.
+Values that a run issued are recognized by ``provenance``, and histories by ``histories``. The rest
+is learned from the fault-free runs. Objects with generated names are matched by owner and shape.
 """
 
 import re
@@ -9,14 +9,18 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from itertools import pairwise
-from typing import Any, NamedTuple
+from typing import Any
 
+import attrs
 from attrs import Factory, evolve, frozen
 
 from kube_actors._compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.api import Object
 from kube_actors.debug import Traced
+from kube_actors.operators.fields import COUNT, Difference, Fields, differing, field_rank, fields_of
+from kube_actors.operators.histories import Histories, find_histories
 from kube_actors.operators.names import Names
+from kube_actors.operators.provenance import Issued, is_assigned
 from kube_actors.operators.record import (
     Change,
     Key,
@@ -27,15 +31,14 @@ from kube_actors.operators.record import (
     mask_volatile,
 )
 
-_VOLATILE = re.compile(
-    r"[rR]esourceVersion$|\.(generation|observedGeneration|nodeName|containerID|nodePort|volumeName"
-    r"|(cluster|pod|host)IPs?(\[.*)?|deployment\.kubernetes\.io/revision|pod-template-hash)$"
-    r"|^\.metadata\.(name|generateName|namespace)$"
+_FRAMEWORK_FIELDS = re.compile(
     # kopf's and kubectl's copies of the object would repeat every difference, also ignored ones.
-    r"|[./]last-(handled|applied)-configuration(-\w+)?$|/touch-dummy$|^\.status\.kopf\.dummy$"
+    r"[./]last-(handled|applied)-configuration(-\w+)?$|/touch-dummy$|^\.status\.kopf\.dummy$"
     r"|^\.status\.kopf\.progress\..*\.retries$"
 )
 _UNORDERED = re.compile(r"^\.status\.|^\.metadata\.(finalizers|ownerReferences)$")
+_UNSORTABLE = re.compile(r"\d+(\.\d+){3}|(?<![\w-])\d+\b")
+"""Addresses and revisions differ between runs, so they must not decide the order of a list."""
 _LOG_LINE = re.compile(r"\d\d:\d\d:\d\d\S* .*[a-z]{3}")
 """A list of these is a log: it records the way to a state, which faults do change."""
 _KOPF_RETRIES = re.compile(r'(?<="retries":)\d+(?=,"success":)')
@@ -44,55 +47,6 @@ _AUTHORITIES = ("kube-root-ca.crt", "extension-apiserver-authentication")
 _WORKLOADS = ("ReplicaSet", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
 _ALIASED_MIN = 5
 """A shorter generated name is not replaced inside values, where it may occur by chance."""
-_VALUE_MAX = 200
-COUNT = "(count)"
-"""The path that stands for the number of objects with one alias."""
-
-Fields = dict[str, Any]
-
-
-def fields_of(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield every leaf with its path. Conditions go by their type, as their order means nothing."""
-    if isinstance(value, dict):
-        for name, each in value.items():
-            yield from fields_of(each, f"{path}.{name}")
-    elif isinstance(value, list):
-        for index, each in enumerate(value):
-            typed = path.endswith(".conditions") and isinstance(each, dict)
-            yield from fields_of(each, f"{path}[{each.get('type', index) if typed else index}]")
-    elif value is not None:
-        yield path, value
-
-
-def field_rank(path: str) -> int:
-    """Rank a field for sorting differences: 0 for spec, status etc., 1 metadata, 2 annotations."""
-    if ".annotations." in path or path.startswith(".status.kopf."):
-        return 2
-    return int(path.startswith(".metadata."))
-
-
-def differing(one: Fields, other: Fields) -> list[str]:
-    """Return the field paths whose values differ, with metadata and annotations last."""
-    return sorted((p for p in one | other if one.get(p) != other.get(p)), key=field_rank)
-
-
-class Difference(NamedTuple):
-    """A field that ends with another value than expected; None stands for an absent field."""
-
-    key: Key
-    path: str
-    actual: Any
-    expected: Any
-
-    def __str__(self) -> str:
-        if self.path == COUNT:
-            return f"{self.key}: there are {self.actual}, not {self.expected}"
-        return f"{self.key}: {self.path} is {_short(self.actual)}, not {_short(self.expected)}"
-
-
-def _short(value: Any) -> str:
-    text = repr(value)
-    return text if len(text) <= _VALUE_MAX else f"{text[:_VALUE_MAX]}…"
 
 
 @frozen
@@ -108,6 +62,7 @@ class Mask:
         names: The patterns of generated names.
         leaks: Resources that the operator leaves behind without faults.
         standing: The aliases of objects that it creates for itself, with no step taken.
+        given: The values in the user's manifests. No run issued them, so they are compared.
     """
 
     ignored: tuple[str, ...] = ()
@@ -116,6 +71,7 @@ class Mask:
     names: Names = Factory(Names)
     leaks: frozenset[str] = frozenset()
     standing: frozenset[Key] = frozenset()
+    given: frozenset[str] = attrs.field(default=frozenset(), repr=False)
 
     taught = OldAttribute()
 
@@ -127,13 +83,13 @@ class Mask:
 
     def learn_volatile(self, records: Sequence[Record]) -> "Mask":
         """Add generated names and map keys, and the fields that a timer keeps changing."""
-        mask = evolve(self, names=self.names.learn([_all_objects(each) for each in records]))
+        mask = evolve(self, names=self.names.learn([each.objects for each in records]))
         mask = mask.hide([field for each in records for field in mask._periodic(each)])
         return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
         """Add the objects that were created in a run before its first step."""
-        aliases = self.names.aliases(_all_objects(record))
+        aliases = self.names.aliases(record.objects)
         early = (m.what for m in record.moments if m.step == 0 and isinstance(m.what, Change))
         made = (aliases[change.key] for change in early if change.before is None)
         return evolve(self, standing=self.standing.union(made))
@@ -149,13 +105,20 @@ class Mask:
     def variations(self, records: Sequence[Record]) -> dict[tuple[Key, str], list[str]]:
         """Return the fields that end differently, with each run's value; "" if it is absent."""
         resources = {resource for each in records for resource in written(each)}
-        ends = [self._grouped(each.end, resources) for each in records]
+        histories = find_histories(records, resources, self.given)
+        ends = [self._grouped(record.end, resources, histories) for record in records]
+        issued = [Issued(record, self.names) for record in records]
         found = {}
         for key in sorted({key for end in ends for key in end}):
             if len({len(end[key]) for end in ends}) > 1:
                 found[key, COUNT] = [str(len(end[key])) for end in ends]
                 continue
-            for path in sorted({path for end in ends for fields in end[key] for path in fields}):
+            paths = {
+                difference.path
+                for end, its in zip(ends[1:], issued[1:], strict=True)
+                for difference in self._unexplained(key, end[key], ends[0][key], its, issued[0])
+            }
+            for path in sorted(paths):
                 values = [
                     ", ".join(sorted(repr(each[path]) for each in end[key] if path in each))
                     for end in ends
@@ -172,19 +135,23 @@ class Mask:
         Spec, status and data come before metadata and annotations, and workloads before the pods
         that they create.
         """
-        mine, theirs = self._grouped(state, resources), self._grouped(wanted, resources)
+        return self.between(Record(0, end=state), Record(0, end=wanted), resources)
+
+    def between(
+        self, record: Record, expected: Record, resources: Collection[str]
+    ) -> list[Difference]:
+        """List the ``differences`` between two runs' ends that their records do not explain."""
+        runs = record, expected
+        histories = find_histories(runs, resources, self.given)
+        mine, theirs = (self._grouped(run.end, resources, histories) for run in runs)
+        issued = [Issued(run, self.names) for run in runs]
         found: list[tuple[bool, Difference]] = []
         for key in sorted(mine | theirs):
             kind = (mine[key] or theirs[key])[0].get(".metadata.ownerReferences[0].kind")
             if len(mine[key]) != len(theirs[key]):
                 some = [Difference(key, COUNT, len(mine[key]), len(theirs[key]))]
             else:
-                some = [
-                    Difference(key, path, one.get(path), other.get(path))
-                    for one, other in _pairs(mine[key], theirs[key])
-                    for path in differing(one, other)
-                    if not _is_lapsed_condition(path, one, other)
-                ]
+                some = list(self._unexplained(key, mine[key], theirs[key], *issued))
             found += [(kind in _WORKLOADS, each) for each in some]
         found.sort(key=lambda pair: (field_rank(pair[1].path), pair[0], pair[1].path != COUNT))
         return [each for _, each in found]
@@ -195,7 +162,7 @@ class Mask:
         kopf stores a handler's result in the status. If the runs did not call the same handlers,
         because one saw two changes at once or was restarted, these results are not comparable.
         """
-        found = self.differences(record.end, expected.end, written(record) | written(expected))
+        found = self.between(record, expected, written(record) | written(expected))
         mine, theirs = (set(_KOPF_HANDLER.findall(each.log)) for each in (record, expected))
         results = tuple(f".status.{name}." for name in mine | theirs if mine != theirs)
         return [each for each in found if not f"{each.path}.".replace("[", ".").startswith(results)]
@@ -212,16 +179,30 @@ class Mask:
         return view.fields(change.key, change.before) != view.fields(change.key, change.after)
 
     @accepts_old_keywords
-    def divergence(self, record: Record, fault_free: Record) -> Change | None:
-        """Find the first change that the fault-free run did not make, or not so often."""
+    def divergence(
+        self, record: Record, fault_free: Record, differences: Sequence[Difference] = ()
+    ) -> Change | None:
+        """Find the first change that the fault-free run did not make, or not so often.
+
+        With ``differences``, only changes to those fields count.
+        """
         resources = written(record) | written(fault_free)
+        paths = defaultdict(set)
+        for difference in differences:
+            paths[difference.key].add(difference.path)
+
+        def effect(view: _View, key: Key, obj: Object | None) -> Fields:
+            fields = view.fields(key, obj) | {COUNT: 1} if obj else {}
+            wanted = paths[view.aliases[key]] if differences else fields
+            return {path: value for path, value in fields.items() if path in wanted}
 
         def changes(run: Record) -> Iterator[tuple[Change, str]]:
-            view = _View(self, _all_objects(run))
-            for each in run.changes:
-                if _counts(each.key, resources) and self.matters(each):
-                    fields = view.fields(each.key, each.after or {})
-                    yield each, repr((view.aliases[each.key], fields))
+            view = _View(self, run.objects)
+            for change in run.changes:
+                if _counts(change.key, resources):
+                    after = effect(view, change.key, change.after)
+                    if after != effect(view, change.key, change.before):
+                        yield change, repr((view.aliases[change.key], after))
 
         left = Counter(text for _, text in changes(fault_free))
         for change, text in changes(record):
@@ -230,8 +211,20 @@ class Mask:
                 return change
         return None
 
-    def _grouped(self, state: State, resources: Collection[str]) -> dict[Key, list[Fields]]:
-        view, found = _View(self, state), defaultdict(list)
+    def _unexplained(
+        self, key: Key, mine: list[Fields], theirs: list[Fields], issued: Issued, its: Issued
+    ) -> Iterator[Difference]:
+        for one, other in _pairs(mine, theirs):
+            for path in differing(one, other):
+                difference = Difference(key, path, one.get(path), other.get(path))
+                lapsed = _is_lapsed_condition(path, one, other)
+                if not (lapsed or issued.explains(difference, its, self.given)):
+                    yield difference
+
+    def _grouped(
+        self, state: State, resources: Collection[str], histories: Histories
+    ) -> dict[Key, list[Fields]]:
+        view, found = _View(self, state, histories), defaultdict(list)
         for key, obj in state.items():
             alias = view.aliases[key]
             if _counts(key, resources) and f"{alias} {COUNT}" not in self.learned:
@@ -240,7 +233,7 @@ class Mask:
 
     def _periodic(self, record: Record) -> Iterator[tuple[Key, str]]:
         """Yield the fields that changed repeatedly in a step, and had not stopped at its end."""
-        view, resources = _View(self, _all_objects(record)), written(record)
+        view, resources = _View(self, record.objects), written(record)
         times: dict[tuple[int, Key, str], list[float]] = defaultdict(list)
         ends_s: dict[int, float] = defaultdict(lambda: record.moments[-1].at_s)
         for earlier, (at_s, step, what) in pairwise(record.moments):
@@ -264,8 +257,8 @@ class Mask:
 class _View:
     """One run's objects, without the names and fields that a ``Mask`` ignores."""
 
-    def __init__(self, mask: Mask, objects: State) -> None:
-        self._mask = mask
+    def __init__(self, mask: Mask, objects: State, histories: Histories | None = None) -> None:
+        self._mask, self._histories = mask, histories or {}
         self.aliases = {
             key: alias._replace(name="*") if key.resource in mask.nameless else alias
             for key, alias in mask.names.aliases(objects).items()
@@ -281,33 +274,41 @@ class _View:
 
     def fields(self, key: Key, obj: Object) -> Fields:
         mask, alias = self._mask, self.aliases[key]
+        normal = self._normal(obj, key.resource, "")
         return {
             path: value
-            for path, value in sorted(fields_of(self._normal(obj, "")), key=lambda each: each[0])
-            if not _VOLATILE.search(path)
+            for path, value in sorted(fields_of(normal), key=lambda each: each[0])
+            if not (is_assigned(key, path) or _FRAMEWORK_FIELDS.search(path))
             and (field := f"{alias} {path}") not in mask.learned
             and not field.startswith(self._maps)
             and not any(fnmatchcase(key.resource + path, each) for each in mask.ignored)
         }
 
-    def _normal(self, value: Any, path: str) -> Any:
+    def _normal(self, value: Any, resource: str, path: str) -> Any:
+        if history := self._histories.get((resource, path)):
+            value = history.latest(value)
         if isinstance(value, dict):
             normal: dict[str, Any] = {}
             for name, each in value.items():
-                alias = self._normal(name, "")
+                alias = self._normal(name, "", "")
                 while alias in normal:  # Several generated keys have the same alias.
                     alias += "'"
-                normal[alias] = self._normal(each, f"{path}.{name}")
+                normal[alias] = self._normal(each, resource, f"{path}.{name}")
             return normal
         if isinstance(value, list):
             if value and all(isinstance(each, str) and _LOG_LINE.search(each) for each in value):
                 return "*"
-            items = [self._normal(each, f"{path}[]") for each in value]
-            return sorted(items, key=repr) if _UNORDERED.search(path) else items
+            items = [self._normal(each, resource, f"{path}[]") for each in value]
+            return sorted(items, key=_sort_key) if _UNORDERED.search(path) else items
         if isinstance(value, str):
             value = _KOPF_RETRIES.sub("*", value)
-            return mask_volatile(self._generated.sub(lambda m: self._renamed[m[0]], value))
-        return "*" if mask_volatile(str(value)) == "*" else value
+            value = self._generated.sub(lambda m: self._renamed[m[0]], value)
+            return mask_volatile(value, self._mask.given)
+        return "*" if mask_volatile(str(value), self._mask.given) == "*" else value
+
+
+def _sort_key(item: Any) -> tuple[str, str]:
+    return _UNSORTABLE.sub("", repr(item)), repr(item)
 
 
 def _is_lapsed_condition(path: str, one: Fields, other: Fields) -> bool:
@@ -350,10 +351,6 @@ def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tup
         for key, path in full
         if not any(k == key and p != path and p.startswith(path) for k, p in full)
     ]
-
-
-def _all_objects(record: Record) -> State:
-    return {each.key: each.after or each.before or {} for each in record.changes} | dict(record.end)
 
 
 def _counts(key: Key, resources: Collection[str]) -> bool:

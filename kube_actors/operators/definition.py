@@ -17,6 +17,7 @@ from kube_actors.client import Client, objects_of
 from kube_actors.operators.checks import read_checks
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.injection_points import FAULTS
+from kube_actors.operators.provenance import given_values
 from kube_actors.operators.record import INVARIANTS
 from kube_actors.operators.runners import Operator, given_arguments
 from kube_actors.operators.vocabulary import suggestion
@@ -138,6 +139,9 @@ class OperatorTest:
         named = [(each.get("metadata") or {}).get("namespace") for each in first]
         objects = [each for each in objects if each not in custom]
         self.setup = Step("setup", with_namespaces(objects, named))
+        self.given = given_values(obj for step in (self.setup, *self.steps) for obj in step.applied)
+        self.logged_keys: frozenset[str] = frozenset()
+        """The keys of Secrets that the operator is already known to log."""
 
 
 def variant(test: OperatorTest, steps: Sequence[Step]) -> OperatorTest:

@@ -12,8 +12,10 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.debug import Traced
+from kube_actors.operators.fields import fields_of
 from kube_actors.operators.logs import last_error
 from kube_actors.operators.record import Key, Record, Remark, is_custom, is_write, key_of
+from kube_actors.operators.retries import UNREACHABLE, endless_retries
 
 FAILING = "has a handler that is still failing"
 _BAD_PHASES = ("failed", "failure", "error", "pending", "degraded", "creating", "provisioning")
@@ -47,6 +49,27 @@ def unmet_goals(record: Record, steps: int) -> list[str]:
     return found
 
 
+def unfinished_work(record: Record, steps: int) -> list[str]:
+    """Add the endless retries of a run that lingered to its ``unmet_goals``.
+
+    They do not count if every custom object says that it is ready: what fails is then optional.
+    """
+    found = unmet_goals(record, steps)
+    statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
+    if found or not (statuses and all(map(_is_ready, statuses))):
+        found += endless_retries(record, steps)[:1]
+    return list(dict.fromkeys(found))
+
+
+def _is_ready(status: Any) -> bool:
+    fields = dict(fields_of(status))
+    states = {str(value).title() for path, value in fields.items() if path.count(".") == 1}
+    return any(
+        name in states or fields.get(f".conditions[{name}].status") == "True"
+        for name in _GOOD_CONDITIONS
+    )
+
+
 def wrote_lately(record: Record, steps: int) -> bool:
     """Check whether the operator tried a write in the second half of the last of its ``steps``."""
     began_s = next((each.at_s for each in record.moments if each.step == steps), 0.0)
@@ -59,6 +82,8 @@ def outside_calls(record: Record) -> set[str]:
     """Describe the operator's attempts to reach a pod or another server, which are not real."""
     notes = (m.what.text for m in record.moments if isinstance(m.what, Remark))
     dialled = {match[0] for each in notes if (match := _DIALLED.search(each))}
+    if not dialled and (record.refusals or UNREACHABLE.search(record.log)):
+        dialled = {"a connection that fails"}
     return dialled | {line.resource for line in record.lines if line.resource in _INTO_PODS}
 
 

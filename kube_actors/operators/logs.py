@@ -3,7 +3,10 @@
 import re
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import orjson
 
 from kube_actors.operators.record import LogLine
 
@@ -12,7 +15,15 @@ _COLOR = re.compile(r"\x1b\[[0-9;]*m")
 _TRACEBACK = re.compile(r"Traceback \(most recent call last\):")
 _FRAME = re.compile(r'File "(.+)", line (\d+)')
 _LIBRARY = re.compile(r"-packages/|/lib/python|/kube_actors/|^<")
-_ERROR = re.compile(r'^panic: |^[EF]\d{4} |\b(ERROR|FATAL|CRITICAL)\b|level"?[=:] ?"?(error|fatal)')
+_ERROR = re.compile(r"^panic: |^[EF]\d{4} |\b(ERROR|FATAL|CRITICAL)\b|\t(error|fatal)\t")
+_PAIR = re.compile(r'([\w.@-]+)=("(?:[^"\\]|\\.)*"|\S*)(?: +|$)')
+_LEVEL_KEYS = ("level", "severity", "levelname", "lvl", "log.level")
+_MESSAGE_KEYS = ("msg", "message", "event")
+_ERROR_KEYS = ("error", "err", "exception", "exc_info")
+_OMITTED_KEYS = ("ts", "time", "timestamp", "@timestamp", "asctime", "stacktrace", "errorVerbose")
+_ERROR_LEVELS = ("ERROR", "FATAL", "CRITICAL", "PANIC", "DPANIC", "50", "60")
+"""The numbers are those of pino and bunyan."""
+_VARIABLE = re.compile(r"\b[\w-]*\d[\w-]*")
 
 
 class LoggedError(NamedTuple):
@@ -41,12 +52,71 @@ def split_log(
     offsets, offset, lines = [each[0] for each in writes], 0, []
     for raw in output.split(b"\n"):
         if text := _COLOR.sub("", raw.decode(errors="replace")).rstrip():
-            for value, replacement in redactions.items():
-                text = text.replace(value, replacement)
+            text = _redacted(text, redactions)
+            # Reading a structured line undoes escapes, which may have disguised a secret.
+            if redactions and "\\" in text:
+                plain = readable(text)
+                text = text if plain == (hidden := _redacted(plain, redactions)) else hidden
             _, at_s, position = writes[bisect_right(offsets, offset) - 1]
+            if len(text) > _LINE_MAX:  # JSON cannot be read once it is cut.
+                text = readable(text)
             lines.append(LogLine(at_s, position, text[:_LINE_MAX]))
         offset += len(raw) + 1
     return lines[-_LINES_MAX:]
+
+
+def _redacted(text: str, redactions: Mapping[str, str]) -> str:
+    for value, replacement in redactions.items():
+        text = text.replace(value, replacement)
+    return text
+
+
+def readable(text: str) -> str:
+    """Rewrite a line of JSON or logfmt as ``LEVEL message: error key=value``; keep any other."""
+    if not (fields := _structure(text)):
+        return text
+    level, message = _level(fields), _take(fields, _MESSAGE_KEYS)
+    error = _take(fields, _ERROR_KEYS).strip()
+    if _TRACEBACK.match(error):
+        error = _traceback([LogLine(0, 0, line) for line in error.splitlines()], 0).text
+    rest = (f"{name}={value}" for name, value in fields.items() if name not in _OMITTED_KEYS)
+    return " ".join(filter(None, (level, ": ".join(filter(None, (message, error))), *rest)))
+
+
+def is_error(text: str) -> bool:
+    """Check whether a line reports an error. A structured line is judged by its level alone."""
+    fields = _structure(text)
+    if fields:
+        return _level(fields) in _ERROR_LEVELS
+    return bool(_ERROR.search(text) or re.search(r'level"?[=:] ?"?(error|fatal)', text))
+
+
+def template_of(text: str) -> str:
+    """Return a line without the words that vary each time that one statement writes it."""
+    if frame := _FRAME.search(text):
+        return frame[0]
+    return _VARIABLE.sub("", _take(_structure(text), _MESSAGE_KEYS) or text)
+
+
+def _structure(text: str) -> dict[str, Any]:
+    """Return the fields of a line of JSON or logfmt, or none if it has no message."""
+    fields: dict[str, Any] = {}
+    with suppress(ValueError):
+        if text.startswith("{"):
+            fields = orjson.loads(text)
+        elif _PAIR.match(text) and not _PAIR.sub("", text):
+            fields = {k: orjson.loads(v) if v[:1] == '"' else v for k, v in _PAIR.findall(text)}
+    return fields if fields.keys() & _MESSAGE_KEYS else {}
+
+
+def _take(fields: dict[str, Any], names: Sequence[str]) -> str:
+    return next((str(fields.pop(name)) for name in names if fields.get(name)), "")
+
+
+def _level(fields: dict[str, Any]) -> str:
+    """Remove and return the level. In klog's JSON an error has neither level nor verbosity."""
+    implied = "ERROR" if "err" in fields and "v" not in fields else ""
+    return _take(fields, _LEVEL_KEYS).upper() or implied
 
 
 def last_error(lines: Sequence[LogLine], since_s: float = 0.0) -> LoggedError | None:
@@ -56,8 +126,8 @@ def last_error(lines: Sequence[LogLine], since_s: float = 0.0) -> LoggedError | 
         if _TRACEBACK.search(lines[first].text):
             return _traceback(lines, first)
     for index in reversed(recent):
-        if _ERROR.search(lines[index].text):
-            return LoggedError(lines[index].text.strip(), index, index)
+        if is_error(lines[index].text):
+            return LoggedError(readable(lines[index].text).strip(), index, index)
     return None
 
 

@@ -1,5 +1,6 @@
 """Records a running operator test: requests, store changes and the time of the last activity."""
 
+import asyncio
 import re
 from base64 import b64decode
 from collections import Counter
@@ -52,12 +53,14 @@ class Observer:
         self._test, self._record = test, record
         self.objects: dict[Key, Object] = {}
         self.state: dict[Key, Object] = {}
+        self.supplied = record.supplied
         self.secrets: dict[str, str] = {}
         self.revision, self.step, self.changes = 1, -1, 0
         self.latency_rules: Collection[str] = ()
         self.scenario = anyio.CancelScope()
         self.heal_faults: Callable[[], bool] = bool
         self._began_s = self._counted_s = self.stirred_s = anyio.current_time()
+        self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
         self._asked: Counter[str] = Counter()
         self._known: set[tuple[int, str]] = set()
 
@@ -85,6 +88,10 @@ class Observer:
         """Record a way in which this run differs from one on a real cluster."""
         self._note(Remark("note", text), stirs=False)
 
+    def refused(self, target: str) -> None:
+        """Record that the operator failed to connect to ``target``."""
+        self._record.refusals.append((round(self._clock() - self._began_s, 4), target))
+
     def hear(self, line: Traced) -> None:
         """Record a request, a watch event or an injected fault."""
         if line.rule in self.latency_rules:
@@ -102,6 +109,7 @@ class Observer:
             self._asked[line.about] = times = self._asked[line.about] + 1
             if times == (_WRITES_MAX if is_write(line) else _READS_MAX):
                 self.restless(f"`{line.about}` came {times} times within {_COUNTED_S} s")
+                self._record.hot_loop = "quiescence" in self._record.violations
             elif failed and times >= _WRITES_MAX // 10:
                 self.heal_faults()
 
@@ -133,7 +141,7 @@ class Observer:
         parts = split_key(kv.key)
         if parts is None:
             return
-        key = Key(*parts)
+        key = self._record.revisions[str(kv.mod_revision)] = Key(*parts)
         before = self.state.pop(key, None)
         self.objects.pop(key, None)
         if kv.value:
@@ -151,7 +159,7 @@ class Observer:
             plain = b64decode(value).decode(errors="replace")
             if len(plain) >= _SECRET_MIN and not _NO_SECRET.search(name):
                 self.secrets[plain] = self.secrets[value] = f"{name} of {key}"
-        return redact_secret(secret)
+        return redact_secret(secret, self._test.given)
 
     def _note(self, what: Traced | Change | Remark, *, stirs: bool) -> None:
         now_s = anyio.current_time()

@@ -9,16 +9,17 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from kube_actors.api import Object
-from kube_actors.operators.comparison import COUNT, Difference, Mask, field_rank, written
+from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import Step
-from kube_actors.operators.record import Record, is_custom
+from kube_actors.operators.fields import COUNT, Difference, field_rank
+from kube_actors.operators.provenance import past_values
+from kube_actors.operators.record import Change, Record, Remark, is_custom
 
 ORACLE = "path-independence"
 _HISTORY = ("controllerrevisions", "replicasets")
 _LASTING = ("jobs", "persistentvolumeclaims")
 """A Job runs once, and a volume outlives its pod and cannot shrink."""
 _HEALTH = re.compile(r"^\.status\.(conditions\[\w+\]\.status|readyReplicas)$")
-_REVISION = re.compile(r"revision|generation|version", re.IGNORECASE)
 
 
 class Comparison(NamedTuple):
@@ -71,27 +72,43 @@ def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
     """Compare the final states of a run that updated to a spec and one that created it directly."""
     found = Comparison([], [])
     resources = (written(changed) | written(direct)).difference(_HISTORY)
-    for each in mask.differences(changed.end, direct.end, resources):
+    # No operator can bring back what the user supplied, nor whatever it derives from that.
+    consumed = has_consumed(changed, direct)
+    for each in mask.between(changed, direct, resources):
         key, path, actual, expected = each
         extra, in_both = path == COUNT and actual > expected, None not in (actual, expected)
-        if path.startswith(".status."):
+        if consumed:
+            found.doubtful.append(each)
+        elif path.startswith(".status."):
             if _HEALTH.search(path) and (in_both or not is_custom(key)):
                 found.errors.append(each)
             elif (
                 is_custom(key) and in_both and not path.startswith((".status.cond", ".status.kopf"))
             ):
                 found.doubtful.append(each)
-        elif _is_bookkeeping(each) or (extra and key.resource in (*_LASTING, *mask.leaks)):
+        elif _is_bookkeeping(each, changed) or (extra and key.resource in (*_LASTING, *mask.leaks)):
             continue
         else:
             (found.doubtful if key.resource in _LASTING else found.errors).append(each)
     return found
 
 
-def _is_bookkeeping(difference: Difference) -> bool:
+def has_consumed(changed: Record, direct: Record) -> bool:
+    """Check whether an object of the user's went when the user deleted another."""
+    remarks = ((m.step, m.what) for m in changed.moments if isinstance(m.what, Remark))
+    deletions = {n for n, what in remarks if what.who == "user" and what.text.startswith("delete ")}
+    changes = (m.what for m in changed.moments if m.step in deletions)
+    gone = {change.key for change in changes if isinstance(change, Change) and not change.after}
+    return bool((gone - changed.end.keys()) & direct.supplied & direct.end.keys())
+
+
+def _is_bookkeeping(difference: Difference, record: Record) -> bool:
     """Check for a time or a counter in an annotation or label, such as that of the last restart."""
-    _, path, *values = difference
+    key, path, *values = difference
     if field_rank(path) != 2 and ".labels." not in path:
         return False
-    numbers = all(str(each).isdigit() for each in values if each is not None)
-    return "*" in values or "kopf" in path or (numbers and bool(_REVISION.search(path)))
+    past = list(dict.fromkeys(value for _, value in past_values(record, key.resource, path)))
+    numbers = [value for value in past if value is not None]
+    counts = any(numbers == [str(first + n) for n in range(len(numbers))] for first in (0, 1, 2))
+    has_counted = counts and difference.expected in past and numbers[-1:] == [difference.actual]
+    return "*" in values or "kopf" in path or has_counted

@@ -3,7 +3,7 @@
 import hashlib
 import re
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 import orjson
@@ -44,7 +44,10 @@ NOISE = ("events", "leases")
 
 _TIME = (
     r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+|,\d{3}\b)?(Z|[+-]\d\d:?\d\d)?"
-    r"|\b20\d{6}[-tT]?\d{6}\b|\b1[7-9]\d{8}(\d{3}|\.\d+)?\b"
+    r"( [+-]\d{4} \w+ m=\+[\d.]+)?"  # Go adds its monotonic clock.
+    r"|\b[A-Z][a-z]{2}(, \d\d \w{3} \d{4}| \w{3} [ \d]\d) \d\d:\d\d:\d\d"  # HTTP and ctime
+    r"|\b\d{4}/\d\d/\d\d \d\d:\d\d:\d\d"
+    r"|\b20\d{6}[-tT]?\d{6}Z?\b|\b1[7-9]\d{8}((\d{3}){1,3}|\.\d+)?\b"
 )
 _TIMES = re.compile(_TIME.encode())
 _VOLATILE = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|kube-api-access-\w{5}|" + _TIME)
@@ -76,20 +79,33 @@ def is_custom(key: Key) -> bool:
     return "." in key.group and not key.group.endswith(".k8s.io")
 
 
-def mask_volatile(text: str) -> str:
-    """Replace the times and uids in a string with ``*``."""
-    return _VOLATILE.sub("*", text)
+def mask_volatile(text: str, given: Collection[str] = ()) -> str:
+    """Replace the times and uids in a string with ``*``, unless the user has ``given`` them."""
+    return _VOLATILE.sub(lambda match: match[0] if match[0] in given else "*", text)
 
 
-def redact_secret(secret: Object) -> Object:
+def find_volatile(text: str) -> set[str]:
+    """Return the times and uids in a string."""
+    return {match[0] for match in _VOLATILE.finditer(text)}
+
+
+def has_time(text: str, given: Collection[str]) -> bool:
+    """Check whether a string contains a time that the user has not ``given``."""
+    return any(match[0] not in given for match in re.finditer(_TIME, text))
+
+
+def redact_secret(secret: Object, given: Collection[str] = ()) -> Object:
     """Return a Secret with hashes for its values.
 
     Times are masked first, since a hash could not be masked later. A UUID in the data stays, as it
-    may be a password.
+    may be a password, and so does a time that the user has ``given``.
     """
 
     def digest(value: bytes) -> str:
         return f"#{hashlib.sha256(value).hexdigest()[:8]}"
+
+    def masked(time: re.Match[bytes]) -> bytes:
+        return time[0] if time[0].decode() in given else b"*"
 
     # kubectl and kopf keep a copy of the whole object in an annotation.
     annotations = secret["metadata"].get("annotations") or {}
@@ -97,7 +113,7 @@ def redact_secret(secret: Object) -> Object:
     data = secret.get("data") or {}
     return {
         **secret,
-        "data": {name: digest(_TIMES.sub(b"*", b64decode(text))) for name, text in data.items()},
+        "data": {name: digest(_TIMES.sub(masked, b64decode(text))) for name, text in data.items()},
         "metadata": secret["metadata"] | {"annotations": hashed},
     }
 
@@ -193,6 +209,10 @@ class Record:
         output: The operator's ``log``, split into timestamped lines.
         lease_s: The duration of the operator's leader election Lease.
         leaks: The resources of which the operator left objects behind.
+        revisions: The object that each resourceVersion was issued for.
+        refusals: The time and the target of each connection that the operator failed to make.
+        supplied: The objects that the setup and the steps applied.
+        hot_loop: Whether the run was ended because the operator repeated a request without pause.
     """
 
     seed: int
@@ -206,6 +226,10 @@ class Record:
     output: list[LogLine] = field(factory=list, kw_only=True)
     lease_s: float = field(default=0.0, kw_only=True)
     leaks: frozenset[str] = field(default=frozenset(), kw_only=True)
+    revisions: dict[str, Key] = field(factory=dict, kw_only=True, repr=False)
+    refusals: list[tuple[float, str]] = field(factory=list, kw_only=True)
+    supplied: set[Key] = field(factory=set, kw_only=True, repr=False)
+    hot_loop: bool = field(default=False, kw_only=True)
 
     breaches = OldAttribute()
     struck = OldAttribute()
@@ -225,6 +249,11 @@ class Record:
     def changes(self) -> list[Change]:
         """What changed in the store, whoever did it."""
         return [each.what for each in self.moments if isinstance(each.what, Change)]
+
+    @property
+    def objects(self) -> State:
+        """The objects at the end, and the last version of all others that changed."""
+        return {c.key: c.after or c.before or {} for c in self.changes} | dict(self.end)
 
     @property
     def injected(self) -> list[str]:

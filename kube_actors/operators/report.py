@@ -8,7 +8,8 @@ import orjson
 from attrs import evolve
 
 from kube_actors.debug import REQUESTS, Traced
-from kube_actors.operators.comparison import COUNT, Difference
+from kube_actors.operators.fields import COUNT, Difference
+from kube_actors.operators.logs import readable
 from kube_actors.operators.record import INVARIANTS, LogLine, Remark, is_write
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.timeline import Entry, changed_fields, entries_of, recording_of
@@ -110,7 +111,7 @@ def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
         finding.scenario and f"Scenario {finding.scenario}: {finding.steps}",
         *(Text(fault, "fault") for fault in finding.record.injected or ["It takes no fault."]),
         Text(error.text, "failed") if (error := finding.error) else "",
-        Table(("final state", "expected", "this run"), list(_differences(finding.differences))),
+        Table(("final state", "expected", "this run"), list(_differences(finding.rows))),
         *(Text(f"Same symptom, other cause: finding {n}", href=f"#finding-{n}") for n in alike),
         Code(finding.replay, "Replay", copy=True),
         Code(test or "", "pytest test", copy=True),
@@ -146,11 +147,12 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
     diverged = [n for n, each in enumerate(entries) if each.what == finding.divergence]
     marks = dict.fromkeys(diverged, "the first change that the fault-free run did not make")
     if faults and not diverged:
-        missing = verdict.mask.divergence(finding.reference or verdict.fault_free, finding.record)
+        reference = finding.reference or verdict.fault_free
+        missing = verdict.mask.divergence(reference, finding.record, finding.differences)
         marks[faults[0]] = "the run diverges here" + (
             f": it lacks a change of {missing.key}" if missing else ""
         )
-    anchors = [*faults, *diverged] or [len(entries) - _AFTER]
+    anchors = [*faults, *diverged] or [_last_relevant(entries, finding)]
     unfolded = {n for anchor in anchors for n in range(anchor - _BEFORE, anchor + _AFTER)}
     ends = {id(output[each]) for each in (error.first, error.last)} if error else set()
     unfolded.update(n for n, each in enumerate(entries) if id(each.what) in ends)
@@ -163,11 +165,25 @@ def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
     return Events(("operator: requests and log", "store"), rows, f"diverged-{name}")
 
 
+def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
+    """Return where a run without faults opens: at a logged secret, or at the user's last change."""
+    for number, (_, _, what, _) in reversed(list(enumerate(entries))):
+        if (
+            isinstance(what, LogLine)
+            and finding.invariant == "no-secret-logged"
+            and "‹" in what.text
+        ):
+            return number
+        if isinstance(what, Remark) and finding.differences and finding.steps.endswith(what.text):
+            return number
+    return len(entries) - _AFTER
+
+
 def _row(entry: Entry, raised: bool) -> Event:
     what, at_s = entry.what, entry.at_s
     times = f" (×{entry.times})" if entry.times > 1 else ""
     if isinstance(what, LogLine):
-        return Event(at_s, what.text + times, "log failed" if raised else "log")
+        return Event(at_s, readable(what.text) + times, "log failed" if raised else "log")
     if isinstance(what, Remark):
         step = f"step {entry.step}: " if what.who == "user" else ""
         return Event(at_s, step + what.text, what.who)

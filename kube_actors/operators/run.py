@@ -142,7 +142,8 @@ class OperatorRun(ClusterRun[Record]):
         super().__init__(seed, real_time=test.operator.real_time)
         self._faults = list(faults)
         self._timing = timing or (fault_free and fault_free.timing) or initial_timing(test)
-        self._test, self._fault_free, self._mask = test, fault_free, mask or Mask(test.ignore)
+        self._test, self._fault_free = test, fault_free
+        self._mask = mask or Mask(test.ignore, given=test.given)
         self._schedule = schedule
         self.record = Record(seed, timing=self._timing)
         self._output = _TimedOutput(self.record)
@@ -230,6 +231,7 @@ class OperatorRun(ClusterRun[Record]):
         namespace, token = await self._user.prepare()
         directory = Path(self._directory)
         stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
+        stage = evolve(stage, refused=observer.refused)
         self._pod = Pod(test.operator, test.deployment, stage)
         await self._pod.prepare()
         self._before_step(0)
@@ -274,7 +276,8 @@ class OperatorRun(ClusterRun[Record]):
         redactions = {secret: f"‹{key}›" for secret, key in self._observer.secrets.items()}
         record.output = split_log(self._output.getvalue(), self._output.writes, redactions)
         for secret, key in self._observer.secrets.items():
-            if secret in record.log and "no-secret-logged" not in self._test.without:
+            is_new = key.partition(" ")[0] not in self._test.logged_keys
+            if is_new and secret in record.log and "no-secret-logged" not in self._test.without:
                 record.violate("no-secret-logged", f"{key} is in its output")
             hidden = secret, redactions[secret]
             record.log = record.log.replace(*hidden)
@@ -371,7 +374,8 @@ class OperatorRun(ClusterRun[Record]):
         @lru_cache(1)
         def difference(changes: int) -> str:
             resources = written(self.record) | written(other)
-            return mask.difference(self._observer.state, other.end, resources)
+            now = evolve(self.record, end=self._observer.state)
+            return next(map(str, mask.between(now, other, resources)), "")
 
         return lambda: difference(self._observer.changes)
 

@@ -66,7 +66,7 @@ def search(
     """
     points, seeds = _parsed(inject), list(islice(seeds, budget))
     baseline = Baseline(test, jobs or default_jobs(test))
-    verdict = baseline.verdict
+    test, verdict = baseline.test, baseline.verdict
     if baseline.usable:
         steps = len(test.steps)
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
@@ -89,10 +89,10 @@ def search(
     return verdict
 
 
-def confirm(test: OperatorTest, baseline: Baseline, point: InjectionPoint) -> Verdict:
+def confirm(baseline: Baseline, point: InjectionPoint) -> Verdict:
     """Inject one fault as ``search`` does, with fault-free runs that are already made."""
     if baseline.usable:
-        runs = _Runs(test, baseline, sys.maxsize, lambda verdict, planned: None)
+        runs = _Runs(baseline.test, baseline, sys.maxsize, lambda verdict, planned: None)
         runs.make([Plan(0, (point,), f"--inject {point}")])
     return baseline.verdict
 
@@ -128,7 +128,7 @@ def _plans(
     chosen = set(range(1, explore * len(possible) + 1) if isinstance(explore, bool) else explore)
     if max(chosen, default=0) > len(possible):
         raise InvalidTest(f"there is no point {max(chosen)}: this scenario has {len(possible)}")
-    if (seeds or explore) and not possible:
+    if (seeds or explore) and not (possible or verdict.findings):
         faults = ", ".join(sorted(test.faults)) or "none were chosen"
         raise InvalidTest(
             f"no fault can be injected into this test ({faults}): choose other faults"
@@ -249,7 +249,7 @@ class _Runs:
 
     def _completed(self, finding: Diagnosis, plan: Plan) -> Diagnosis:
         verdict = self._verdict
-        divergence = verdict.mask.divergence(
-            finding.record, finding.reference or verdict.fault_free
-        )
-        return evolve(finding, run=verdict.runs, replay=plan.replay, divergence=divergence)
+        reference = finding.reference or verdict.fault_free
+        divergence = verdict.mask.divergence(finding.record, reference, finding.differences)
+        finding = evolve(finding, reference=reference, divergence=divergence)
+        return evolve(finding, run=verdict.runs, replay=plan.replay)

@@ -4,7 +4,9 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from kube_actors.debug import Traced
-from kube_actors.operators.comparison import differing, fields_of, written
+from kube_actors.operators.comparison import written
+from kube_actors.operators.fields import differing, fields_of
+from kube_actors.operators.logs import readable
 from kube_actors.operators.record import Change, LogLine, Record, Remark, key_of
 from kube_actors.simulation import Recording
 
@@ -52,7 +54,7 @@ def recording_of(record: Record, divergence: Change | None = None) -> Recording:
     drawn.lane("user", "operator", "API", "store")
     for number, (at_s, _, what, _) in enumerate(_merged(record)):
         if isinstance(what, LogLine):
-            drawn.event(number, at_s, "operator", "log", what.text)
+            drawn.event(number, at_s, "operator", "log", readable(what.text))
         elif isinstance(what, Traced):
             source, target = ("API", "operator") if what.event else ("operator", "API")
             kind = what.fault or what.event or what.verb

@@ -97,6 +97,7 @@ class User:
         (made,), kind = await self._retrying(apply), await self._client.kind_of(obj)
         key = _key(kind, made["metadata"]["name"], made["metadata"].get("namespace"))
         self.made[key] = kind
+        self._observer.supplied.add(key)
         if kind.plural == "customresourcedefinitions":
             await self._client.wait_for(f"crd/{key.name}", "Established", timeout_s=_PATIENCE_S)
 

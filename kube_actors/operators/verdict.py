@@ -7,8 +7,9 @@ from attrs import Factory, define, evolve, field, frozen
 
 from kube_actors._compat_hooks import OldAttribute, accepts_old_fields, current_word
 from kube_actors.operators.causes import Cause, cause_of
-from kube_actors.operators.comparison import COUNT, Difference, Mask, written
+from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.fields import COUNT, Difference, collapse
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
 from kube_actors.operators.logs import LoggedError, last_error
 from kube_actors.operators.record import INVARIANTS, Change, Record, Remark
@@ -66,7 +67,7 @@ class Diagnosis:
         divergence: The first change in the store that the fault-free run did not make.
         also: The other runs that failed from the same cause.
         scenario: The name of the generated scenario, if there is one.
-        reference: The run that it was compared with, unless that is the verdict's fault-free one.
+        reference: The run that it was compared with; None stands for the fault-free one.
         revealed_by: For a bug that takes no fault, the faults of the run that showed it.
         recurrence: In how many of how many repetitions it showed again, if runs can differ.
     """
@@ -113,6 +114,12 @@ class Diagnosis:
         faults = (m.at_s for m in moments if isinstance(m.what, Remark) and m.what.who == "fault")
         return last_error(self.record.output, next(faults, 0.0))
 
+    @property
+    def rows(self) -> list[Difference]:
+        """The ``differences``, with one for each subtree that is missing or left over."""
+        expected = self.reference.end if self.reference else {}
+        return collapse(self.differences, self.record.end, expected)
+
     def to_finding(self) -> Finding:
         """Return the finding that a campaign reports."""
         record = self.record
@@ -122,13 +129,14 @@ class Diagnosis:
 
     def lines(self) -> list[str]:
         """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
-        more = len(self.differences) - _LISTED_MAX
+        rows = [row for row in self.rows if row is not self.differences[0]]
+        more = 1 + len(rows) - _LISTED_MAX
         kinds = Counter(point.fault for each in self.also for point in set(each.faults))
         also = ", ".join(f"{name} ({count})" for name, count in kinds.items())
         others = [*dict.fromkeys(t.scenario for t in self.also if t.scenario != self.scenario)]
         lines = [
             f"{self.invariant}: {self.text}",
-            *(f"and {each}" for each in self.differences[1:_LISTED_MAX]),
+            *(f"and {row}" for row in rows[: _LISTED_MAX - 1]),
             f"and {more} more differences" if more > 0 else "",
             f"it must hold that {INVARIANTS[self.invariant]}",
             self.scenario and f"scenario {self.scenario}: {self.steps}",

@@ -5,12 +5,12 @@ import select
 import signal
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+import execnet
 import pytest
 from attrs import evolve
 
@@ -56,7 +56,7 @@ AT_STEP_2 = [
 
 @pytest.fixture
 def from_boot(monkeypatch: pytest.MonkeyPatch) -> list[object]:
-    """Allows forks beside the test runner's threads, and collects the runs that were not forked."""
+    """Allows forks beside other tests' threads, and collects the runs that were not forked."""
     made: list[object] = []
 
     def counted(*arguments: Any, **options: Any) -> Record:
@@ -218,14 +218,23 @@ def test_functions_of_the_caller_run_in_its_process(from_boot: list[object]) -> 
     assert not can_fork(OperatorTest(Program(function)))
 
 
-def test_a_process_with_threads_is_not_forked() -> None:
-    stop = threading.Event()
-    (thread := threading.Thread(target=stop.wait)).start()
+IN_A_WORKER = """
+import threading
+from kube_actors.simulation.runner import can_fork
+alone, stop = can_fork(), threading.Event()
+threading.Thread(target=stop.wait).start()
+channel.send((alone, can_fork()))
+stop.set()
+"""
+
+
+def test_an_xdist_worker_is_forked_unless_it_has_another_thread() -> None:
+    group = execnet.Group()
     try:
-        assert not can_fork(trial("kopf_twice"))
+        worker = group.makegateway("popen//execmodel=main_thread_only")
+        assert worker.remote_exec(IN_A_WORKER).receive(120) == (True, False)
     finally:
-        stop.set()
-        thread.join()
+        group.terminate(30)
 
 
 def processes_with(marker: bytes) -> Iterator[int]:

@@ -68,7 +68,10 @@ ERROR: will retry"""
     ("log", "said"),
     [
         (TRACEBACK, "httpx.ReadError: closed (handlers.py, line 7)"),
-        ('ok\n{"level":"error","msg":"no"}\nok', '{"level":"error","msg":"no"}'),
+        ('ok\n{"level":"error","msg":"no"}\nok', "ERROR no"),
+        ('{"ts":1,"msg":"sync","err":"gone","pod":"a"}', "ERROR sync: gone pod=a"),
+        ('time="1 2" level=error msg="no way" error=EOF', "ERROR no way: EOF"),
+        ('{"severity":"info","message":"state is ERROR"}', None),
         ("panic: nil map\n\ngoroutine 1", "panic: nil map"),
         ("0 errors", None),
     ],

@@ -223,6 +223,31 @@ def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
     assert verdict.headline.endswith("but it never reached its goal")
 
 
+def test_the_search_goes_on_after_findings_that_take_no_fault() -> None:
+    async def reconcile(client: Client, database: Object) -> None:
+        with suppress(StatusError):
+            await client.create(child(database, "a", "Secret", stringData={"key": "long-enough"}))
+            print("long-enough")
+            await client.apply(child(database, "settings"))
+
+    expect = ["{kind: Database, spec: {size: 9}}", "{kind: ConfigMap, metadata: {name: settings}}"]
+    verdict = verdict_on(polling(reconcile), inject=FAILED_WRITE, expect=expect, settle_s=3)
+    found = [(finding.invariant, len(finding.faults)) for finding in verdict.findings]
+    assert found == [("expect", 0), ("no-secret-logged", 0), ("expect", 1)]
+
+
+def test_failed_connections_are_recorded(tmp_path: Path) -> None:
+    (tmp_path / "o.py").write_text(
+        "import contextlib, socket\n"
+        "for address in ('10.0.0.1', 443), ('127.0.0.1', 9), ('192.0.2.1', 9), ('database', 9):\n"
+        "    with contextlib.suppress(OSError): socket.create_connection(address).close()\n"
+        "import time; time.sleep(1e6)"
+    )
+    operator = Program(tmp_path / "o.py")
+    record = run_once(OperatorTest(operator, settle_s=3), 0)
+    assert [target for _, target in record.refusals] == ["127.0.0.1:9", "192.0.2.1:9", "database"]
+
+
 async def two_bugs() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         try:

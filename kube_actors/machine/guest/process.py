@@ -48,11 +48,13 @@ class Hooks:
         output: Gets what the guest writes to its standard output and error.
         note: Gets a remark on how the guest's world differs from a real one.
         line: If set, gets the number of each line of the main file when it first runs.
+        refused: Gets the address or name of each server that the guest fails to reach.
     """
 
     output: Callable[[bytes], object]
     note: Callable[[str], None]
     line: Callable[[int], None] | None = None
+    refused: Callable[[str], None] = lambda target: None
 
 
 class GuestFiles(Protocol):
@@ -98,7 +100,7 @@ class GuestProcess:
             "is_operator": is_operator,
             "cpu_s": CPU_S,
         }
-        self._sockets = SocketTable(host, self._wake)
+        self._sockets = SocketTable(host, self._wake, hooks.refused)
         self._addresses = AddressFilter()
         self._channel: Channel | None = None
         self._ending: Exit | Unsupported | None = None
@@ -255,6 +257,8 @@ class GuestProcess:
         except OSError as error:
             is_outside = isinstance(error, OutsideAddress | OutsideName)
             is_lookup = isinstance(error, socket.gaierror)
+            if event[0] == "resolve":
+                self._hooks.refused(event[1])
             return None, (int(error.errno or 0), error.strerror or "", is_lookup, is_outside)
 
     def _handle(self, event: tuple[Any, ...]) -> Any:

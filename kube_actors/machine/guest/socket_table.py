@@ -10,10 +10,16 @@ from kube_actors.machine.network import DatagramSocket, Host, StreamSocket
 
 
 class SocketTable:
-    """The sockets of one guest, by number. ``wake`` is called when the guest has news to hear."""
+    """The sockets of one guest, by number. ``wake`` is called when the guest has news to hear.
 
-    def __init__(self, host: Host, wake: Callable[[], None]) -> None:
-        self._host, self._wake = host, wake
+    ``refused`` gets the address of each TCP connection that could not be made.
+    """
+
+    def __init__(
+        self, host: Host, wake: Callable[[], None], refused: Callable[[str], None]
+    ) -> None:
+        self._host, self._wake, self._refused = host, wake, refused
+        self._connecting: dict[int, str] = {}
         self._sockets: dict[int, StreamSocket | DatagramSocket] = {}
         self._states: dict[int, int] = {}
         self._changed: dict[int, int] = {}
@@ -25,12 +31,16 @@ class SocketTable:
             return None
         if (sock := self._sockets.get(number)) is None:
             raise OSError(errno.EBADF, "Bad file descriptor")
+        if name == "connect" and isinstance(sock, StreamSocket):
+            self._connecting[number] = "{}:{}".format(*arguments[0])
         try:
             return self._call(sock, name, arguments)
         finally:
             if sock.is_closed:
                 del self._sockets[number], self._states[number]
                 self._changed.pop(number, None)
+                if target := self._connecting.pop(number, ""):
+                    self._refused(target)
             else:
                 self._refresh(number)
 
@@ -41,6 +51,7 @@ class SocketTable:
 
     def close(self) -> None:
         """Close every socket, as the kernel does when a process ends."""
+        self._connecting.clear()
         for number in list(self._sockets):
             self.call(number, "close")
 
@@ -74,6 +85,8 @@ class SocketTable:
         state = sock.events()
         if isinstance(sock, StreamSocket):
             state |= CONNECTED * sock.is_connected | PLAINTEXT * sock.plaintext
+            if sock.is_connected:
+                self._connecting.pop(number, None)
         elif sock.peer:
             state |= CONNECTED
         if state != self._states[number]:

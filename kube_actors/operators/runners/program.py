@@ -119,7 +119,9 @@ class Program:
         if not isinstance(self._source, Invocation):
             return FunctionLife(self._source, self._env, stage, _network(stage, random.random()))
 
-        hooks = Hooks(stage.output.write, stage.note, _coverage() and self._lines.add)
+        hooks = Hooks(
+            stage.output.write, stage.note, _coverage() and self._lines.add, stage.refused
+        )
         invocation = self._source.with_arguments(stage.args)
         env = _environment({**stage.env, **self._env})
         files = {**_credentials(stage), **stage.files, **self._files}

@@ -81,6 +81,8 @@ class Stage:
     files: Mapping[str, bytes] = field(factory=dict, kw_only=True, repr=False)
     ports: Ports = field(factory=Ports, kw_only=True)
     private_network: bool = field(default=False, kw_only=True)
+    refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
+    """Gets the target of each connection that the operator fails to make."""
 
     def account_files(self) -> dict[str, bytes]:
         """Return the service account's files, by the paths at which every pod has them."""

@@ -73,7 +73,7 @@ def search_scenarios(
     patterns = [scenarios] if isinstance(scenarios, str) else list(scenarios)
     points = [inject] if isinstance(inject, str) else list(inject)
     baseline = Baseline(test, jobs or default_jobs(test))
-    verdict = baseline.verdict
+    test, verdict = baseline.test, baseline.verdict
     for found in (verdict.findings, verdict.warnings):
         found[:] = [evolve(each, scenario=OWN) for each in found]
     if baseline.usable:
@@ -151,7 +151,9 @@ class _Campaign:
             scenario = self._prober.probe(scenario).scenario
         found = search(variant(self._test, scenario.steps), inject=points, jobs=self._jobs)
         verdict = self._verdict
-        verdict.findings[:] = [evolve(each, scenario=scenario.name) for each in found.findings]
+        replayed = [evolve(finding, scenario=scenario.name) for finding in found.findings]
+        tolerated = verdict.findings if self._test is not verdict.test else []
+        verdict.findings = replayed + [f for f in tolerated if _find(replayed, f) is None]
         verdict.runs, verdict.broken, verdict.missed = found.runs, found.broken, found.missed
         verdict.results, verdict.notes = found.results, [*found.notes, f"scenario: {scenario.name}"]
 
@@ -245,9 +247,9 @@ class _Campaign:
             known = self._baselines.get(name)
             baseline = known.reused() if known else Baseline(reference.test, self._jobs)
             self._baselines |= {name: baseline} if baseline.usable else {}
-            found = confirm(reference.test, baseline, injection.point)
+            found = confirm(baseline, injection.point)
             if not failures(found.fault_free):
-                self._references[name] = _Reference(reference.test, found.fault_free, found.mask)
+                self._references[name] = _Reference(baseline.test, found.fault_free, found.mask)
             reference = self._references[name]
             seen = [each for each in found.findings if not self._is_warned_of(each, name)]
             verdict.slow += found.slow

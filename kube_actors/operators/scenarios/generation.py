@@ -95,11 +95,13 @@ class _Example:
         deleted = [*created, Step(f"delete {self._name}", deleted=target)]
         yield Scenario("delete", deleted)
         yield Scenario(MID_RECONCILE, deleted)
-        yield Scenario("recreate", [*deleted, Step(f"recreate {self._name}", [self.obj])], created)
+        # The whole example is applied again: its other objects may have gone with this one.
+        again = Step(f"recreate {self._name}", created[-1].applied)
+        yield Scenario("recreate", [*deleted, again], created)
         for first in [each for each in mutations if each.action == "change"][:1]:
             text = f"recreate {self._name} with {first.field} = {first.value_text}"
-            steps = [*deleted, Step(text, [first.after])]
-            yield Scenario("recreate-changed", steps, self._created(first.after))
+            direct = self._created(first.after)
+            yield Scenario("recreate-changed", [*deleted, Step(text, direct[-1].applied)], direct)
 
     def updated(self, mutation: Mutation) -> Scenario:
         """Return the scenario that makes one mutation."""

@@ -9,10 +9,11 @@ from attrs import evolve, frozen
 
 from kube_actors.api import Object
 from kube_actors.operators.checkpoints import Checkpoints
-from kube_actors.operators.comparison import Difference, Mask
+from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest, Step, StepRejected, variant
+from kube_actors.operators.fields import Difference
 from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_lately
-from kube_actors.operators.paths import ORACLE, compare_paths
+from kube_actors.operators.paths import ORACLE, compare_paths, has_consumed
 from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
 from kube_actors.operators.timing import extended, reactions
@@ -84,7 +85,8 @@ class Prober:
         if failures(record) and failures(record := self._run(scenario.steps, longer=True)):
             found = Diagnosis(failures(record)[0], (), record)
             # Without its server it cannot finish even the example, so a deletion may wait too.
-            if found.invariant == "finalizers" and self._unmet and outside_calls(record):
+            lacks_server = self._unmet or self._own.refusals
+            if found.invariant == "finalizers" and lacks_server and outside_calls(record):
                 return Probe(scenario, record, warning=found)
             return Probe(scenario, record, finding=found)
         if direct is None or failures(direct) or ORACLE in self._test.without:
@@ -200,7 +202,7 @@ class Prober:
 
         if errors:
             return finding([*errors, *doubtful]), None
-        if stuck and not stuck.startswith("its last action"):
+        if stuck and not stuck.startswith("its last action") and not has_consumed(changed, direct):
             return finding((), f"{stuck}, unlike after direct creation"), None
         return None, finding(doubtful) if doubtful else None
 

@@ -9,6 +9,8 @@ import shutil
 import socket
 import sys
 import tempfile
+import traceback
+import warnings
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
@@ -78,7 +80,9 @@ class Forks(Generic[R]):
             for point in self._points:
                 self._controls[point], theirs[point] = socket.socketpair()
             sys.stdout.flush()
-            self._pid = os.fork()
+            # Python 3.12 warns of any thread, also of the one that ``can_fork`` allows.
+            with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+                self._pid = os.fork()
             if not self._pid:
                 try:
                     self._serve(theirs)
@@ -106,6 +110,19 @@ def can_fork() -> bool:
 
 def _has_threads() -> bool:
     try:
-        return len(os.listdir("/proc/self/task")) > 1
+        return len(os.listdir("/proc/self/task")) > 1 + _xdist_threads()
     except OSError:
         return True
+
+
+def _xdist_threads() -> int:
+    """Count the threads in which a pytest-xdist worker reads its commands.
+
+    Such a thread holds only the locks of its own pipe and queues, which a forked run never uses.
+    """
+    return sum(
+        frame.f_code.co_name == "_thread_receiver"
+        and frame.f_globals.get("__name__") == "execnet.gateway_base"
+        for top in sys._current_frames().values()
+        for frame, _ in traceback.walk_stack(top)
+    )

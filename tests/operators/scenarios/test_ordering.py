@@ -59,7 +59,7 @@ def ready(status: str) -> dict[str, Any]:
         ("persistentvolumeclaims", {"spec": {"size": 2}}, {"spec": {"size": 1}}, (0, 1)),
         ("services", annotated(team="a"), annotated(), (1, 0)),
         ("services", annotated(restartedAt="2030-01-01T00:00:00Z"), annotated(), (0, 0)),
-        ("services", annotated(generation="2"), annotated(generation="1"), (0, 0)),
+        ("services", annotated(generation="2"), annotated(generation="1"), (1, 0)),
         (
             "statefulsets",
             {"status": {"collisionCount": 1}},

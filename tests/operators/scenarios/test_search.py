@@ -40,6 +40,13 @@ def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
     assert [step.applied for step in found[0].direct] == [[widget(size=5)]]
 
 
+def test_recreating_applies_the_examples_other_objects_again() -> None:
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
+    found = list_scenarios(widgets(example=[secret, widget(size=3)]))
+    again = [s.steps[-1].applied[0] for s in found if s.name.startswith("recreate")]
+    assert again == [secret, secret]
+
+
 def test_a_removed_field_that_stays_violates_path_independence() -> None:
     test = widgets("keeps-fields")
     verdict = search_scenarios(test, scenarios="remove:*", with_faults=False)

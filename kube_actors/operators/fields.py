@@ -1,0 +1,104 @@
+"""The fields of objects by their paths, and the differences between them. Pure."""
+
+import re
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
+from typing import Any, NamedTuple
+
+from attrs import frozen
+
+from kube_actors.operators.record import Key, State
+
+_VALUE_MAX = 200
+COUNT = "(count)"
+"""The path that stands for the number of objects with one alias."""
+
+Fields = dict[str, Any]
+
+
+def fields_of(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield every leaf with its path. Conditions go by their type, as their order means nothing."""
+    if isinstance(value, dict):
+        for name, each in value.items():
+            yield from fields_of(each, f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, each in enumerate(value):
+            typed = path.endswith(".conditions") and isinstance(each, dict)
+            yield from fields_of(each, f"{path}[{each.get('type', index) if typed else index}]")
+    elif value is not None:
+        yield path, value
+
+
+def field_rank(path: str) -> int:
+    """Rank a field for sorting differences: 0 for spec, status etc., 1 metadata, 2 annotations."""
+    if ".annotations." in path or path.startswith(".status.kopf."):
+        return 2
+    return int(path.startswith(".metadata."))
+
+
+def differing(one: Fields, other: Fields) -> list[str]:
+    """Return the field paths whose values differ, with metadata and annotations last."""
+    return sorted((p for p in one | other if one.get(p) != other.get(p)), key=field_rank)
+
+
+class Difference(NamedTuple):
+    """A field that ends with another value than expected; None stands for an absent field."""
+
+    key: Key
+    path: str
+    actual: Any
+    expected: Any
+
+    def __str__(self) -> str:
+        if self.path == COUNT:
+            return f"{self.key}: there are {self.actual}, not {self.expected}"
+        return f"{self.key}: {self.path} is {_short(self.actual)}, not {_short(self.expected)}"
+
+
+def _short(value: Any) -> str:
+    text = repr(value)
+    return text if len(text) <= _VALUE_MAX else f"{text[:_VALUE_MAX]}…"
+
+
+@frozen(repr=False)
+class Subtree:
+    """Stands for all the fields below a path."""
+
+    fields: int
+
+    def __repr__(self) -> str:
+        return f"{self.fields} fields"
+
+
+def collapse(differences: Sequence[Difference], actual: State, expected: State) -> list[Difference]:
+    """Replace the differences below a path that one of the states lacks with a single one."""
+    groups: dict[tuple[Key, str, bool], list[Difference]] = {}
+    for difference in differences:
+        key, path, *values = difference
+        if None in values:
+            path = _absent_root(key, path, actual if values[0] is None else expected)
+        groups.setdefault((key, path, values[0] is None), []).append(difference)
+    rows = []
+    for (key, path, is_missing), group in groups.items():
+        if len(group) == 1 or path == group[0].path:
+            rows += group
+        else:
+            subtree = Subtree(len(group))
+            rows.append(
+                Difference(key, path, *((None, subtree) if is_missing else (subtree, None)))
+            )
+    return rows
+
+
+def _absent_root(alias: Key, path: str, state: State) -> str:
+    """Return the shortest prefix of a path that no object with this alias has."""
+    objects = [obj for key, obj in state.items() if all(map(fnmatchcase, key, alias))]
+    present = {root for obj in objects for field, _ in fields_of(obj) for root in _roots(field)}
+    return next((root for root in _roots(path) if objects and root not in present), path)
+
+
+def _roots(path: str) -> Iterator[str]:
+    for separator in re.finditer(r"(?<=.)[.\[]", path):
+        yield (root := path[: separator.start()])
+        if root.endswith((".annotations", ".labels", ".data")):
+            return  # Their keys contain dots.

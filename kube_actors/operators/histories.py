@@ -1,0 +1,144 @@
+"""Recognizes the histories that an operator keeps in objects, by the way they grow. Pure.
+
+A history records the way to a state, which faults do change. So only its newest entry is compared.
+It gains entries at one end and leaves the older ones alone. A list of members may grow like that
+too, so the entries must also have times, or follow another field such as ``status.state``.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import orjson
+
+from kube_actors.operators.fields import fields_of
+from kube_actors.operators.record import Record, has_time, is_custom
+
+
+class History(NamedTuple):
+    """The index of a history's newest entry, and the fields that refer to the entry before it."""
+
+    newest: int
+    relative: frozenset[str] = frozenset()
+
+    def latest(self, value: Any) -> Any:
+        """Return the part of a history that is compared."""
+        if not (entries := _entries(value)):
+            return value
+        if isinstance(entry := entries[self.newest], dict):
+            entry = {name: part for name, part in entry.items() if name not in self.relative}
+        return [entry]
+
+
+Histories = Mapping[tuple[str, str], History]
+"""By resource and field path."""
+
+
+class _Version(NamedTuple):
+    entries: list[Any]
+    parent: dict[str, Any]
+
+
+def find_histories(
+    records: Iterable[Record], resources: Collection[str], given: Collection[str]
+) -> Histories:
+    """Find the fields that grew as a history in one of the runs, and were rewritten in none."""
+    found: dict[tuple[str, str], History] = {}
+    rewritten = set()
+    for record in records:
+        names = {change.key.name for change in record.changes}
+        for change in record.changes:
+            if change.key.resource not in resources:
+                continue
+            skipped = (".spec",) if is_custom(change.key) else (".spec", ".status")
+            for path, old, new in _changed_lists(change.before, change.after, "", skipped):
+                field = change.key.resource, path
+                if (end := _growing_end(old.entries, new.entries)) is None:
+                    if not _is_amended(old.entries, new.entries):
+                        rewritten.add(field)
+                elif _is_history(old, new, end, given, names - {change.key.name}):
+                    relative = _relative(old.entries[end], new.entries[end])
+                    found[field] = History(end, relative | found.get(field, History(end)).relative)
+    return {field: history for field, history in found.items() if field not in rewritten}
+
+
+def _entries(value: Any) -> list[Any]:
+    """Read a list, or a string that holds a JSON list or one entry on each line."""
+    if not isinstance(value, str):
+        return value if isinstance(value, list) else []
+    with suppress(ValueError):
+        if value.startswith("["):
+            return list(orjson.loads(value))
+    return value.splitlines()
+
+
+def _changed_lists(
+    before: Any, after: Any, path: str, skipped: Collection[str]
+) -> Iterator[tuple[str, _Version, _Version]]:
+    if not (isinstance(before, dict) and isinstance(after, dict)) or path in skipped:
+        return
+    for name, value in after.items():
+        if value != before.get(name):
+            yield from _changed_lists(before.get(name), value, f"{path}.{name}", skipped)
+            if (old := _entries(before.get(name))) and (new := _entries(value)):
+                yield f"{path}.{name}", _Version(old, before), _Version(new, after)
+
+
+def _growing_end(old: list[Any], new: list[Any]) -> int | None:
+    """Return -1 or 0 if entries were appended or prepended. A full history drops its oldest."""
+    for dropped in range(len(old)):
+        kept = len(old) - dropped
+        if len(new) > kept and len(new) >= len(old):
+            if new[:kept] == old[dropped:]:
+                return -1
+            if new[-kept:] == old[:kept]:
+                return 0
+    return None
+
+
+def _is_amended(old: list[Any], new: list[Any]) -> bool:
+    """Check whether only the newest entry changed, as when it gets its outcome or a new time."""
+    kept = len(old) - 1
+    return len(new) > kept and (new[:kept] == old[:-1] or new[len(new) - kept :] == old[1:])
+
+
+def _is_history(
+    old: _Version, new: _Version, end: int, given: Collection[str], names: set[str]
+) -> bool:
+    entries = new.entries
+    named = [frozenset(_strings(entry) & names) for entry in entries]
+    if all(named) and len(set(named)) == len(entries):
+        return False  # It lists objects, and none of them may be missing.
+    if any(old.parent[name] != new.parent[name] for name in _echoes(old, end) & _echoes(new, end)):
+        return True
+    if all(isinstance(entry, dict) and {"type", "status"} <= entry.keys() for entry in entries):
+        # By the API conventions, all conditions of distinct types hold at once.
+        return len({str(entry["type"]) for entry in entries}) < len(entries)
+    return all(has_time(str(entry), given) for entry in entries)
+
+
+def _strings(entry: Any) -> set[str]:
+    return {value for _, value in fields_of(entry) if isinstance(value, str)}
+
+
+def _echoes(version: _Version, end: int) -> set[str]:
+    """Name the fields beside a list that its newest entry repeats, as ClusterReady does ready."""
+    texts = [text.lower() for text in _strings(version.entries[end])]
+    return {
+        name
+        for name, value in version.parent.items()
+        if isinstance(value, str) and value.isalpha()
+        if any(text.endswith(value.lower()) for text in texts)
+    }
+
+
+def _relative(previous: Any, entry: Any) -> frozenset[str]:
+    """Name the fields that number the entries, or repeat the state that came before."""
+    if not (isinstance(previous, dict) and isinstance(entry, dict)):
+        return frozenset()
+    return frozenset(
+        name
+        for name, value in entry.items()
+        if (type(value) is int and previous.get(name) == value - 1)
+        or (value and value != previous.get(name) and value in previous.values())
+    )

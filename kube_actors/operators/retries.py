@@ -1,0 +1,77 @@
+"""Finds what an operator still retries in vain when a scenario ends. Pure.
+
+The evidence is its failed connections, its failed requests and the errors in its log. It takes a
+run that lingers to tell an endless retry from one that succeeds a little later.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import pairwise
+
+from kube_actors.debug import Traced
+from kube_actors.operators.fields import fields_of
+from kube_actors.operators.logs import is_error, readable, template_of
+from kube_actors.operators.record import NOISE, Record, is_custom, is_write
+
+UNREACHABLE = re.compile(
+    r"connection refused|connect call failed|no such host|network is unreachable|no route to host"
+    r"|name or service not known|failure in name resolution|i/o timeout|ECONNREFUSED|ENOTFOUND",
+    re.IGNORECASE,
+)
+"""The ways in which the C library, Go, asyncio and Node.js word a failed connection."""
+_BURST_S = 0.5
+"""Failures that are closer together belong to one attempt."""
+_TEXT_MAX = 160
+
+
+def endless_retries(record: Record, steps: int) -> list[str]:
+    """Describe the failures that still recur at the end of the last of so many ``steps``."""
+    end_s = next((m.at_s for m in record.moments if m.step > steps), record.lasted_s)
+    times: dict[str, list[float]] = defaultdict(list)
+    texts: dict[str, str] = {}
+    for at_s, text in (*_connections(record), *_requests(record, steps), *_errors(record)):
+        kind = template_of(text)
+        if at_s <= end_s and (not times[kind] or at_s > times[kind][-1] + _BURST_S):
+            times[kind].append(at_s)
+            texts[kind] = text
+    return [text for kind, text in texts.items() if _goes_on(times[kind], end_s)]
+
+
+def _goes_on(times_s: list[float], end_s: float) -> bool:
+    """The next attempt is not overdue, even with exponential back-off."""
+    gaps_s = [later - earlier for earlier, later in pairwise(times_s[-3:])]
+    return bool(gaps_s) and end_s - times_s[-1] < (2.1 if len(gaps_s) > 1 else 0.9) * max(gaps_s)
+
+
+def _connections(record: Record) -> Iterator[tuple[float, str]]:
+    for at_s, target in record.refusals:
+        yield at_s, f"it keeps failing to connect to {target}"
+
+
+def _requests(record: Record, steps: int) -> Iterator[tuple[float, str]]:
+    """A missing object is awaited if a spec names it. Otherwise it may well be optional."""
+    named = {
+        value
+        for key, obj in record.end.items()
+        for _, value in fields_of(obj.get("spec") if is_custom(key) else None)
+        if value != key.name
+    }
+    requests = [
+        (at_s, what)
+        for at_s, step, what in record.moments
+        if step <= steps and isinstance(what, Traced) and what.code and what.resource not in NOISE
+    ]
+    last = {line.about: line.code for _, line in requests}
+    for at_s, line in requests:
+        if line.code < 400 or last[line.about] < 400 or not line.resource:
+            continue
+        harmless = (line.verb, line.code) in (("create", 409), ("delete", 404), ("watch", 410))
+        if not harmless and (line.code != 404 or is_write(line) or line.name in named):
+            yield at_s, f"`{line.about}` still fails with {line.code}"
+
+
+def _errors(record: Record) -> Iterator[tuple[float, str]]:
+    for line in record.output:
+        if is_error(line.text) or UNREACHABLE.search(line.text):
+            yield line.at_s, f"it keeps logging {readable(line.text)[:_TEXT_MAX]}"

@@ -1,0 +1,211 @@
+"""Issued values, histories and endless retries are recognized whatever their fields are called."""
+
+from typing import Any
+
+import orjson
+import pytest
+
+from kube_actors.debug import Traced
+from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark
+from kube_actors.operators.fields import collapse
+from kube_actors.operators.goal import unfinished_work
+from kube_actors.operators.logs import split_log
+from kube_actors.operators.paths import compare_paths
+from kube_actors.operators.provenance import given_values
+from kube_actors.operators.record import LogLine
+
+WIDGET, SECRET = Key("example.com", "widgets", "n", "a"), Key("", "secrets", "n", "login")
+POD = Key("", "pods", "n", "server")
+NOW = "2026-01-01T00:00:00Z"
+
+
+def run(*writes: tuple[Key, Any], first: int = 100) -> Record:
+    """Record writes with revisions from ``first`` on; None deletes the object."""
+    state: dict[Key, Any] = {}
+    record = Record(0, end=state)
+    for revision, (key, fields) in enumerate(writes, first):
+        before = state.pop(key, None)
+        if fields is not None:
+            state[key] = {"metadata": {}, **fields}
+        record.revisions[str(revision)] = key
+        line = Traced(at_s=0, verb="update", resource=key.resource, code=200)
+        change = Change(revision, key, before, state.get(key))
+        record.moments += [Moment(0, 1, line), Moment(0, 1, change)]
+    return record
+
+
+def widget(generation: int = 1, **status: Any) -> tuple[Key, Any]:
+    return WIDGET, {"metadata": {"generation": generation}, "status": status}
+
+
+def paths(record: Record, expected: Record) -> list[str]:
+    return [difference.path for difference in Mask().compare(record, expected)]
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "differs"),
+    [
+        ("100", "200", False),
+        (100, 200, False),
+        ("login@100, 3 keys", "login@200, 3 keys", False),
+        ("login@100, 3 keys", "login@200, 4 keys", True),
+        ("101", "200", True),  # Revisions of two objects.
+        ("200", "100", True),  # Each is from the other run.
+    ],
+)
+def test_revisions_of_one_object_are_equivalent(one: Any, other: Any, differs: bool) -> None:
+    runs = [run((SECRET, {}), widget(synced=v), first=n) for v, n in ((one, 100), (other, 200))]
+    assert (bool(paths(*runs)), bool(Mask().variations(runs))) == (differs, differs)
+
+
+@pytest.mark.parametrize("name", ["seen", "observedGeneration"])
+@pytest.mark.parametrize(("values", "differs"), [((1, 3), False), ((1, 2), True), ((3, 3), True)])
+def test_a_generation_is_equivalent_if_current(name: str, values: Any, differs: bool) -> None:
+    def version(generation: int, size: int, value: int) -> tuple[Key, Any]:
+        return WIDGET, widget(generation, **{name: value})[1] | {"spec": {"size": size}}
+
+    changed = run(version(1, 7, values[0]), version(2, 8, values[0]), version(3, 9, values[1]))
+    assert bool(paths(changed, run(version(1, 9, 1)))) == differs
+
+
+@pytest.mark.parametrize(("ip", "differs"), [("10.0.0.7", False), ("10.0.0.6", True)])
+def test_a_pod_address_is_equivalent_unless_the_pod_is_gone(ip: str, differs: bool) -> None:
+    old, new, other = ((POD, {"status": {"podIP": f"10.0.0.{n}"}}) for n in (6, 7, 8))
+    record = run(old, (POD, None), new, widget(url=f"http://{ip}:80"))
+    assert bool(paths(record, run(other, widget(url="http://10.0.0.8:80")))) == differs
+
+
+@pytest.mark.parametrize("name", ["nodeName", "generation", "volumeName", "podIP"])
+def test_a_familiar_field_name_hides_nothing(name: str) -> None:
+    one, other = (run((WIDGET, {"status": {name: value}})) for value in "ab")
+    assert paths(one, other) == [f".status.{name}"]
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "2030-01-0{}T00:00:00Z",
+        "Tue, 01 Jan 2030 00:00:0{} GMT",
+        "2030-01-01 00:00:00.5 +0000 UTC m=+{}.25",
+        "176722560{}000000000",
+        "0000000{}-0000-0000-0000-000000000000",
+    ],
+)
+def test_times_and_uuids_are_compared_only_if_the_user_gave_them(pattern: str) -> None:
+    values = [pattern.format(n) for n in (1, 2)]
+    runs = [run(widget(note=f"until {value}")) for value in values]
+    assert paths(*runs) == []
+    assert Mask(given=given_values([{"spec": values}])).compare(*runs)
+
+
+def timed(states: list[str]) -> list[Any]:
+    return [{"to": state, "at": NOW} for state in states]
+
+
+def conditions(states: list[str]) -> list[Any]:
+    return [{"type": state, "status": "True", "lastTransitionTime": NOW} for state in states]
+
+
+HISTORIES = {
+    "appended": lambda states: {"past": timed(states)},
+    "prepended": lambda states: {"past": timed(states)[::-1]},
+    "bounded": lambda states: {"past": timed(states)[-2:]},
+    "json": lambda states: {"past": orjson.dumps(timed(states)).decode()},
+    "lines": lambda states: {"past": "\n".join(f"{state} at {NOW}" for state in states)},
+    "untimed": lambda states: {"past": states, "now": states[-1]},
+    "conditions": lambda states: {"conditions": conditions(states), "now": states[-1]},
+    "chained": lambda states: {
+        "past": [e | {"n": n, "from": ["", *states][n]} for n, e in enumerate(timed(states))]
+    },
+}
+
+
+def passing(status: Any, *states: str) -> Record:
+    return run(*(widget(**status(list(states[: n + 1]))) for n in range(len(states))))
+
+
+@pytest.mark.parametrize("status", HISTORIES.values(), ids=list(HISTORIES))
+def test_only_the_newest_entry_of_a_history_is_compared(status: Any) -> None:
+    expected = passing(status, "ready")
+    assert paths(passing(status, "new", "error", "ready"), expected) == []
+    assert paths(passing(status, "ready", "error"), expected)
+
+
+@pytest.mark.parametrize(
+    "status", [lambda names: {"members": names}, lambda types: {"conditions": conditions(types)}]
+)
+def test_members_and_ordinary_conditions_are_no_history(status: Any) -> None:
+    assert paths(passing(status, "Degraded", "Ready"), passing(status, "Ready"))
+
+
+def test_a_timed_list_of_objects_is_no_history() -> None:
+    def listing(*lists: list[str]) -> Record:
+        return run((POD, {}), (SECRET, {}), *(widget(made=timed(names)) for names in lists))
+
+    assert paths(listing(["login"]), listing(["server"], ["server", "login"]))
+
+
+@pytest.mark.parametrize(("values", "errors"), [("12", 0), ("22", 1)])
+def test_an_annotation_is_a_counter_only_if_it_counted(values: str, errors: int) -> None:
+    changed, direct = (
+        run(*((SECRET, {"metadata": {"annotations": {"version": v}}}) for v in versions))
+        for versions in (values, "1")
+    )
+    assert len(compare_paths(changed, direct, Mask()).errors) == errors
+
+
+@pytest.mark.parametrize(("supplied", "counts"), [({SECRET}, (0, 1)), (set(), (1, 0))])
+def test_a_users_object_that_went_with_a_deletion_is_a_warning(supplied: Any, counts: Any) -> None:
+    changed, direct = run((SECRET, {}), (SECRET, None)), run((SECRET, {}))
+    changed.moments.insert(0, Moment(0, 1, Remark("user", "delete widget/a")))
+    direct.supplied = supplied
+    assert tuple(map(len, compare_paths(changed, direct, Mask()))) == counts
+
+
+def test_a_missing_subtree_is_one_row() -> None:
+    record = run(widget(kept={"a": 1}))
+    expected = run(widget(kept={"a": 1, "b": 2, "c": 3}, lost={"x": [1, 2], "y": 3}))
+    rows = collapse(Mask().compare(record, expected), record.end, expected.end)
+    assert [(row.path, str(row.expected)) for row in rows] == [
+        (".status.kept.b", "2"),
+        (".status.kept.c", "3"),
+        (".status.lost", "3 fields"),
+    ]
+
+
+def test_the_divergence_is_the_first_change_to_a_field_that_ends_wrong() -> None:
+    record, expected = run(widget(error="500"), widget(size=5)), run(widget(size=3))
+    differences = Mask().compare(record, expected)
+    assert Mask().divergence(record, expected, differences) == record.changes[1]
+
+
+@pytest.mark.parametrize("evidence", ["connection", "log", "request"])
+@pytest.mark.parametrize(
+    ("times_s", "state", "is_stuck"),
+    [
+        ((20, 40, 60), "warming", True),
+        ((7, 15, 31), "warming", True),
+        ((1, 2, 3), "warming", False),
+        ((60, 60.1), "warming", False),
+        ((20, 40, 60), "ready", False),
+    ],
+)
+def test_endless_retries_are_an_unmet_goal(
+    evidence: str, times_s: Any, state: str, is_stuck: bool
+) -> None:
+    record = run((WIDGET, {"spec": {"secret": "login"}, "status": {"stage": state}}))
+    record.lasted_s = 62
+    for at_s in times_s:
+        if evidence == "connection":
+            record.refusals.append((at_s, "database:5432"))
+        elif evidence == "log":
+            record.output.append(LogLine(at_s, 0, f"{at_s} dial tcp: connection refused"))
+        name = "login" if evidence == "request" else "optional"
+        line = Traced(at_s=at_s, verb="get", resource="secrets", name=name, code=404)
+        record.moments.append(Moment(at_s, 1, line))
+    assert bool(unfinished_work(record, 1)) == is_stuck
+
+
+def test_a_secret_that_json_has_escaped_is_redacted() -> None:
+    (line,) = split_log(rb'{"msg":"with pass\u0026word"}', [(0, 0.0, 0)], {"pass&word": "?"})
+    assert line.text == "with ?"
