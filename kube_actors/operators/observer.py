@@ -16,6 +16,7 @@ from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, spli
 from kube_actors.debug import EVENTS, Traced
 from kube_actors.operators.checks import failure
 from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.locks import lock_duration_s
 from kube_actors.operators.record import (
     NOISE,
     WARNINGS,
@@ -148,7 +149,10 @@ class Observer:
             obj = self.objects[key] = decode_value(kv.value, 0)
             obj["metadata"].pop("managedFields", None)
             self.state[key] = self._hashed(key, obj) if key[:2] == ("", "secrets") else obj
-        if key.resource not in NOISE and self.step >= 0:
+            if key.resource not in NOISE and lock_duration_s(obj):
+                del self.state[key]  # Like a Lease, it is renewed for ever and is no result.
+                return
+        if key.resource not in NOISE and (before or kv.value) and self.step >= 0:
             self.changes += 1
             self._note(Change(kv.mod_revision, key, before, self.state.get(key)), stirs=True)
             if self.step <= len(self._test.steps):

@@ -171,7 +171,7 @@ class PendingWork:
                 self._restart(at_s)
             elif what.who == "user":
                 self._step_s = at_s
-        elif what.resource == "leases":
+        elif what.resource == "leases" or self._lease_duration(key_of(what)):
             self._add_lease_request(at_s, what)
         elif what.fault in ("status", "lose-answer"):
             self._injected.add(what.resource)

@@ -6,6 +6,7 @@ import anyio
 
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.locks import lock_duration_s
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import Key, Record, Timing, is_write
 from kube_actors.operators.supervisor import Supervisor
@@ -110,5 +111,4 @@ class Waiter:
         return self._pending
 
     def _lease_duration(self, key: Key) -> float:
-        spec = self._observer.objects.get(key, {}).get("spec") or {}
-        return float(spec.get("leaseDurationSeconds") or 0)
+        return lock_duration_s(self._observer.objects.get(key, {}))

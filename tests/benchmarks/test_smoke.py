@@ -15,7 +15,7 @@ NAMES = sorted(
     if path.parent.name != "harness"
 )
 CAMPAIGNS = re.compile(
-    r"simulation\.(cluster|events|operators|python_pods)|failover|fairness|against_peers"
+    r"simulation\.(cluster|events|operators|python_pods|skipped_time)|failover|fairness|against_peers"
 )
 """Benchmarks that take a quarter of a minute or more even at their smoke size."""
 

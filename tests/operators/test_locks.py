@@ -1,0 +1,31 @@
+"""A restarted operator is awaited while its lock is taken, whatever kind of object that is."""
+
+import pytest
+
+from kube_actors.debug import Traced
+from kube_actors.operators.comparison import Mask
+from kube_actors.operators.locks import lock_duration_s
+from kube_actors.operators.record import Moment, Timing
+from kube_actors.operators.timing import PendingWork
+
+
+def annotated(text):
+    return {"metadata": {"annotations": {"control-plane.alpha.kubernetes.io/leader": text}}}
+
+
+@pytest.mark.parametrize(
+    ("resource", "obj", "is_lock"),
+    [
+        ("leases", {"kind": "Lease", "spec": {"leaseDurationSeconds": 15}}, True),
+        ("configmaps", annotated('{"leaseDurationSeconds": 15}'), True),
+        ("endpoints", annotated('{"leaseDurationSeconds": 15}'), True),
+        ("configmaps", annotated("[not JSON"), False),
+        ("widgets", {"kind": "Widget", "spec": {"leaseDurationSeconds": 15}}, False),
+    ],
+)
+def test_a_candidate_is_awaited_until_it_writes_the_lock(resource, obj, is_lock):
+    pending = PendingWork(Timing(30), 1, Mask(()), lambda key: lock_duration_s(obj))
+    pending.add(Moment(0, 0, Traced(0, verb="get", resource=resource, name="lock", code=200)))
+    assert pending.awaits_lease(14) == is_lock
+    pending.add(Moment(16, 0, Traced(16, verb="update", resource=resource, name="lock", code=200)))
+    assert not pending.awaits_lease(17)
