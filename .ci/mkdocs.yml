@@ -27,6 +27,7 @@ nav:
       - virtual-time.md
       - operators.md
       - operator-verdicts.md
+      - operator-search.md
       - python-operators.md
       - go-operators.md
       - public-operators.md

@@ -20,6 +20,8 @@ settings.register_profile(
     "explore", deadline=None, max_examples=1000, suppress_health_check=_MACHINE
 )
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))
+# No test may depend on what `kube-actors test` has kept from another.
+os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
 
 
 @pytest.fixture(params=["asyncio", "trio"])

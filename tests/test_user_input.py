@@ -37,6 +37,7 @@ NOT_USERS_TEXT = {
     "cli.store": "binary snapshots",
     "client.streaming.archives": "files that are copied into a pod as they are",
     "simulation.report.templates": "package data",
+    "operators.cache.fingerprint": "programs and their files, which are only hashed",
     "operators.runners.command": "/proc",
     "operators.runners.program": "a kubeconfig that it has just written",
     "machine.guest.launcher": "Python source, which declares its own encoding",

@@ -9,6 +9,8 @@ which runs on virtual time. Only faults that Kubernetes allows are injected.
 from typing import TYPE_CHECKING
 
 from kube_actors._compat_hooks import old_names
+from kube_actors.operators.acceptance import add_accepted
+from kube_actors.operators.cache import default_cache
 from kube_actors.operators.checks import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import InvalidTest, OperatorTest
@@ -26,7 +28,7 @@ from kube_actors.operators.record import (
     redact_secret,
 )
 from kube_actors.operators.regression import regression_tests
-from kube_actors.operators.report import junit_xml, write_report
+from kube_actors.operators.report import junit_xml, operator_name, write_report
 from kube_actors.operators.run import run_once
 from kube_actors.operators.runners import Command, Program
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
@@ -68,6 +70,9 @@ __all__ = [
     "list_scenarios",
     "search_scenarios",
     "write_report",
+    "add_accepted",
+    "default_cache",
+    "operator_name",
 ]
 
 if not TYPE_CHECKING:

@@ -16,13 +16,14 @@ from math import inf
 
 from attrs import evolve
 
+from kube_actors.operators.cache import Cache
 from kube_actors.operators.checks import unknown_resource
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
 from kube_actors.operators.fields import COUNT, Difference, field_rank
 from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
-from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom
+from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
 from kube_actors.operators.relaxation import relaxed
 from kube_actors.operators.run import run_once
 from kube_actors.operators.timing import extended, initial_timing, last_change_s, learn_timing
@@ -45,7 +46,22 @@ class Baseline:
         usable: Whether the runs passed, so that runs with faults can be compared with them.
     """
 
-    def __init__(self, test: OperatorTest, jobs: int) -> None:
+    def __init__(self, test: OperatorTest, jobs: int, cache: Cache | None = None) -> None:
+        self.cache = cache or Cache()
+        self._establish(test, jobs)
+        if self.cache.reused and not (self.usable and self._still_holds()):
+            self.cache.clear()
+            self._establish(test, jobs)
+
+    def _still_holds(self) -> bool:
+        """Check the cached runs against a new one, as an operator may have inputs that we miss."""
+        kept, mask = self.verdict.fault_free, self.verdict.mask
+        new = run_once(self.test, 0, mask=mask, timing=self._timing)
+        same_writes = any(_writes(new) == _writes(run) for run in self._runs)
+        same_leaks = new.leaks <= mask.leaks
+        return same_writes and same_leaks and not (_failures(new) or self.differences(new, kept))
+
+    def _establish(self, test: OperatorTest, jobs: int) -> None:
         self.test, self.jobs = test, jobs
         self._failed: list[Record] = []
         self._begin()
@@ -85,14 +101,14 @@ class Baseline:
         self._long: Record | None = None
         self._widened, self._long_s = False, 0.0
         # Seed 0 comes later: the first run of a process is that in which libraries are imported.
-        first = run_once(test, 1)
+        first = _first_run(self.cache, test)
         idle = test.steps and not first.wrote and "progress" not in test.without
         if idle or _failures(first) - set(SAFETY):
-            first = run_once(test, 1, timing=extended(test, initial_timing(test)))
+            first = _first_run(self.cache, test, timing=extended(test, initial_timing(test)))
         mask = Mask(test.ignore, given=test.given).learn_standing(first)
         if first.leaks and not _failures(first):
-            first, mask = _without_standing_objects(test, first, mask)
-        if "idempotent" in first.violations and _is_due_anyway(test, first, mask):
+            first, mask = _without_standing_objects(self.cache, test, first, mask)
+        if "idempotent" in first.violations and _is_due_anyway(self.cache, test, first, mask):
             del first.violations["idempotent"]
         self._runs = [first]
         self.verdict = Verdict(first, mask, test=test, fault_free_runs=1)
@@ -126,6 +142,7 @@ class Baseline:
     def reused(self) -> "Baseline":
         """Return a copy for a further search, whose verdict has no results yet."""
         other = copy(self)
+        other.cache = Cache()
         other.verdict = Verdict(self.verdict.fault_free, self.verdict.mask, test=self.test)
         return other
 
@@ -190,9 +207,15 @@ class Baseline:
                 self.test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
             )
 
-        seeds = list(seeds)
-        with closing(run_in_order(one, seeds, jobs=max(1, min(self.jobs, len(seeds))))) as results:
-            return [_record(each) for each in results]
+        slots = {seed: _slot(self.cache, self.test, seed, timing) for seed in seeds}
+        runs = {seed: run for seed, slot in slots.items() if (run := self.cache.load(slot))}
+        new = [seed for seed in slots if seed not in runs]
+        with closing(run_in_order(one, new, jobs=max(1, min(self.jobs, len(new))))) as results:
+            for seed, result in zip(new, results, strict=True):
+                runs[seed] = _record(result)
+                if not _failures(runs[seed]):
+                    self.cache.save(slots[seed], runs[seed])
+        return [runs[seed] for seed in slots]
 
     def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
         timing = extended(self.test, self._timing)
@@ -262,21 +285,45 @@ class Baseline:
         return [each for each in self.differences(record, expected) if each[:2] in racy]
 
 
-def _without_standing_objects(test: OperatorTest, first: Record, mask: Mask) -> tuple[Record, Mask]:
+def _slot(cache: Cache, test: OperatorTest, seed: int, timing: Timing | None) -> str:
+    checks = sorted(test.without), sorted(test.logged_keys), len(test.expect), len(test.always)
+    return cache.slot(len(test.steps), checks, seed, timing)
+
+
+def _first_run(
+    cache: Cache, test: OperatorTest, mask: Mask | None = None, timing: Timing | None = None
+) -> Record:
+    """Make a run with the first seed, or read it. Only runs that pass are kept."""
+    slot = _slot(cache, test, 1, timing)
+    if (record := cache.load(slot)) is None:
+        record = run_once(test, 1, mask=mask, timing=timing)
+        if not _failures(record):
+            cache.save(slot, record)
+    return record
+
+
+def _writes(record: Record) -> set[tuple[str, str]]:
+    return {(line.verb, line.resource) for line in record.lines if is_write(line)}
+
+
+def _without_standing_objects(
+    cache: Cache, test: OperatorTest, first: Record, mask: Mask
+) -> tuple[Record, Mask]:
     """Repeat the first run, if what it left behind is also created when the user does nothing."""
     timing = first.timing or initial_timing(test)
     steps_s = max(m.at_s for m in first.moments if m.step <= len(test.steps)) / test.operator.pace
     timing = evolve(timing, learned=True, steps_s=(steps_s,))
-    known, mask = mask.standing, mask.learn_standing(run_once(variant(test, ()), 1, timing=timing))
+    idle = _first_run(cache, variant(test, ()), timing=timing)
+    known, mask = mask.standing, mask.learn_standing(idle)
     if any(key.resource in first.leaks for key in mask.standing - known):
-        first = run_once(test, 1, mask=mask, timing=first.timing)
+        first = _first_run(cache, test, mask=mask, timing=first.timing)
     return first, mask
 
 
-def _is_due_anyway(test: OperatorTest, first: Record, mask: Mask) -> bool:
+def _is_due_anyway(cache: Cache, test: OperatorTest, first: Record, mask: Mask) -> bool:
     """Check whether a later restart changes nothing: then time caused the change, as by a TTL."""
     timing = first.timing or initial_timing(test)
-    later = run_once(test, 1, mask=mask, timing=evolve(timing, final_wait_s=test.settle_s))
+    later = _first_run(cache, test, mask=mask, timing=evolve(timing, final_wait_s=test.settle_s))
     return "idempotent" not in later.violations and not _failures(later)
 
 

@@ -2,17 +2,20 @@
 
 Two runs share a cause if the operator faced the same kind of situation, such as a restart or a
 failed request, and either showed the same symptom or was hit at the same request. One symptom can
-therefore have several causes, and one cause several symptoms.
+therefore have several causes, and one cause several symptoms. Runs with one symptom also share a
+cause if different faults stopped the operator after the same write, or made it miss an event.
 """
 
+import hashlib
 import re
 from collections.abc import Sequence
 
 from attrs import frozen
 
+from kube_actors.debug import Traced
 from kube_actors.operators.fields import COUNT, Difference
 from kube_actors.operators.injection_points import InjectionPoint
-from kube_actors.operators.record import Record
+from kube_actors.operators.record import Record, Remark, is_write
 
 _SITUATIONS = {
     "crash-before": "a restart",
@@ -31,6 +34,9 @@ _SITUATIONS = {
 }
 _UNACKNOWLEDGED = ("crash-after", "api-lose-answer")
 """After either, a write has happened and the operator does not know it."""
+_MISSED_EVENTS = ("kill:operator", "api-expire-watch")
+_PARTICULARS = re.compile(r"/\S+|\w*\d\w*|(, at last:|; its last write:|; another fault-free).*")
+"""The parts of a violation's text that vary between runs with one cause."""
 
 
 @frozen
@@ -39,7 +45,7 @@ class Cause:
 
     ``symptom`` describes the violation without numbers and values. If the final state was wrong,
     ``subject`` is the resource that differed. If the operator ``exited``, every fault counts as a
-    restart.
+    restart. ``interrupted`` is its last write of the step before a fault hit one of its requests.
     """
 
     invariant: str
@@ -47,6 +53,14 @@ class Cause:
     symptom: str
     faults: tuple[InjectionPoint, ...]
     exited: bool
+    interrupted: str = ""
+
+    @property
+    def id(self) -> str:
+        """An identifier that depends on no seed, point, step or value. Users store it."""
+        situations = sorted({self._situation(point) for point in self.faults})
+        text = "\n".join((self.symptom, *situations))
+        return f"{self.invariant}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
 
     @property
     def situation(self) -> str:
@@ -63,9 +77,12 @@ class Cause:
         def alike(mine: InjectionPoint, its: InjectionPoint) -> bool:
             both = mine.fault in _UNACKNOWLEDGED and its.fault in _UNACKNOWLEDGED
             same = self._situation(mine) == other._situation(its)
-            return same or (both and _request(mine) == _request(its))
+            missed = mine.fault in _MISSED_EVENTS and its.fault in _MISSED_EVENTS
+            return same or missed or (both and _request(mine) == _request(its))
 
         if self.same_symptom(other):
+            if self.interrupted and self.interrupted == other.interrupted:
+                return True
             return all(any(alike(mine, its) for its in other.faults) for mine in self.faults)
         if not self.subject or self.subject != other.subject:
             return False
@@ -85,14 +102,30 @@ def cause_of(
     faults: tuple[InjectionPoint, ...],
 ) -> Cause:
     """Describe a violation so that those which differ only in names and numbers are equal."""
+    interrupted = _interrupted(record, faults[0]) if len(faults) == 1 else ""
     if not differences:
-        symptom = re.sub(r"/\S+|\d+", "", record.violations[invariant].text)
-        return Cause(invariant, "", symptom, faults, record.exited)
+        text = record.violations[invariant].text
+        symptom = _PARTICULARS.sub("", text).strip()
+        return Cause(invariant, "", symptom, faults, record.exited, interrupted)
     key, path, actual, expected = differences[0]
     if path == COUNT:
         path = "extra" if actual > expected else "missing"
     symptom = re.sub(r"\d+", "", f"{key} {path}")
-    return Cause(invariant, key.resource, symptom, faults, record.exited)
+    return Cause(invariant, key.resource, symptom, faults, record.exited, interrupted)
+
+
+def _interrupted(record: Record, point: InjectionPoint) -> str:
+    """Describe the last write that took effect in the step in which a fault failed a request."""
+    if point.fault in _UNACKNOWLEDGED:
+        return " ".join(_request(point))
+    last, last_step = "", -1
+    if point.verb and _SITUATIONS[point.fault] in ("a restart", "a failed request"):
+        for _, step, what in record.moments:
+            if isinstance(what, Remark) and what.who == "fault":
+                return last if step == last_step else ""
+            if isinstance(what, Traced) and is_write(what) and what.code < 300:
+                last, last_step = f"{what.verb} {what.resource}", step
+    return ""
 
 
 def _request(point: InjectionPoint) -> tuple[str, str]:

@@ -1,13 +1,14 @@
 """The files of a verdict: an HTML summary without scripts, each run's timeline, and JUnit XML."""
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
+from itertools import groupby, pairwise
 from pathlib import Path
 
 import orjson
 from attrs import evolve
 
 from kube_actors.debug import REQUESTS, Traced
+from kube_actors.operators.definition import OperatorTest
 from kube_actors.operators.fields import COUNT, Difference
 from kube_actors.operators.logs import readable
 from kube_actors.operators.record import INVARIANTS, LogLine, Remark, is_write
@@ -31,6 +32,7 @@ from kube_actors.simulation.report import (
 )
 
 _DIFFERENCES_MAX = 30
+_LAUNCHERS = ("env", "exec", "go", "run")
 _BEFORE, _AFTER = 3, 12
 """The rows that are unfolded around a fault, the divergence and the last exception."""
 
@@ -45,6 +47,7 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
     directory.mkdir(parents=True, exist_ok=True)
     found = {f"finding-{n}": each for n, each in enumerate(verdict.findings, 1)}
     found |= {f"warning-{n}": each for n, each in enumerate(verdict.warnings, 1)}
+    found |= {f"accepted-{n}": finding for n, finding in enumerate(verdict.accepted, 1)}
     for name, each in {"faultless": Diagnosis("", (), verdict.fault_free), **found}.items():
         lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in each.record.lines)
         (directory / f"{name}.jsonl").write_bytes(b"".join(lines))
@@ -65,6 +68,22 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
     evidence = verdict.evidence if verdict.test else None
     report = Report(title, verdict.headline, not verdict.findings, blocks, evidence)
     return report.write(directory, _cases(verdict))
+
+
+def operator_name(test: OperatorTest) -> str:
+    """Name the operator after its workload, or else after its module, script or program."""
+    for obj in test.deployment.objects if test.deployment else ():
+        if obj["kind"] in ("Deployment", "StatefulSet") and obj["spec"].get("replicas") == 0:
+            return str(obj["metadata"]["name"])
+    source, *_ = test.operator.arguments.values()
+    if callable(source):
+        return getattr(source, "__name__", "operator")
+    given = source if isinstance(source, list | tuple) else str(source).split()
+    words = [str(word).strip("'\"") for word in (*given, *test.operator.arguments.get("args", ()))]
+    scripts = [word for word in words if word.endswith((".py", ".js", ".jar", ".sh"))]
+    modules = [word for option, word in pairwise(words) if option == "-m"]
+    programs = [word for word in words if "=" not in word and word not in _LAUNCHERS]
+    return Path([*scripts, *modules[-1:], *programs, "operator"][0]).absolute().name
 
 
 def junit_xml(verdict: Verdict, title: str = "operator") -> str:
@@ -114,6 +133,7 @@ def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
         Table(("final state", "expected", "this run"), list(_differences(finding.rows))),
         *(Text(f"Same symptom, other cause: finding {n}", href=f"#finding-{n}") for n in alike),
         Code(finding.replay, "Replay", copy=True),
+        Code("\n".join(finding.ids), "Id, for --accepted", copy=True),
         Code(test or "", "pytest test", copy=True),
         Section(f"Same cause: {finding.cause.situation}", also) if also else "",
     ]
@@ -123,9 +143,9 @@ def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
         Text("Interactive timeline", href=f"{name}.html{view}"),
         Text("Whole log", href=f"{name}.log"),
     ]
-    heading = f"{'Warning' if kind == 'warning' else number + '.'} {finding.text}"
+    heading = f"{number + '.' if kind == 'finding' else kind.title() + ':'} {finding.text}"
     columns = Columns(summary, [_events(name, finding, verdict), Links(files)])
-    return Section(heading, [columns], anchor=name, tone=kind)
+    return Section(heading, [columns], anchor=name, folded=kind == "accepted", tone=kind)
 
 
 def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]]:

@@ -2,14 +2,18 @@
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
 from itertools import islice
+from pathlib import Path
 
 from attrs import evolve
 
 from kube_actors._compat_hooks import accepts_old_keywords
+from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
+from kube_actors.operators.cache import Cache
 from kube_actors.operators.causes import Cause
 from kube_actors.operators.checkpoints import SEED, Checkpoints, worthwhile_steps
 from kube_actors.operators.comparison import Mask
@@ -21,11 +25,13 @@ from kube_actors.operators.injection_points import (
     parse_point,
     random_points,
 )
+from kube_actors.operators.plans import PlanQueue, name_of
 from kube_actors.operators.record import Record
 from kube_actors.operators.verdict import Diagnosis, RunResult, Trigger, Verdict
 from kube_actors.simulation import Lost, run_in_order
 
 _OVERLAP, _OVERLAPPING_MAX = 4, 16
+_ROUND_MIN = 8
 Progress = Callable[[Verdict, int], None]
 
 
@@ -43,6 +49,8 @@ def search(
     progress: Progress = lambda verdict, planned: None,
     option: str = "--",
     expired: Callable[[], bool] = lambda: False,
+    accepted: str | Path | None = None,
+    cache: str | Path | None = None,
 ) -> Verdict:
     """Run a test without faults, and then with them.
 
@@ -50,6 +58,7 @@ def search(
         test: The operator and its scenario.
         seeds: Each makes one run with up to four random faults.
         explore: Make one run for each injection point, or for the points with these numbers.
+            The likeliest to reveal a bug come first.
         inject: Make one run with exactly these faults, with the seed in ``seeds`` if there is one.
             If the operator no longer reaches one, that fault is tried at all of its points.
         budget: The most runs with faults, not counting those that confirm and shrink a failure.
@@ -60,17 +69,21 @@ def search(
         progress: Called with the verdict so far and the number of planned runs.
         option: The prefix of the options in replay commands.
         expired: Asked after each run with faults; True ends the search.
+        accepted: A file with the identifiers of findings that do not fail the test.
+        cache: A directory that keeps the fault-free runs and the progress for the next search.
 
     Raises:
         InvalidTest: The test cannot be run.
     """
     points, seeds = _parsed(inject), list(islice(seeds, budget))
-    baseline = Baseline(test, jobs or default_jobs(test))
+    known = read_accepted(accepted)
+    kept = Cache.open(cache, test, [Path(accepted)] if accepted else [])
+    baseline = Baseline(test, jobs or default_jobs(test), kept)
     test, verdict = baseline.test, baseline.verdict
     if baseline.usable:
         steps = len(test.steps)
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
-        runs = _Runs(test, baseline, findings_max, progress)
+        runs = _Runs(test, baseline, findings_max, progress, known)
         if points:
             words = " ".join(f"{option}inject {each}" for each in points)
             seed = seeds[0] if seeds else 0
@@ -80,11 +93,11 @@ def search(
             if lost := {each.fault for each in set(points) - verdict.covered}:
                 verdict.notes.append("an injection point was not reached: the others were tried")
                 plans = _plans(test, verdict, (), True, option)
-                runs.make([each for each in plans if each.faults[0].fault in lost][:budget])
+                runs.make([each for each in plans if each.faults[0].fault in lost], budget)
         else:
-            runs.make(_plans(test, verdict, seeds, explore, option)[:budget], expired)
-    if strict:
-        verdict.findings, verdict.warnings = verdict.findings + verdict.warnings, []
+            runs.make(_plans(test, verdict, seeds, explore, option), budget, expired)
+    verdict.notes += kept.notes
+    conclude(verdict, known, strict=strict, searched=baseline.usable)
     verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
     return verdict
 
@@ -142,40 +155,79 @@ class _Runs:
     """Adds the outcomes to the verdict in the order of the plans, whichever worker is faster."""
 
     def __init__(
-        self, test: OperatorTest, baseline: Baseline, findings_max: int, progress: Progress
+        self,
+        test: OperatorTest,
+        baseline: Baseline,
+        findings_max: int,
+        progress: Progress,
+        accepted: Collection[str] = (),
     ) -> None:
         self._test, self._baseline, self._verdict = test, baseline, baseline.verdict
-        self._findings_max, self._progress = findings_max, progress
+        self._findings_max, self._progress, self._accepted = findings_max, progress, accepted
 
-    def make(self, plans: Sequence[Plan], expired: Callable[[], bool] = lambda: False) -> None:
-        verdict, planned = self._verdict, self._verdict.runs + len(plans)
+    def make(
+        self, plans: Sequence[Plan], budget: int = 1, expired: Callable[[], bool] = lambda: False
+    ) -> None:
+        verdict, cache, count = self._verdict, self._baseline.cache, min(len(plans), budget)
+        planned = verdict.runs + count
+        queue = PlanQueue(plans, verdict.fault_free, lambda run: cache.turn(run, self._accepted))
+        self._progress(verdict, planned)
+        if self._test is not verdict.test and self._has_enough():
+            return
+        shared = (plan.faults for plan in plans if plan.seed == SEED and count > 1)
+        steps = worthwhile_steps(shared)
+        with (
+            Checkpoints(self._test, verdict.fault_free, verdict.mask, steps) as checkpoints,
+            closing(self._outcomes(queue, count, checkpoints)) as outcomes,
+        ):
+            for plan, outcome in outcomes:
+                known = len(verdict.findings)
+                self._add(plan, outcome)
+                queue.observe(plan, outcome.record, len(verdict.findings) - known)
+                cache.add(name_of(plan), (finding.id for finding in verdict.findings[known:]))
+                self._progress(verdict, planned)
+                if self._has_enough():
+                    break
+                if verdict.runs < planned and expired():
+                    verdict.notes.append("stopped early, by the time limit")
+                    break
 
-        def tasks() -> Iterator[tuple[Plan, Mask, list[Cause]]]:
+    def _has_enough(self) -> bool:
+        return count_new(self._verdict, self._accepted) >= self._findings_max
+
+    def _outcomes(
+        self, queue: PlanQueue, count: int, checkpoints: Checkpoints
+    ) -> Generator[tuple[Plan, Outcome], None, None]:
+        verdict, started = self._verdict, deque[Plan]()
+
+        def tasks(plans: Iterable[Plan]) -> Iterator[tuple[Plan, Mask, list[Cause]]]:
             for plan in plans:
-                yield plan, verdict.mask, [each.cause for each in verdict.findings if each.faults]
+                started.append(plan)
+                yield (
+                    plan,
+                    verdict.mask,
+                    [c for f in verdict.findings if f.faults for c in f.causes],
+                )
 
         def work(task: tuple[Plan, Mask, list[Cause]]) -> Outcome:
             plan, mask, known = task
             record = checkpoints.run(self._test, plan.seed, plan.faults, verdict.fault_free, mask)
             return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known)
 
-        self._progress(verdict, planned)
-        jobs = max(1, min(self._baseline.jobs, len(plans)))
-        steps = worthwhile_steps(each.faults for each in plans if each.seed == SEED)
-        with (
-            Checkpoints(self._test, verdict.fault_free, verdict.mask, steps) as checkpoints,
-            closing(run_in_order(work, tasks(), jobs=jobs)) as outcomes,
-        ):
-            for plan, outcome in zip(plans, outcomes, strict=True):
-                if isinstance(outcome, Lost):
-                    raise InvalidTest(f"the run of {plan.replay} was lost: {outcome.reason}")
-                self._add(plan, outcome)
-                self._progress(verdict, planned)
-                if len(verdict.findings) >= self._findings_max:
-                    break
-                if verdict.runs < planned and expired():
-                    verdict.notes.append("stopped early, by the time limit")
-                    break
+        # Virtual time promises the same result with any number of workers. So its runs are chosen
+        # in rounds, each after all earlier outcomes are known.
+        made, in_rounds = 0, queue.adapts and not self._test.operator.real_time
+        while made < count:
+            size = min(count - made, max(_ROUND_MIN, made)) if in_rounds else count
+            chosen = (queue.pop() for _ in range(size))
+            pending = tasks(list(chosen) if in_rounds else chosen)
+            made, jobs = made + size, max(1, min(self._baseline.jobs, size))
+            with closing(run_in_order(work, pending, jobs=jobs)) as outcomes:
+                for outcome in outcomes:
+                    plan = started.popleft()
+                    if isinstance(outcome, Lost):
+                        raise InvalidTest(f"the run of {plan.replay} was lost: {outcome.reason}")
+                    yield plan, outcome
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
         verdict, record = self._verdict, outcome.record
@@ -231,7 +283,7 @@ class _Runs:
 
     def _known(self, finding: Diagnosis) -> int | None:
         for index, each in enumerate(self._verdict.findings):
-            if bool(each.faults) == bool(finding.faults) and each.cause.explains(finding.cause):
+            if each.explains(finding):
                 return index
         return None
 
@@ -243,7 +295,8 @@ class _Runs:
             return len(findings) - 1
         known = findings[index]
         symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
-        trigger = Trigger(finding.faults, "; ".join(finding.record.injected), plan.replay, symptom)
+        description = "; ".join(finding.record.injected)
+        trigger = Trigger(finding.faults, description, plan.replay, symptom, cause=finding.cause)
         findings[index] = evolve(known, also=(*known.also, trigger))
         return index
 

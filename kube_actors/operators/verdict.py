@@ -38,6 +38,7 @@ class Trigger(NamedTuple):
     replay: str
     symptom: str = ""
     scenario: str = ""
+    cause: Cause | None = None
 
 
 class RunResult(NamedTuple):
@@ -108,6 +109,28 @@ class Diagnosis:
         return cause_of(self.invariant, self.record, self.differences, self.faults)
 
     @property
+    def id(self) -> str:
+        """The identifier by which a file of accepted findings names this one."""
+        return self.cause.id
+
+    @property
+    def ids(self) -> list[str]:
+        """``id``, and the identifiers that its other runs would have as findings of their own."""
+        return list(dict.fromkeys(cause.id for cause in self.causes))
+
+    @property
+    def causes(self) -> list[Cause]:
+        """Its own ``cause``, and those of its other runs that have no faults to spare."""
+        others = (run.cause for run in self.also if run.cause and len(run.faults) <= 1)
+        return list(dict.fromkeys((self.cause, *others)))
+
+    def explains(self, other: "Diagnosis") -> bool:
+        """Check whether another failed run has the cause of one of this finding's runs."""
+        cause = other.cause
+        alike = bool(self.faults) == bool(other.faults)
+        return alike and any(known.explains(cause) for known in self.causes)
+
+    @property
     def error(self) -> LoggedError | None:
         """The last exception that the operator logged, after the first fault if there is one."""
         moments = self.record.moments
@@ -149,6 +172,7 @@ class Diagnosis:
             also and f"same cause ({self.cause.situation}), in further runs: {also}",
             f"also in: {_some(others, ', ')}" if others else "",
             self.replay and f"replay: {self.replay}",
+            *(f"id: {identifier}" for identifier in self.ids),
         ]
         return list(filter(None, lines))
 
@@ -180,6 +204,7 @@ class Verdict:
         notes: Remarks on how the runs were made.
         fault_free_runs: The number of schedules that were tried without faults.
         test: The test that was run.
+        accepted: The findings that the user has accepted, which are not among ``findings``.
     """
 
     fault_free: Record
@@ -200,6 +225,7 @@ class Verdict:
     notes: list[str] = field(factory=list, kw_only=True)
     fault_free_runs: int = field(default=0, kw_only=True)
     test: OperatorTest | None = field(default=None, kw_only=True)
+    accepted: list[Diagnosis] = field(factory=list, kw_only=True)
 
     faultless = OldAttribute()
 
@@ -210,6 +236,8 @@ class Verdict:
             text = f"the operator fails in {self.broken} of {_runs(self.runs)} with faults"
         elif self.findings:
             text = "the operator fails without any fault"
+        elif self.accepted:
+            text = f"nothing new in {_runs(self.runs)} with faults ({len(self.accepted)} accepted)"
         elif self.runs > self.missed:
             text = f"the operator has survived {_runs(self.runs - self.missed)} with faults"
         else:
@@ -293,6 +321,7 @@ class Verdict:
             lines.append(f"{number:>2}. {each}")
             if alike := self.same_symptom(each):
                 lines.append(f"    same symptom, other cause: finding {', '.join(map(str, alike))}")
+        lines += [printable(f"accepted: {found.id}: {found.text}") for found in self.accepted]
         lines += [f"warning: {each}" for each in self.warnings]
         return "\n".join((*lines, *map(printable, self.coverage)))
 

@@ -19,7 +19,7 @@ from kube_actors.operators import (
     write_report,
 )
 
-_SEARCH_OPTIONS = ("budget", "findings_max", "jobs", "inject", "strict")
+_SEARCH_OPTIONS = ("budget", "findings_max", "jobs", "inject", "strict", "accepted", "cache")
 _SCENARIO_OPTIONS = ("scenarios", "with_faults", "time_s")
 
 

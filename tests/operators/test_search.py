@@ -27,7 +27,7 @@ from tests.operators.corpus import FOLDER, RESIZE, SETUP, trial
 
 
 def test_every_kind_strikes_in_the_first_round_and_a_right_operator_survives() -> None:
-    verdict = search(trial("swallowed_conflict", mended=True), explore=True, budget=len(FAULTS))
+    verdict = search(trial("swallowed_conflict", mended=True), explore=range(1, len(FAULTS) + 1))
     assert not verdict.findings, verdict
     assert {each.fault for each in verdict.covered} == set(FAULTS)
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from kube_actors.operators import Diagnosis, Trigger, Verdict
 
 _NOT_REPLAYED = {"seeds", "seed", "explore", "place", "inject", "budget", "findings", "report"}
-_NOT_REPLAYED |= {"scenarios", "time", "runs", "json"}
+_NOT_REPLAYED |= {"scenarios", "time", "runs", "json", "accepted", "update_accepted"}
 
 
 class SearchOutput:
@@ -41,7 +41,7 @@ class SearchOutput:
         self._bar.total = planned
         self._bar.update(verdict.runs, f"{len(verdict.findings)} found")
 
-    def finish(self, campaign: CampaignOptions, title: str) -> None:
+    def finish(self, campaign: CampaignOptions) -> None:
         """Print the verdict with a pytest test for each finding, and write the report."""
         from kube_actors import operators
 
@@ -52,19 +52,24 @@ class SearchOutput:
             self.verdict,
             findings=list(map(self._with_commands, self.verdict.findings)),
             warnings=list(map(self._with_commands, self.verdict.warnings)),
+            accepted=list(map(self._with_commands, self.verdict.accepted)),
         )
         echo_report(verdict)
         if verdict.test and (tests := operators.regression_tests(verdict.test, verdict.findings)):
             echo_report(f"\n# pytest tests that fail until the findings are fixed\n{tests}\n")
         if report := campaign.report:
+            title = operators.operator_name(verdict.test) if verdict.test else "operator"
             echo(f"report: {operators.write_report(verdict, report, title)}")
         campaign.finish(
             verdict.evidence,
-            [diagnosis.to_finding() for diagnosis in verdict.findings],
+            (),
             passed=self.is_complete and not verdict.findings,
             runs=verdict.runs,
-            warnings=[diagnosis.to_finding().to_data() for diagnosis in verdict.warnings],
         )
+        if campaign.result is not None:
+            for kind in ("findings", "warnings", "accepted"):
+                found = getattr(verdict, kind)
+                campaign.result[kind] = [f.to_finding().to_data() | {"ids": f.ids} for f in found]
 
     def _with_commands(self, finding: "Diagnosis") -> "Diagnosis":
         also = (each._replace(replay=self._command(each)) for each in finding.also)

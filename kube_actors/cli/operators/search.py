@@ -70,6 +70,18 @@ _SEEDS = 20
 @click.option(
     "--schedules", type=_COUNT, help="Fault-free schedules to compare, to find races [default: 5]."
 )
+@click.option(
+    "--accepted",
+    type=click.Path(dir_okay=False),
+    help="A file with the ids of known findings, which do not fail the test.",
+)
+@click.option("--update-accepted", is_flag=True, help="Add the new findings to --accepted.")
+@click.option(
+    "--no-cache",
+    is_flag=True,
+    envvar="KUBE_ACTORS_NO_CACHE",
+    help="Neither use nor keep the fault-free runs and the progress of earlier commands.",
+)
 @click.option("--strict", is_flag=True, help="Fail on warnings too.")
 @click.option(
     "--budget", default=1000, show_default=True, type=_COUNT, help="Maximum number of runs."
@@ -136,16 +148,27 @@ def test(
             "give either --operator COMMAND, perhaps with --pace, or --python FILE"
         )
     search = make_search(said, campaign) or partial(operators.search, **_search(said, campaign))
+    accepted, update, no_cache = map(said.pop, ("accepted", "update_accepted", "no_cache"))
+    if update and not accepted:
+        raise click.UsageError("--update-accepted needs --accepted FILE")
+    search = partial(
+        search, accepted=accepted, cache=None if no_cache else operators.default_cache()
+    )
     try:
+        if update:
+            operators.add_accepted(accepted, [])
         who = make_runner(operator, python, pace, said)
         said["deployment"] = make_deployment(said)
         test = operators.OperatorTest(who, **{k: v for k, v in said.items() if v not in (None, ())})
         shown.verdict = search(test, progress=shown.hear)
         shown.is_complete = True
+        if update:
+            added = operators.add_accepted(accepted, shown.verdict.findings)
+            shown.verdict.notes.append(f"ids added to {accepted}: {added}")
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     finally:
-        shown.finish(campaign, str(python or operator))
+        shown.finish(campaign)
     sys.exit(bool(shown.verdict.findings))
 
 

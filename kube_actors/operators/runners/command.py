@@ -18,6 +18,7 @@ from kube_actors.machine.skipping import ProcessTree, SkippingLoop, traced
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.namespaces import Namespaces
 from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
+from kube_actors.operators.runners.refusals import watch_refusals
 from kube_actors.operators.runners.skipping import Choice, choose_time
 
 
@@ -87,6 +88,7 @@ class _Process:
         self._spawn = behind_shell(traced(command) if time.traces else command, Path.cwd(), env)
         self._output, self._note, self._time = stage.output, stage.note, time
         self._tree: ProcessTree | None = None
+        self._refused = stage.refused
         self._code, self._last = 0, ""
 
     async def run(self) -> str:
@@ -97,6 +99,7 @@ class _Process:
                 async with anyio.create_task_group() as tasks:
                     self._scope = tasks.cancel_scope
                     tasks.start_soon(self._namespaces.serve)
+                    tasks.start_soon(watch_refusals, self._group.pid, self._refused)
                     await watch.run()
         if self._code in (126, 127):
             raise ValueError(f"the operator cannot be run: {self._last}")

@@ -5,11 +5,14 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
+from pathlib import Path
 from typing import NamedTuple
 
 from attrs import evolve
 
+from kube_actors.operators.acceptance import conclude, count_new, read_accepted
 from kube_actors.operators.baseline import Baseline
+from kube_actors.operators.cache import Cache
 from kube_actors.operators.checkpoints import SEED, Checkpoints
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.confirmation import Attempt
@@ -49,6 +52,8 @@ def search_scenarios(
     strict: bool = False,
     progress: Progress = lambda verdict, planned: None,
     clock: Callable[[], float] = time.monotonic,
+    accepted: str | Path | None = None,
+    cache: str | Path | None = None,
 ) -> Verdict:
     """Generate scenarios from the test's example, and run them without faults and with them.
 
@@ -64,15 +69,19 @@ def search_scenarios(
         strict: Turn warnings into findings.
         progress: Called with the verdict so far and an estimate of the runs with faults.
         clock: Returns the time in seconds.
+        accepted: A file with the identifiers of findings that do not fail the test.
+        cache: A directory that keeps the fault-free runs and the progress for the next search.
 
     Raises:
         InvalidTest: The test cannot be run.
     """
     _check(test)
-    limits = _Limits(clock, clock() + time_s, budget, findings_max)
+    known = read_accepted(accepted)
+    limits = _Limits(clock, clock() + time_s, budget, findings_max, known)
     patterns = [scenarios] if isinstance(scenarios, str) else list(scenarios)
     points = [inject] if isinstance(inject, str) else list(inject)
-    baseline = Baseline(test, jobs or default_jobs(test))
+    kept = Cache.open(cache, test, [Path(accepted)] if accepted else [])
+    baseline = Baseline(test, jobs or default_jobs(test), kept)
     test, verdict = baseline.test, baseline.verdict
     for found in (verdict.findings, verdict.warnings):
         found[:] = [evolve(each, scenario=OWN) for each in found]
@@ -88,8 +97,8 @@ def search_scenarios(
         else:
             with campaign.checkpoints:
                 campaign.run(chosen, with_faults)
-    if strict:
-        verdict.findings, verdict.warnings = verdict.findings + verdict.warnings, []
+    verdict.notes += kept.notes
+    conclude(verdict, known, strict=strict, searched=baseline.usable)
     return verdict
 
 
@@ -114,6 +123,7 @@ class _Limits(NamedTuple):
     deadline_s: float
     budget: int
     findings_max: int
+    accepted: frozenset[str]
 
 
 class _Reference(NamedTuple):
@@ -140,7 +150,8 @@ class _Campaign:
         self._prober = Prober(*own, self.checkpoints)
         self._references: dict[str, _Reference] = {}
         self._baselines = {OWN: baseline}
-        self._injections = InjectionQueue()
+        self._cache = baseline.cache
+        self._injections = InjectionQueue(self._turn)
         self._passed: Counter[str] = Counter()
         self._skipped: dict[str, list[str]] = defaultdict(list)
         self._notes = list(self._verdict.notes)
@@ -159,7 +170,7 @@ class _Campaign:
 
     def run(self, scenarios: Sequence[Scenario], with_faults: bool) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
-        queue = ScenarioQueue(scenarios)
+        queue = ScenarioQueue(scenarios, self._turn)
         while (queue or self._injections) and not self._stopped():
             batch = self._batch(queue)
             jobs = min(self._jobs, len(batch))
@@ -167,11 +178,7 @@ class _Campaign:
                 for task, result in zip(batch, results, strict=True):
                     if isinstance(result, Lost):
                         raise InvalidTest(f"a run was lost: {result.reason}")
-                    if isinstance(result, Probe):
-                        queue.observe(result.scenario, result.record)
-                        self._add_probe(result, with_faults)
-                    elif isinstance(task, Injection):
-                        self._add_run(task, result)
+                    self._add(queue, task, result, with_faults)
                     self._describe(len(scenarios))
                     if self._stopped():
                         break
@@ -180,9 +187,34 @@ class _Campaign:
         if left or self._verdict.runs < self._injections.total:
             self._verdict.notes.append(f"stopped early, by {self._stopped()}")
 
+    def _turn(self, run: str) -> int:
+        return self._cache.turn(run, self._limits.accepted)
+
+    def _add(
+        self,
+        queue: ScenarioQueue,
+        task: Scenario | Injection,
+        result: Probe | Record,
+        with_faults: bool,
+    ) -> None:
+        """Add a run's result to the verdict, to the order of further runs and to the cache."""
+        findings = self._verdict.findings
+        known = len(findings)
+        if isinstance(result, Probe):
+            queue.observe(result.scenario, result.record)
+            self._add_probe(result, with_faults)
+            self._cache.add(task.name, [result.finding.id] if result.finding else [])
+        elif isinstance(task, Injection):
+            self._add_run(task, result)
+            self._injections.yields.observe(result, task.point, len(findings) - known)
+            found = [finding.id for finding in findings[known:]]
+            self._cache.add(task.name, found)
+            if found:  # The next search reaches this run through its scenario.
+                self._cache.add(task.scenario, found)
+
     def _stopped(self) -> str:
         limits, verdict = self._limits, self._verdict
-        if len(verdict.findings) >= limits.findings_max:
+        if count_new(verdict, limits.accepted) >= limits.findings_max:
             return "--findings"
         if verdict.runs >= limits.budget:
             return "--budget"
@@ -314,7 +346,7 @@ def _find(found: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
         if finding.invariant == each.invariant == ORACLE:
             if _subject(each) == _subject(finding):
                 return index
-        elif bool(each.faults) == bool(finding.faults) and each.cause.explains(finding.cause):
+        elif each.explains(finding):
             return index
     return None
 
@@ -335,7 +367,9 @@ def _file(found: list[Diagnosis], finding: Diagnosis) -> int:
     known = found[index]
     description = "; ".join((f"scenario {finding.scenario}", *finding.record.injected))
     symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
-    trigger = Trigger(finding.faults, description, finding.replay, symptom, finding.scenario)
+    trigger = Trigger(
+        finding.faults, description, finding.replay, symptom, finding.scenario, finding.cause
+    )
     found[index] = evolve(known, also=(*known.also, trigger))
     return index
 

@@ -1,11 +1,12 @@
 """Orders scenarios and injection points so that what has not been tried yet comes first. Pure."""
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from typing import NamedTuple
 
 from kube_actors.debug import Traced
 from kube_actors.operators.injection_points import InjectionPoint
+from kube_actors.operators.ordering import Site, Yields, sites_of
 from kube_actors.operators.record import Change, Record, is_custom, is_write
 from kube_actors.operators.scenarios.generation import Scenario
 from kube_actors.operators.timeline import changed_fields
@@ -15,14 +16,20 @@ class ScenarioQueue:
     """The generated scenarios that have yet to run, the most promising first.
 
     Scenarios about whole objects come first. Then each field is changed once before any is changed
-    again. A field loses priority if changes to its sibling fields had no new effect.
+    again. A field loses priority if changes to its sibling fields had no new effect. ``turn``
+    ranks a field's scenario by what earlier searches did, and takes precedence.
     """
 
-    def __init__(self, scenarios: Iterable[Scenario]) -> None:
-        self._waiting = list(scenarios)
+    def __init__(
+        self, scenarios: Iterable[Scenario], turn: Callable[[str], int] = lambda run: 0
+    ) -> None:
+        self._waiting, self._turn = list(scenarios), turn
         self._turns: Counter[Hashable] = Counter()
         self._dull: Counter[Hashable] = Counter()
         self._effects: set[tuple[str, str]] = set()
+        for scenario in self._waiting:
+            if scenario.mutation and turn(scenario.name) > 0:
+                self._turns.update((scenario.mutation.path, scenario.mutation.action))
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -52,12 +59,13 @@ class ScenarioQueue:
             self._dull[scenario.mutation.path[:-1]] += 1
         self._effects |= effects
 
-    def _cost(self, scenario: Scenario) -> float:
+    def _cost(self, scenario: Scenario) -> tuple[int, float]:
         if not (mutation := scenario.mutation):
-            return -1
+            return -1, -1
         dull = min(self._dull[mutation.path[:-1]], 8) / 4
         # The first scenario of each action does not wait for the other fields.
-        return self._turns[mutation.path] + dull if self._turns[mutation.action] else 0
+        cost = self._turns[mutation.path] + dull if self._turns[mutation.action] else 0
+        return self._turn(scenario.name), cost
 
 
 class Injection(NamedTuple):
@@ -70,15 +78,24 @@ class Injection(NamedTuple):
     scenario: str
     point: InjectionPoint
     likeness: Hashable
+    site: Site
+
+    @property
+    def name(self) -> str:
+        """The name under which the cache counts this run."""
+        return f"{self.scenario} {self.point}"
 
 
 class InjectionQueue:
-    """The injection points that have yet to be tried, across scenarios, the most novel first."""
+    """The injection points that have yet to be tried, across scenarios, the most promising first.
 
-    def __init__(self) -> None:
-        self._waiting: dict[Hashable, list[Injection]] = {}
+    ``turn`` ranks a run by what earlier searches did, and takes precedence.
+    """
+
+    def __init__(self, turn: Callable[[str], int] = lambda run: 0) -> None:
+        self.yields, self._turn = Yields(), turn
+        self._waiting: dict[tuple[int, Hashable], list[Injection]] = {}
         self._tried: Counter[Hashable] = Counter()
-        self._requests: Counter[Hashable] = Counter()
         self.total = 0
 
     def __len__(self) -> int:
@@ -87,7 +104,7 @@ class InjectionQueue:
     @property
     def new(self) -> int:
         """The number of distinct ``likeness`` values that are queued and were never tried."""
-        return len(self._waiting.keys() - self._tried.keys())
+        return sum(turn < 0 or not self._tried[likeness] for turn, likeness in self._waiting)
 
     def add(self, scenario: Scenario, record: Record, points: Iterable[InjectionPoint]) -> None:
         """Add the points of a scenario's fault-free run."""
@@ -97,32 +114,38 @@ class InjectionQueue:
                 writes[step].add((what.verb, what.resource, what.code))
         # A step is known by the first word of its text, such as "delete" or "remove".
         actions = ["start", *(step.text.partition(" ")[0] for step in scenario.steps)]
-        for point in points:
+        self.yields.observe(record)
+        for site in sites_of(record, list(points)):
+            point = site.point
             first = point.step - point.span * (point.fault == "time-travel")
             steps = tuple(
                 (actions[n], frozenset(writes[n])) for n in range(first, first + point.span + 1)
             )
             likeness = (point.fault, point.verb, point.resource, point.nth, steps)
-            self._waiting.setdefault(likeness, []).append(Injection(scenario.name, point, likeness))
+            injection = Injection(scenario.name, point, likeness, site)
+            turn = self._turn(injection.name)
+            if turn > 0:
+                self._take(injection)
+            self._waiting.setdefault((turn, likeness), []).append(injection)
             self.total += 1
 
     def pop(self) -> Injection:
         """Remove and return the injection whose ``likeness`` was tried least often.
 
-        Ties go to the combination of fault, verb and resource that was tried least often.
+        Ties go to the highest estimated yield.
         """
 
-        def cost(likeness: Hashable) -> tuple[int, int]:
-            return self._tried[likeness], self._requests[_request(self._waiting[likeness][0].point)]
+        def cost(group: tuple[int, Hashable]) -> tuple[int, int, float]:
+            turn, likeness = group
+            return turn, self._tried[likeness], -self.yields.estimate(self._waiting[group][0].site)
 
-        likeness = min(self._waiting, key=cost)
-        injection = self._waiting[likeness].pop(0)
-        if not self._waiting[likeness]:
-            del self._waiting[likeness]
-        self._tried[likeness] += 1
-        self._requests[_request(injection.point)] += 1
+        group = min(self._waiting, key=cost)
+        injection = self._waiting[group].pop(0)
+        if not self._waiting[group]:
+            del self._waiting[group]
+        self._take(injection)
         return injection
 
-
-def _request(point: InjectionPoint) -> Hashable:
-    return point.fault, point.verb, point.resource
+    def _take(self, injection: Injection) -> None:
+        self._tried[injection.likeness] += 1
+        self.yields.take(injection.site)

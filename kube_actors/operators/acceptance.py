@@ -1,0 +1,94 @@
+"""The file of accepted findings: one identifier on each line, and comments after ``#``."""
+
+import re
+from collections.abc import Collection, Iterable
+from pathlib import Path
+
+from kube_actors.operators.definition import InvalidTest
+from kube_actors.operators.record import INVARIANTS
+from kube_actors.operators.verdict import Diagnosis, Verdict
+from kube_actors.serialization import InputError, printable, read_text, shown
+
+_ENTRY = re.compile(r"(?:id:\s*)?(([a-z-]+)-[0-9a-f]{8})")
+_HEADER = "# Findings of `kube-actors test` that do not fail it. Delete a line once it is fixed.\n"
+
+
+def read_accepted(path: str | Path | None) -> frozenset[str]:
+    """Return the identifiers in a file, or none without a file. Raises InvalidTest."""
+    if path is None:
+        return frozenset()
+    found = set()
+    try:
+        for number, line in enumerate(re.split(r"\r\n?|\n", read_text(Path(path))), 1):
+            if not (entry := line.partition("#")[0].strip()):
+                continue
+            match = _ENTRY.fullmatch(entry.lower())
+            if not match or match[2] not in INVARIANTS:
+                expected = "the id of one finding, such as final-state-1a2b3c4d, or a # comment"
+                raise InputError(path, f"expected {expected}, not {shown(entry)}", number)
+            found.add(match[1])
+    except InputError as error:
+        raise InvalidTest(f"accepted: {error}") from None
+    return frozenset(found)
+
+
+def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
+    """Append the findings' identifiers that a file lacks, and return their number.
+
+    The file is created if it does not exist. Raises InvalidTest or OSError.
+    """
+    path = Path(path)
+    known, text = (read_accepted(path), read_text(path)) if path.exists() else ((), _HEADER)
+    lines = {
+        identifier: f"{identifier}  # {printable(' '.join(finding.text.split()))}\n"
+        for finding in findings
+        for identifier in finding.ids
+        if identifier not in known
+    }
+    if lines or not path.exists():
+        ending = "\n" if text and not text.endswith("\n") else ""
+        path.write_bytes((text + ending + "".join(lines.values())).encode())
+    return len(lines)
+
+
+def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
+    """Check a finding against the accepted identifiers.
+
+    Any run of a cause may come first in the next search, so one match is enough. Findings without
+    faults are grouped more loosely, so each of their symptoms must be accepted.
+    """
+    matches = any if finding.faults else all
+    return matches(identifier in accepted for identifier in finding.ids)
+
+
+def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
+    """Count the findings that are not accepted."""
+    return sum(not is_accepted(finding, accepted) for finding in verdict.findings)
+
+
+def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, searched: bool) -> None:
+    """Turn warnings into findings if ``strict``, and set the accepted findings aside.
+
+    Unless the operator could be ``searched``, nothing is accepted: such a pass would be empty.
+    """
+    if strict:
+        verdict.findings, verdict.warnings = verdict.findings + verdict.warnings, []
+    if not accepted:
+        return
+    if not searched:
+        verdict.notes.append("no finding is accepted while one prevents the search")
+        return
+    findings = verdict.findings
+    new = [n for n, finding in enumerate(findings) if not is_accepted(finding, accepted)]
+    verdict.accepted = [finding for n, finding in enumerate(findings) if n not in new]
+    verdict.findings = [findings[n] for n in new]
+    indexes: dict[int | None, int] = {old: index for index, old in enumerate(new)}
+    revealed = {finding.run: index for index, finding in enumerate(verdict.findings)}
+    verdict.results = [
+        run._replace(finding=indexes.get(run.finding, revealed.get(number)))
+        for number, run in enumerate(verdict.results, 1)
+    ]
+    failed = (run.finding for run in verdict.results if run.finding is not None)
+    verdict.broken = sum(bool(verdict.findings[index].faults) for index in failed)
+    if unseen := accepted.difference(*(f.ids for f in (*findings, *verdict.warnings))):
+        verdict.notes.append(f"accepted, but not seen in these runs: {', '.join(sorted(unseen))}")

@@ -1,0 +1,44 @@
+"""The JSON form of a ``Record``. Decoding creates only the classes that are listed here. Pure."""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import attrs
+
+from kube_actors.debug import Traced
+from kube_actors.invariants import Violation
+from kube_actors.operators.record import Change, Key, LogLine, Moment, Record, Remark, Timing
+
+_TAG = "\0type"
+_CLASSES = (Change, Key, LogLine, Moment, Record, Remark, Timing, Traced, Violation)
+_TYPES: Mapping[str, Callable[..., Any]] = {
+    cls.__name__: cls for cls in (*_CLASSES, dict, frozenset, set, tuple)
+}
+
+
+def encode(value: Any) -> Any:
+    """Return JSON data in which every value that JSON lacks is tagged with its type."""
+    content: Any
+    if isinstance(value, list):
+        return list(map(encode, value))
+    if isinstance(value, dict):
+        if all(isinstance(name, str) and name != _TAG for name in value):
+            return {name: encode(item) for name, item in value.items()}
+        content = list(value.items())
+    elif isinstance(value, Key | LogLine | Moment):
+        content = value._asdict()
+    elif isinstance(value, tuple | set | frozenset):
+        content = list(value)
+    elif isinstance(value, _CLASSES):
+        content = attrs.asdict(value, recurse=False)
+    else:
+        return value
+    return {_TAG: type(value).__name__, "content": encode(content)}
+
+
+def decode(data: dict[str, Any]) -> Any:
+    """Undo ``encode`` as the ``object_hook`` of ``json.loads``. Raises KeyError or TypeError."""
+    if _TAG not in data:
+        return data
+    make, content = _TYPES[data[_TAG]], data["content"]
+    return make(**content) if isinstance(content, dict) else make(content)

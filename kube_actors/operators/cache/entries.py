@@ -1,0 +1,119 @@
+"""The files of the cache: a directory for each fingerprint, with its runs and its progress."""
+
+import hashlib
+import json
+import os
+import re
+import zlib
+from collections import Counter
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from kube_actors.operators.cache.encoding import decode, encode
+from kube_actors.operators.cache.fingerprint import UnknownInputs, fingerprint
+from kube_actors.operators.definition import OperatorTest
+from kube_actors.operators.record import Record
+from kube_actors.serialization import make_private_directory, read_bytes, remove_tree, write_private
+
+_TESTS_MAX = 16
+_DIRECTORY = re.compile(r"inputs-[0-9a-f]{32}")
+_PROGRESS = "progress"
+
+
+def default_cache() -> Path:
+    """Return the directory in which the command keeps its cache."""
+    home = os.environ.get("XDG_CACHE_HOME", "")
+    home = home if os.path.isabs(home) else os.path.expanduser("~/.cache")
+    return Path(home, "kube-actors", "operator-tests")
+
+
+class Cache:
+    """What earlier searches have left for one test; without a ``directory`` it keeps nothing.
+
+    Attributes:
+        reused: The number of fault-free runs that were read.
+    """
+
+    def __init__(self, directory: Path | None = None, problem: str = "") -> None:
+        self._directory, self._problem, self.reused = directory, problem, 0
+        self._asked: Counter[str] = Counter()
+        self._earlier: dict[str, tuple[int, list[str]]] = {}
+        with suppress(AttributeError, TypeError, ValueError):
+            stored = self._read(_PROGRESS).items()
+            self._earlier = {run: (int(n), list(map(str, ids))) for run, (n, ids) in stored}
+        self._made: dict[str, tuple[int, list[str]]] = {}
+
+    @classmethod
+    def open(
+        cls, root: str | Path | None, test: OperatorTest, outputs: Iterable[Path] = ()
+    ) -> "Cache":
+        """Find the entries for a test's current inputs, and remove the least recently used."""
+        if root is None:
+            return cls()
+        try:
+            directory = Path(root, f"inputs-{fingerprint(test, [Path(root), *outputs])}")
+            make_private_directory(directory)
+            os.utime(directory)
+            known = [path for path in Path(root).iterdir() if _DIRECTORY.fullmatch(path.name)]
+            for path in sorted(known, key=os.path.getmtime)[:-_TESTS_MAX]:
+                remove_tree(path)
+        except (UnknownInputs, OSError) as error:
+            return cls(problem=f"the cache is not used: {error}")
+        return cls(directory)
+
+    def slot(self, *settings: object) -> str:
+        """Name the next fault-free run with these settings; a repetition is a run of its own."""
+        name = hashlib.sha256(ascii(settings).encode()).hexdigest()[:32]
+        self._asked[name] += 1
+        return f"{name}-{self._asked[name]}"
+
+    def load(self, slot: str) -> Record | None:
+        """Return the run that was saved in a slot, if any."""
+        if not isinstance(record := self._read(slot), Record):
+            return None
+        self.reused += 1
+        return record
+
+    def save(self, slot: str, value: object) -> None:
+        """Write an entry, unless that fails."""
+        if self._directory:
+            with suppress(OSError, TypeError):
+                data = zlib.compress(json.dumps(encode(value)).encode(), 1)
+                make_private_directory(self._directory)
+                write_private(self._directory / slot, data)
+
+    def clear(self) -> None:
+        """Forget everything, because the operator no longer behaves as it did."""
+        if self._directory:
+            remove_tree(self._directory)
+            self._directory = None if self._directory.exists() else self._directory
+        self._asked, self._earlier, self.reused = Counter(), {}, 0
+
+    def turn(self, run: str, accepted: Collection[str]) -> int:
+        """Return how often earlier searches made a run, or -1 if it gave an unaccepted finding."""
+        count, findings = self._earlier.get(run, (0, []))
+        return count if all(finding in accepted for finding in findings) else -1
+
+    def add(self, run: str, findings: Iterable[str]) -> None:
+        """Note that a run was made, with the identifiers of the findings that it revealed."""
+        self._made[run] = self._earlier.get(run, (0, []))[0] + 1, list(findings)
+        self.save(_PROGRESS, self._earlier | self._made)
+
+    @property
+    def notes(self) -> list[str]:
+        """The lines that tell the user what the cache has contributed."""
+        notes = [self._problem] if self._problem else []
+        if self.reused:
+            notes.append(f"fault-free runs from the cache: {self.reused}, checked by a new one")
+        if others := len(self._earlier.keys() - self._made.keys()):
+            notes.append(f"other runs with the same inputs, made by earlier commands: {others}")
+        return notes
+
+    def _read(self, slot: str) -> Any:
+        if self._directory:
+            with suppress(OSError, ValueError, KeyError, TypeError, AttributeError, zlib.error):
+                data = zlib.decompress(read_bytes(self._directory / slot))
+                return json.loads(data, object_hook=decode)
+        return None

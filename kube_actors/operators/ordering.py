@@ -1,0 +1,114 @@
+"""Estimates which injection point is the likeliest to reveal a new bug. Pure.
+
+A kind of injection, such as a crash after a create, starts with the yield that was measured on
+known bugs. The estimate falls with each run that shows nothing, and rises with each that gives a
+finding, or makes the operator send a new request or log a new line.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterator, Mapping
+from functools import cache
+from typing import NamedTuple
+
+from kube_actors.debug import EVENTS, Traced
+from kube_actors.operators.injection_points import InjectionPoint
+from kube_actors.operators.logs import template_of
+from kube_actors.operators.record import NOISE, Record
+
+_MEASURED: Mapping[str, Mapping[str, tuple[int, int]]] = {
+    "api-cut-watch": {"watch": (1, 10)},
+    "api-delay": {"create": (1, 7), "update": (0, 6)},
+    "api-expire-watch": {"watch": (0, 15)},
+    "api-hold-event": {"watch": (0, 21)},
+    "api-lose-answer": {"create": (2, 6), "delete": (0, 1), "update": (0, 6)},
+    "api-status:429": {"create": (0, 6), "delete": (1, 1), "update": (0, 6)},
+    "api-status:500": {"create": (1, 7), "delete": (1, 1), "get": (0, 11), "update": (0, 6)},
+    "conflict": {"update": (1, 6)},
+    "crash-after": {"create": (2, 6), "delete": (0, 1), "update": (0, 6)},
+    "crash-before": {"create": (0, 5), "delete": (1, 1), "update": (0, 3)},
+    "kill:master": {"": (1, 10)},
+    "kill:operator": {"": (1, 15)},
+    "time-travel": {"": (0, 15)},
+}
+"""The failed runs and all runs, by fault and verb, in ``benchmarks.simulation.operator_yield``."""
+_POOLED_RUNS = 10
+"""A verb has few runs, so its fault's overall yield is mixed in with this weight."""
+_YIELD_MIN = 0.03
+_PRIOR_RUNS = 4
+"""The measured yield weighs as much as this many runs of the operator under test."""
+_NOVELTY = 0.1
+"""The worth of new behaviour, where that of a finding is 1."""
+
+
+class Site(NamedTuple):
+    """An injection point, and the name of the object that it hits in the fault-free run."""
+
+    point: InjectionPoint
+    name: str
+
+
+def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
+    """Find the object that each point of a fault-free run is about."""
+    names = defaultdict(list)
+    for _, step, line in record.moments:
+        if isinstance(line, Traced) and (not line.event or line.event in EVENTS):
+            names[step, line.verb, line.resource].append(line.name)
+    return [Site(p, "".join(names[p.step, p.verb, p.resource][p.nth - 1 : p.nth])) for p in points]
+
+
+def kind_of(point: InjectionPoint) -> tuple[str, str]:
+    """Return the fault and the verb by which yields are counted; a patch counts as an update."""
+    return point.fault, "update" if point.verb == "patch" else point.verb
+
+
+class Yields:
+    """The estimates of one search."""
+
+    def __init__(self) -> None:
+        self._tried: Counter[Hashable] = Counter()
+        self._rewards: dict[Hashable, float] = defaultdict(float)
+        self._seen: set[Hashable] = set()
+
+    def estimate(self, site: Site) -> float:
+        """Return the promise of a run; only its order among other estimates has a meaning."""
+        fault, kind, request, target = _groups(site)
+        prior = _measured_yield(*kind_of(site.point))
+        rate = (prior * _PRIOR_RUNS + self._rewards[kind]) / (_PRIOR_RUNS + self._tried[kind])
+        repetition = 1 + self._tried[request] / 4 + self._tried[target]
+        # Every fault gets an early turn, and little goes wrong before the user's first step.
+        weight = (1 if self._tried[fault] else 2) * (1 if site.point.step else 0.2)
+        return rate * weight / repetition
+
+    def take(self, site: Site) -> None:
+        """Count a run that is started, or that an earlier search has made."""
+        self._tried.update(_groups(site))
+
+    def observe(self, record: Record, point: InjectionPoint | None = None, found: int = 0) -> None:
+        """Learn from a run, which had a fault at ``point`` and gave ``found`` new findings."""
+        new = set(_behaviour(record)) - self._seen
+        self._seen |= new
+        if point and (found or new):
+            self._rewards[kind_of(point)] += 1 if found else _NOVELTY
+
+
+@cache
+def _measured_yield(fault: str, verb: str) -> float:
+    verbs = _MEASURED.get(fault, {"": (0, 1)})
+    overall = sum(failed for failed, _ in verbs.values()) / sum(runs for _, runs in verbs.values())
+    failed, runs = verbs.get(verb, (0, 0))
+    return max(_YIELD_MIN, (failed + overall * _POOLED_RUNS) / (runs + _POOLED_RUNS))
+
+
+def _groups(site: Site) -> tuple[Hashable, ...]:
+    """Return the groups that a site is in, from the widest to the narrowest."""
+    point, kind = site.point, kind_of(site.point)
+    target = site.name if point.resource else point.step
+    return point.fault, kind, (*kind, point.resource), (*kind, point.resource, target, point.span)
+
+
+def _behaviour(record: Record) -> Iterator[Hashable]:
+    for line in record.lines:
+        # The higher codes are those of injected errors.
+        if 0 < line.code < 429 and line.resource not in NOISE:
+            yield line.verb, line.resource, line.code
+    yield from (template_of(line.text) for line in record.output)

@@ -1,0 +1,96 @@
+"""The identifiers of findings, their grouping by cause, and the file that accepts them."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from kube_actors.cli import main
+from kube_actors.debug import Traced
+from kube_actors.operators import (
+    Command,
+    Diagnosis,
+    Difference,
+    InvalidTest,
+    Key,
+    Mask,
+    Moment,
+    OperatorTest,
+    Record,
+    Remark,
+    Verdict,
+    add_accepted,
+    operator_name,
+)
+from kube_actors.operators.acceptance import conclude, read_accepted
+from kube_actors.operators.injection_points import parse_point
+from kube_actors.operators.verdict import RunResult
+from tests.operators.corpus import FOLDER, RESIZE, SETUP
+
+CRASH = "crash-after,step=1,verb=create,resource=secrets"
+ERROR = "api-status:500,step=1,verb=create,resource=configmaps"
+
+
+def finding(point: str, path: str = ".data.size", value: str = "1", wrote: str = "") -> Diagnosis:
+    difference = Difference(Key("", "configmaps", "n", "a"), path, value, "3")
+    events: Any = [Traced(at_s=0, verb="create", resource=wrote, code=201)] if wrote else []
+    record = Record(0, [Moment(0, 1, event) for event in (*events, Remark("fault", point))])
+    record.violate("final-state", str(difference))
+    return Diagnosis("final-state", (parse_point(point),), record, differences=(difference,))
+
+
+def test_an_id_depends_on_the_symptom_and_the_situation_only() -> None:
+    # Users keep ids in files, so this value must never change.
+    assert (
+        finding(CRASH).id == finding("kill:operator,step=2", value="2").id == "final-state-0712d6ff"
+    )
+    assert len({finding(CRASH).id, finding(ERROR).id, finding(CRASH, ".data.other").id}) == 3
+
+
+@pytest.mark.parametrize(("wrote", "same"), [("secrets", True), ("pods", False), ("", False)])
+def test_faults_after_the_same_write_are_one_cause(wrote: str, same: bool) -> None:
+    assert finding(CRASH).explains(finding(ERROR, wrote=wrote)) == same
+
+
+@pytest.mark.parametrize(("searched", "indexes"), [(True, [None, 0]), (False, [0, 1])])
+def test_only_new_findings_remain(searched: bool, indexes: Any) -> None:
+    old, new = finding(CRASH), finding(ERROR)
+    results = [RunResult("", (), True, index) for index in (0, 1)]
+    verdict = Verdict(Record(0), Mask(), [old, new], results=results)
+    conclude(verdict, frozenset([old.id]), strict=False, searched=searched)
+    assert verdict.findings == ([new] if searched else [old, new])
+    assert [run.finding for run in verdict.results] == indexes
+
+
+def test_adding_keeps_comments_and_a_bad_line_is_named(tmp_path: Path) -> None:
+    old, new, path = finding(CRASH), finding(ERROR), tmp_path / "accepted"
+    path.write_text(f"\r\n  id: {old.id.upper()} # ours", encoding="utf-16")
+    assert add_accepted(path, [old, new]) == 1
+    assert (read_accepted(path), "# ours\n" in path.read_text()) == ({old.id, new.id}, True)
+    path.write_text("# known\nfinal-state")
+    with pytest.raises(InvalidTest, match=r"accepted\D+2: expected the id of one finding"):
+        read_accepted(path)
+
+
+def test_the_command_passes_once_its_finding_is_accepted(tmp_path: Path) -> None:
+    words = ["test", "--python", str(FOLDER / "swallowed_conflict.py"), "--setup", str(SETUP)]
+    words += ["--step", str(RESIZE), "--settle=3", "--schedules=1", "--jobs=1", "--point=4"]
+    words += ["--accepted", str(tmp_path / "accepted"), "--json"]
+    first, second = (CliRunner().invoke(main, words + more) for more in (["--update-accepted"], []))
+    assert (first.exit_code, second.exit_code) == (1, 0)
+    (accepted,) = json.loads(second.stdout)["accepted"]
+    assert set(accepted["ids"]) == read_accepted(tmp_path / "accepted")
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        ("A=1 ./bin/manager --leader-elect", "manager"),
+        ("python -m backups.main", "backups.main"),
+        ("python -m kopf run -A src/handlers.py", "handlers.py"),
+    ],
+)
+def test_the_operator_is_named_after_its_program(line: str, name: str) -> None:
+    assert operator_name(OperatorTest(Command(line, skip_idle=False))) == name

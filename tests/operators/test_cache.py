@@ -1,0 +1,93 @@
+"""Fault-free runs and progress are kept between searches, until an input changes."""
+
+import os
+import pickle
+import re
+import zlib
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kube_actors.operators import Command, OperatorTest, Program, Record, search
+from kube_actors.operators.cache import Cache
+from tests.operators.corpus import FOLDER, SETUP
+
+FILES = {
+    "work/settings.ini": "a",
+    "work/step.yaml": "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+    "scripts/start": '#!/bin/sh\nexec "$(dirname "$0")/../built/manager" --rules=$RULES/all',
+    "built/manager": "\x7fELF",
+    "rules/all": "a",
+    "source/main.js": "",
+    "source/imported.js": "",
+}
+
+
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    for name, text in FILES.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    monkeypatch.chdir(tmp_path / "work")
+    monkeypatch.setenv("RULES", str(tmp_path / "rules"))
+    return tmp_path
+
+
+def opened(**options: Any) -> Cache:
+    command = Command("../scripts/start ../source/main.js", skip_idle=False)
+    return Cache.open("kept", OperatorTest(command, steps=["step.yaml"], **options))
+
+
+@pytest.mark.parametrize("name", FILES)
+def test_a_changed_file_invalidates_the_cache(root: Path, name: str) -> None:
+    opened().save("run", Record(7))
+    Path("output.log").write_text("This is no input.")
+    assert opened().load("run") == Record(7)
+    before = (root / name).stat()
+    (root / name).write_text(FILES[name] + "\n")
+    os.utime(root / name, ns=(before.st_atime_ns, before.st_mtime_ns))
+    assert opened().load("run") is None
+
+
+def test_options_and_variables_are_inputs(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    opened().save("run", Record(7))
+    assert opened(nodes=2).load("run") is None
+    assert "the cache is not used" in opened(expect=lambda objects: True).notes[0]
+    monkeypatch.setenv("MODE", "other")
+    assert opened().load("run") is None
+
+
+@pytest.mark.parametrize(
+    "content",
+    [b"[", b"3", pickle.dumps(Record(7)), rb'{"\u0000type": "Path", "content": "a"}'],
+    ids=["cut", "number", "pickle", "class"],
+)
+def test_a_damaged_or_foreign_entry_is_ignored(tmp_path: Path, content: bytes) -> None:
+    for name in ("run", "progress"):
+        (tmp_path / name).write_bytes(zlib.compress(content))
+    assert (Cache(tmp_path).load("run"), Cache(tmp_path).turn("a", ())) == (None, 0)
+
+
+def test_a_run_with_a_finding_comes_first_until_that_is_accepted(tmp_path: Path) -> None:
+    Cache(tmp_path).add("run", ["an-id"])
+    assert [Cache(tmp_path).turn("run", accepted) for accepted in ([], ["an-id"])] == [-1, 1]
+
+
+def test_a_search_continues_unless_the_operator_behaves_differently(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # This stands for a change to an input that the fingerprint misses.
+    monkeypatch.setattr("kube_actors.operators.cache.entries.fingerprint", lambda *_: "0" * 32)
+
+    def searched(name: str) -> Any:
+        program = Program(FOLDER / f"{name}.py", {"MENDED": "1"})
+        program.linger_s = 0
+        test = OperatorTest(program, setup=SETUP, schedules=1, settle_s=5)
+        return search(test, explore=True, budget=1, cache=tmp_path)
+
+    first, second, other = map(searched, ("swallowed_conflict", "swallowed_conflict", "hot_loop"))
+    assert second.fault_free == first.fault_free
+    assert second.covered != first.covered
+    assert re.search("from the cache: 2.*\n.*earlier commands: 1", str(second))
+    assert (other.notes, other.findings) == ([], [])

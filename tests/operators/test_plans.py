@@ -1,0 +1,52 @@
+"""Runs are ordered by yield, by novelty and by what earlier searches did."""
+
+from typing import Any
+
+import pytest
+
+from kube_actors.debug import Traced
+from kube_actors.operators import InjectionPoint, Moment, Record
+from kube_actors.operators.confirmation import Plan
+from kube_actors.operators.plans import PlanQueue, name_of
+from kube_actors.operators.record import LogLine
+
+
+def plan(fault: str, verb: str, nth: int = 1) -> Plan:
+    return Plan(0, (InjectionPoint(fault, 1, verb, "pods", nth),), "--point 1")
+
+
+def creating(*names: str) -> Record:
+    lines = (Traced(at_s=0, verb="create", resource="pods", name=name, code=201) for name in names)
+    return Record(0, [Moment(0, 1, line) for line in lines])
+
+
+def test_a_crash_after_a_create_comes_first_and_a_new_object_before_a_repeat() -> None:
+    plans = [plan("api-status:500", "get"), *(plan("crash-after", "create", n) for n in (1, 2, 3))]
+    queue = PlanQueue(plans, creating("a", "a", "b"), lambda run: 0)
+    assert [queue.pop(), queue.pop()] == [plans[1], plans[3]]
+
+
+@pytest.mark.parametrize(
+    ("record", "found", "verb"),
+    [
+        (Record(0), 0, "get"),
+        (Record(0), 1, "list"),
+        (creating("a"), 0, "list"),
+        (Record(0, output=[LogLine(0, 0, "rolling back")]), 0, "list"),
+    ],
+)
+def test_findings_new_requests_and_new_log_lines_attract_runs(
+    record: Any, found: int, verb: str
+) -> None:
+    plans = [plan("api-status:429", verb, nth) for nth in (1, 2) for verb in ("get", "list")]
+    queue = PlanQueue(plans, Record(0), lambda run: 0)
+    queue.observe(queue.pop(), Record(0), 0)
+    queue.observe(queue.pop(), record, found)
+    assert queue.pop().faults[0].verb == verb
+
+
+def test_earlier_failures_come_first_and_earlier_passes_last() -> None:
+    plans = [plan("crash-after", "create"), plan("conflict", "patch"), Plan(3, (), "--seed 3")]
+    turns = dict(zip(map(name_of, plans), (1, 0, -1), strict=True))
+    queue = PlanQueue(plans, Record(0), turns.__getitem__)
+    assert [queue.pop() for _ in plans] == plans[::-1]
