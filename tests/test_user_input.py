@@ -38,6 +38,7 @@ NOT_USERS_TEXT = {
     "client.streaming.archives": "files that are copied into a pod as they are",
     "simulation.report.templates": "package data",
     "operators.cache.fingerprint": "programs and their files, which are only hashed",
+    "operators.deployment.volumes": "what the operator wrote",
     "operators.runners.command": "/proc",
     "operators.runners.program": "a kubeconfig that it has just written",
     "machine.guest.launcher": "Python source, which declares its own encoding",

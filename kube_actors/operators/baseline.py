@@ -25,7 +25,7 @@ from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
 from kube_actors.operators.relaxation import relaxed
-from kube_actors.operators.run import run_once
+from kube_actors.operators.run import check_start, run_once
 from kube_actors.operators.timing import extended, initial_timing, last_change_s, learn_timing
 from kube_actors.operators.verdict import Diagnosis, Verdict
 from kube_actors.simulation import Lost, run_in_order
@@ -105,6 +105,7 @@ class Baseline:
         idle = test.steps and not first.wrote and "progress" not in test.without
         if idle or _failures(first) - set(SAFETY):
             first = _first_run(self.cache, test, timing=extended(test, initial_timing(test)))
+        check_start(test, first)
         mask = Mask(test.ignore, given=test.given).learn_standing(first)
         if first.leaks and not _failures(first):
             first, mask = _without_standing_objects(self.cache, test, first, mask)

@@ -22,6 +22,7 @@ from kube_actors.operators.histories import Histories, find_histories
 from kube_actors.operators.names import Names
 from kube_actors.operators.provenance import Issued, is_assigned
 from kube_actors.operators.record import (
+    OUTSIDE_API,
     Change,
     Key,
     Record,
@@ -359,7 +360,8 @@ def _counts(key: Key, resources: Collection[str]) -> bool:
 
 def written(record: Record) -> set[str]:
     """Return the resources that the operator wrote. Only these are compared."""
-    return {key_of(line).resource for line in record.lines if is_write(line)}
+    outside = {change.key.resource for change in record.changes}.intersection(OUTSIDE_API)
+    return outside | {key_of(line).resource for line in record.lines if is_write(line)}
 
 
 def loss(record: Record, fault_free: Record, steps: int) -> str:

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from contextlib import suppress
 from copy import copy
 from functools import partial
 from pathlib import Path
@@ -12,17 +13,20 @@ from attrs import frozen
 from kube_actors._compat_hooks import (
     current_word,
 )
-from kube_actors.api import Object, StatusError
+from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.client import Client, objects_of
 from kube_actors.operators.checks import read_checks
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.injection_points import FAULTS
 from kube_actors.operators.provenance import given_values
-from kube_actors.operators.record import INVARIANTS
+from kube_actors.operators.record import INVARIANTS, VOLUME_FILES
 from kube_actors.operators.runners import Operator, given_arguments
 from kube_actors.operators.vocabulary import suggestion
+from kube_actors.serialization import parse_duration
 
 _DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
+_WAIT_FOR = re.compile(r"wait (\S+/\S+) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?")
+_WAIT_MAX_S = 7 * 86400
 
 
 class InvalidTest(ValueError):
@@ -35,10 +39,10 @@ class StepRejected(InvalidTest):
 
 @frozen
 class Step:
-    """One action of the operator's user: apply objects, delete one, or call the function ``done``.
+    """One action of the operator's user: apply objects, delete one, wait, or call ``done``.
 
-    ``deleted`` is (kind, name, namespace). After a step marked ``unsatisfiable``, the operator is
-    allowed to keep retrying.
+    ``deleted`` is (kind, name, namespace), and ``awaited`` is (KIND/NAME, condition, namespace).
+    After a step marked ``unsatisfiable``, the operator is allowed to keep retrying.
     """
 
     text: str
@@ -46,6 +50,8 @@ class Step:
     deleted: tuple[str, str, str | None] | None = None
     done: Callable[[Client], Awaitable[object]] | None = None
     unsatisfiable: bool = False
+    wait_s: float = 0.0
+    awaited: tuple[str, str, str | None] | None = None
 
 
 class OperatorTest:
@@ -57,14 +63,14 @@ class OperatorTest:
         operator: A ``Command`` or a ``Program``.
         setup: Manifests, a Helm chart or a kustomization. Its custom resources become the first
             step.
-        steps: Each is a manifest, ``"delete KIND/NAME [-n NAMESPACE]"`` or an async function that
-            takes a client.
+        steps: Each is a manifest, ``"delete KIND/NAME [-n NAMESPACE]"``, ``"wait DURATION"``,
+            ``"wait KIND/NAME CONDITION [-n NAMESPACE]"`` or an async function that takes a client.
         expect: Checks that must hold in the end, in any form that ``read_checks`` accepts.
         always: Checks that must hold after every change.
         faults: The names, from ``FAULTS``, of the faults to inject.
         without: The names, from ``INVARIANTS``, of the invariants not to check.
         ignore: Fields whose final value may differ between runs, such as
-            ``widgets.status.attempts``; ``*`` is a wildcard.
+            ``widgets.status.attempts``; ``*`` is a wildcard. ``volume-files/PATH`` ignores files.
         masters: The number of control-plane nodes.
         nodes: The number of worker nodes.
         account: The operator's service account in ``setup``, as NAMESPACE/NAME. By default it is
@@ -118,17 +124,23 @@ class OperatorTest:
             raise InvalidTest(f"account takes NAMESPACE/NAME, not {account!r}")
         self.faults = _among("faults", faults, FAULTS)
         self.without = _among("without", without, INVARIANTS)
-        self.ignore = tuple(_several(ignore))
+        patterns = tuple(_several(ignore))
+        files = [glob for glob in patterns if glob.startswith(f"{VOLUME_FILES}/")]
+        self.ignore = tuple(glob for glob in patterns if glob not in files)
+        self.ignored_files = [glob.removeprefix(VOLUME_FILES) for glob in files]
         self.expect = _read("expect", read_checks, expect)
         self.always = _read("always", read_checks, always)
-        installed = list(deployment.objects) if deployment else []
-        own = _read("setup", partial(render, namespace=self.namespace), setup)
+        self._plan(list(deployment.objects) if deployment else [], setup, steps, example)
+
+    def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
+        """Divide the objects between the set-up and the steps."""
+        own = _read("setup", partial(render, namespace=self.namespace, installed=installed), setup)
         # Webhooks come last, as they reject requests until the operator runs.
         webhooks = [each for each in installed if each["kind"].endswith("WebhookConfiguration")]
         objects = [*(each for each in installed if each not in webhooks), *own, *webhooks]
         definitions = [each for each in objects if each["kind"] == "CustomResourceDefinition"]
         groups = {each.get("spec", {}).get("group") for each in definitions}
-        custom = [each for each in objects if each["apiVersion"].partition("/")[0] in groups]
+        custom = [obj for obj in objects if _group(obj) in groups or has_custom_group(obj)]
         self.example = None if example is None else _read("example", _applying, example)
         if steps or self.example:
             # Those of the deployment configure the operator, which may read them as it starts.
@@ -154,6 +166,15 @@ def variant(test: OperatorTest, steps: Sequence[Step]) -> OperatorTest:
     other = copy(test)
     other.steps, other.expect = list(steps), ()
     return other
+
+
+def has_custom_group(obj: Object) -> bool:
+    """Check whether only a CRD can serve an object. The operator may install that itself."""
+    return "." in _group(obj) and all(kind.group != _group(obj) for kind in BUILTIN.all())
+
+
+def _group(obj: Object) -> str:
+    return str(obj["apiVersion"]).rpartition("/")[0]
 
 
 def _several(given: Any) -> Iterable[Any]:
@@ -186,7 +207,23 @@ def _step(given: Any) -> Step:
         if not (match := _DELETE.fullmatch(given)):
             raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {given!r}")
         return Step(given, deleted=(match[1], match[2], match[3]))
+    if isinstance(given, str) and given.partition(" ")[0] == "wait" and not Path(given).exists():
+        return _waiting(" ".join(given.split()))
     return _applying(given)
+
+
+def _waiting(text: str) -> Step:
+    if match := _WAIT_FOR.fullmatch(text):
+        return Step(text, awaited=(match[1], match[2], match[3]))
+    duration = text.removeprefix("wait ")
+    with suppress(ValueError):
+        wait_s = float(duration) if duration[-1].isdigit() else parse_duration(duration)
+        if 0 < wait_s <= _WAIT_MAX_S:
+            return Step(text, wait_s=wait_s)
+    raise ValueError(
+        "say 'wait DURATION', such as 90s or 2h and at most 168h, "
+        f"or 'wait KIND/NAME CONDITION [-n NAMESPACE]', not {text!r}"
+    )
 
 
 def _applying(given: Any) -> Step:

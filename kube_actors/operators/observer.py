@@ -4,7 +4,7 @@ import asyncio
 import re
 from base64 import b64decode
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 
 import anyio
@@ -36,6 +36,7 @@ _WRITES_MAX, _READS_MAX, _COUNTED_S = 100, 1000, 10
 _SECRET_MIN = 8
 _NO_SECRET = re.compile(r"(user|name|namespace|host|database|db|type|\.crt|\.pub)$", re.IGNORECASE)
 _AGAIN_S = 0.1
+_NO_REVISION = -1
 
 
 class Observer:
@@ -62,6 +63,7 @@ class Observer:
         self.heal_faults: Callable[[], bool] = bool
         self._began_s = self._counted_s = self.stirred_s = anyio.current_time()
         self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
+        self._outside: dict[str, dict[str, str]] = {}
         self._asked: Counter[str] = Counter()
         self._known: set[tuple[int, str]] = set()
 
@@ -136,6 +138,19 @@ class Observer:
                         for event in batch.events:
                             self._changed(event.kv)
             await anyio.sleep(_AGAIN_S)
+
+    def set_outside(self, resource: str, contents: Mapping[str, str]) -> None:
+        """Replace the state of a resource of ``OUTSIDE_API`` with these contents, by name."""
+        known, self._outside[resource] = self._outside.get(resource, {}), dict(contents)
+        for name in sorted({name for name, _ in known.items() ^ contents.items()}):
+            key = Key("", resource, "", name)
+            before = self.state.pop(key, None)
+            if name in contents:
+                head = {"apiVersion": "", "kind": resource, "metadata": {"name": name}}
+                self.state[key] = {**head, "content": contents[name]}
+            self.changes += 1
+            # A heartbeat file must not keep the operator from counting as quiescent.
+            self._note(Change(_NO_REVISION, key, before, self.state.get(key)), stirs=False)
 
     def _changed(self, kv: KeyValue) -> None:
         self.revision = kv.mod_revision

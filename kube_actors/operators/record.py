@@ -41,6 +41,9 @@ SAFETY = ("always", "no-loss", "no-secret-logged", "internal-error")
 """The invariants whose violation no longer wait can undo."""
 NOISE = ("events", "leases")
 """Resources that are written though nothing happens."""
+VOLUME_FILES, STAND_IN = "volume-files", "stand-in"
+OUTSIDE_API = (VOLUME_FILES, STAND_IN)
+"""The resources under which a run's state holds the operator's files and stand-ins' variables."""
 
 _TIME = (
     r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+|,\d{3}\b)?(Z|[+-]\d\d:?\d\d)?"
@@ -263,8 +266,12 @@ class Record:
 
     @property
     def wrote(self) -> bool:
-        """True if a write of the operator succeeded."""
-        return any(is_write(line) and line.code < 300 for line in self.lines)
+        """True if a write of the operator succeeded, or a step made it write outside the API."""
+        return any(is_write(line) and line.code < 300 for line in self.lines) or any(
+            isinstance(what, Change) and what.key.resource in OUTSIDE_API and what.before is None
+            for _, step, what in self.moments
+            if step > 0
+        )
 
     @property
     def exited(self) -> bool:

@@ -21,14 +21,15 @@ from kube_actors.cluster import Cluster, Timings
 from kube_actors.debug import ApiFault, FaultRule
 from kube_actors.operators.checks import failure, unknown_name
 from kube_actors.operators.comparison import Mask, loss, written
-from kube_actors.operators.definition import InvalidTest, OperatorTest, Step
+from kube_actors.operators.definition import InvalidTest, OperatorTest, Step, variant
 from kube_actors.operators.deployment import Pod
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.injector import Injector
 from kube_actors.operators.logs import split_log
 from kube_actors.operators.observer import Observer
-from kube_actors.operators.record import Key, Record, Remark, Timing, is_write, key_of
+from kube_actors.operators.record import VOLUME_FILES, Key, Record, Remark, Timing, is_write, key_of
 from kube_actors.operators.runners import Output, Stage
+from kube_actors.operators.startup import describe_start_failure, failed_before_steps
 from kube_actors.operators.supervisor import Supervisor
 from kube_actors.operators.timing import initial_timing
 from kube_actors.operators.user import User
@@ -74,6 +75,17 @@ def run_once(
         InvalidConfig: The cluster cannot be made.
     """
     return OperatorRun(test, seed, faults, fault_free, mask, timing, schedule).execute()
+
+
+def check_start(test: OperatorTest, first: Record) -> None:
+    """Raise InvalidTest if the first fault-free run shows that the operator cannot start."""
+    if "alive" in first.violations and first.exited and not failed_before_steps(first):
+        # A slow start may fail only after the first step, without being caused by it.
+        first = run_once(variant(test, []), first.seed)
+        if first.exited and "alive" not in first.violations:
+            first.violate("alive", "it exits, even if the user does nothing")
+    if failed_before_steps(first):
+        raise InvalidTest(describe_start_failure(first))
 
 
 class Variant(NamedTuple):
@@ -231,10 +243,15 @@ class OperatorRun(ClusterRun[Record]):
         namespace, token = await self._user.prepare()
         directory = Path(self._directory)
         stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
-        stage = evolve(stage, refused=observer.refused)
+        account = test.account.partition("/")[2] or "operator"
+        stage = evolve(stage, refused=observer.refused, account=account)
         self._pod = Pod(test.operator, test.deployment, stage)
         await self._pod.prepare()
         self._before_step(0)
+        if self._pod.writable:
+            report = partial(observer.set_outside, VOLUME_FILES)
+            period_s = test.quiet_s * test.operator.pace / 2
+            self.tasks.start_soon(self._pod.follow_files, report, period_s, test.ignored_files)
         self._supervisor = Supervisor(self._pod, observer)
         self._injector = Injector(self._faults, stage, self._supervisor, observer)
         self._waiter = Waiter(
@@ -303,16 +320,18 @@ class OperatorRun(ClusterRun[Record]):
         self._before_step(observer.step)
         observer.remark("user", step.text)
         injector.begin(step.text)
+        began_s = observer.elapsed_s
         await self._user.take(step)
         injector.taken()
-        await self._await_reaction()
+        waited_s = observer.elapsed_s - began_s if step.wait_s or step.awaited else 0.0
+        await self._await_reaction(waited_s / self._test.operator.pace)
         if injector.end():
             await self._waiter.quiescence()
             injector.release(observer.step)
 
-    async def _await_reaction(self) -> None:
+    async def _await_reaction(self, waited_s: float) -> None:
         waiter, step, steps_s = self._waiter, self._observer.step, self._timing.steps_s
-        await waiter.quiescence(at_least_s=steps_s[step] if step < len(steps_s) else 0)
+        await waiter.quiescence(at_least_s=steps_s[step] - waited_s if step < len(steps_s) else 0)
         if self._first and (step or not self._test.steps):
             await waiter.linger()
 

@@ -13,7 +13,13 @@ from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, StatusError, UnknownKind
 from kube_actors.client import ApiRequest, Client
 from kube_actors.machine.skipping import real_time_only
-from kube_actors.operators.definition import InvalidTest, OperatorTest, Step, StepRejected
+from kube_actors.operators.definition import (
+    InvalidTest,
+    OperatorTest,
+    Step,
+    StepRejected,
+    has_custom_group,
+)
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import Key
 
@@ -28,6 +34,7 @@ subjects: [{kind: ServiceAccount, name: operator, namespace: default}]
 """
 _PATIENCE_S = 600.0
 _START_S = 60.0
+_WAIT_SETTLES = 5
 _WEBHOOK_DOWN = re.compile("failed calling webhook|conversion webhook for .* failed")
 _T = TypeVar("_T")
 _TOKEN = Blob(b'{"spec": {"expirationSeconds": 31536000}}')
@@ -45,6 +52,7 @@ class User:
     ) -> None:
         self._test, self._observer, self._faults = test, observer, faults
         self._client = client.hurried(attempt_s=_PATIENCE_S, patience_s=_PATIENCE_S)
+        self._defined: set[tuple[str, str]] = set()
         self.made: dict[Key, Kind] = {}
         self.deleted: set[Key] = set()
 
@@ -79,6 +87,10 @@ class User:
                 with suppress(*[StatusError] * bool(self._faults)):
                     _, name, namespace = step.deleted
                     await self._delete(kind, _key(kind, name, namespace or self._test.namespace))
+            if step.wait_s:
+                await anyio.sleep(step.wait_s * self._test.operator.pace)
+            if step.awaited:
+                await self._wait_for(step.text, *step.awaited)
             if step.done:
                 with real_time_only():
                     await step.done(self._client)
@@ -92,7 +104,41 @@ class User:
                 with suppress(StatusError):
                     await self._delete(kind, key)
 
+    async def _wait_for(self, text: str, target: str, condition: str, place: str | None) -> None:
+        # A fault that lasts until the next step would keep the condition from coming true.
+        self._observer.heal_faults()
+        timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
+        try:
+            await self._client.wait_for(
+                target, condition, timeout_s=timeout_s, namespace=place or self._test.namespace
+            )
+        except TimeoutError:
+            self._observer.violate("expect", f"the step `{text}` timed out")
+            await anyio.lowlevel.checkpoint()
+        except ValueError as error:
+            raise StepRejected(f"{text}: {error}") from None
+
+    async def _await_definition(self, obj: Object) -> None:
+        """Wait for the CRD of an object, which the operator may still be about to install."""
+        observer, pace = self._observer, self._test.operator.pace
+        wanted = obj["apiVersion"].partition("/")[0], obj["kind"]
+        deadline_s = anyio.current_time() + self._test.settle_s * pace
+        while wanted not in self._defined and not any(
+            (crd["spec"]["group"], crd["spec"]["names"]["kind"]) == wanted
+            for key, crd in observer.objects.items()
+            if key.resource == "customresourcedefinitions"
+        ):
+            if anyio.current_time() > deadline_s:
+                if self._faults:
+                    observer.violate("alive", f"it never installs the CRD of {obj['kind']}")
+                return  # The API's error names the kind.
+            observer.heal_faults()
+            await anyio.sleep(pace)
+        self._defined.add(wanted)
+
     async def _apply(self, obj: Object) -> None:
+        if has_custom_group(obj):
+            await self._await_definition(obj)
         apply = partial(self._client.apply, obj, namespace=self._test.namespace)
         (made,), kind = await self._retrying(apply), await self._client.kind_of(obj)
         key = _key(kind, made["metadata"]["name"], made["metadata"].get("namespace"))

@@ -108,6 +108,8 @@ class GuestProcess:
         self._signals: list[int] = []
         self._timer: Cancellable | None = None
         self._due_s, self._now_s = math.inf, -math.inf
+        self.has_client_certificate = False
+        """Whether the operator has offered a certificate on a connection that it opened."""
         self._is_paused = self._has_started = False
         self._transcript: list[tuple[bytes, bytes]] = []
         self._transcript_room = _TRANSCRIPT_MAX if is_operator else 0
@@ -275,6 +277,8 @@ class GuestProcess:
             case "thread", identifier if self._channel:
                 self._forward_output(self._channel)
                 self._addresses.add_thread(identifier)
+            case ("client-certificate",):
+                self.has_client_certificate = True
             case "note", text:
                 self._hooks.note(text)
             case "line", number if self._hooks.line:

@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import dropwhile
 from pathlib import PurePosixPath
 
@@ -12,26 +12,50 @@ _LAUNCHERS = ("uv", "poetry", "pipenv", "pdm")
 _INTERPRETER = re.compile(r"python[\d.]*|pypy[\d.]*|node|java|ruby|dotnet")
 _OPTIONS_WITH_VALUE = ("-W", "-X", "-cp", "-classpath")
 _ASSIGNMENT = re.compile(r"\w+=")
+_VARIABLE = re.compile(r"'[^'\n]*'|\$([A-Za-z_]\w*)|\$\{(\w+)(?::?[-=]([^}]*))?\}")
 
 
-def program_arguments(command: Sequence[str], args: Sequence[str]) -> list[str]:
+def program_arguments(
+    command: Sequence[str], args: Sequence[str], env: Mapping[str, str] | None = None
+) -> list[str]:
     """Return what follows the program in a container's ``command`` and ``args``.
 
     The program includes wrappers such as ``sh -c`` and ``tini``, an interpreter with its script or
-    module, and ``kopf run`` with its files and modules.
+    module, and ``kopf run`` with its files and modules. ``env`` has the variables of a shell.
     """
     words = [*command, *args]
     if not command and not (args and _is_program(args[0])):
         # The image's entry point is the program, and may be kopf.
-        is_kopf = words[:1] == ["run"] and any(each.endswith(".py") for each in words)
-        return _kopf_options(words[1:]) if is_kopf else words
-    words = _unwrapped(words)
-    name, rest = (_name(words[0]), words[1:]) if words else ("", [])
-    if _INTERPRETER.fullmatch(name):
+        is_kopf = words[:1] == ["run"] and bool(_split_kopf(words[1:])[0])
+        return _split_kopf(words[1:])[1] if is_kopf else words
+    return split_command(words, env or {})[1]
+
+
+def split_command(words: Sequence[str], env: Mapping[str, str]) -> tuple[list[str], list[str]]:
+    """Split a command into its program, without wrappers or interpreter, and the arguments.
+
+    The program is ``[FILE]``, ``["-m", MODULE]``, or ``kopf run`` with its files and modules.
+    """
+    rest, program = _unwrapped(list(words), env), []
+    if rest and _INTERPRETER.fullmatch(_name(rest[0])):
+        rest = rest[1:]
         while rest and rest[0].startswith("-"):
+            program = ["-m"] if re.fullmatch(r"-[uBO]*m", rest[0]) else []
             rest = rest[2:] if rest[0] in _OPTIONS_WITH_VALUE else rest[1:]
-        name, rest = "".join(rest[:1]), rest[1:]
-    return _kopf_options(rest[1:]) if _name(name) == "kopf" and rest[:1] == ["run"] else rest
+    if rest[1:2] == ["run"] and _name(rest[0]) == "kopf":
+        handlers, options = _split_kopf(rest[2:])
+        return ["kopf", "run", *handlers], options
+    return program + rest[:1], rest[1:]
+
+
+def expand_variables(text: str, env: Mapping[str, str]) -> str:
+    """Replace ``$NAME``, ``${NAME}`` and ``${NAME:-default}`` outside single quotes."""
+
+    def value(match: re.Match[str]) -> str:
+        name = match[1] or match[2]
+        return (env.get(name) or match[3] or "") if name else match[0]
+
+    return _VARIABLE.sub(value, text)
 
 
 def _name(word: str) -> str:
@@ -43,16 +67,16 @@ def _is_program(word: str) -> bool:
     return bool(known) or word.startswith(("/", "./"))
 
 
-def _unwrapped(words: list[str]) -> list[str]:
+def _unwrapped(words: list[str], env: Mapping[str, str]) -> list[str]:
     words = list(dropwhile(lambda w: _name(w) in _WRAPPERS or _ASSIGNMENT.match(w), words))
     name = _name(words[0]) if words else ""
     if name in _LAUNCHERS and words[1:2] == ["run"]:
-        return _unwrapped(list(dropwhile(lambda word: word.startswith("-"), words[2:])))
+        return _unwrapped(list(dropwhile(lambda word: word.startswith("-"), words[2:])), env)
     if name not in _SHELLS:
         return words
     for index, word in enumerate(words[:-1]):
         if re.fullmatch(r"-[a-z]*c", word):
-            return _unwrapped(_last_command(words[index + 1]))
+            return _unwrapped(_last_command(expand_variables(words[index + 1], env)), env)
     return words[1:]
 
 
@@ -69,12 +93,17 @@ def _last_command(script: str) -> list[str]:
     return command
 
 
-def _kopf_options(words: Sequence[str]) -> list[str]:
-    options = []
+def _split_kopf(words: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Split the arguments of ``kopf run`` into those that name handlers, and the options."""
+    handlers, options = [], []
     remaining = iter(words)
     for word in remaining:
         if word in ("-m", "--module"):
-            next(remaining, None)
-        elif not word.endswith(".py") and not word.startswith("--module="):
+            handlers += ["-m", next(remaining, "")]
+        elif word.startswith("--module="):
+            handlers += ["-m", word.partition("=")[2]]
+        elif word.endswith(".py"):
+            handlers.append(word)
+        else:
             options.append(word)
-    return options
+    return handlers, options

@@ -19,6 +19,11 @@ from kube_actors.operators.runners import given_arguments
 _WORKLOADS = ("Deployment", "StatefulSet")
 _SYSTEM_NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 _OPERATOR_NAME = re.compile("operator|controller|manager")
+_SIDECAR_NAME = re.compile(r"(proxy|sidecar|exporter|reloader|\blogs?|\bbash|\bshell|debug)$")
+_TOOL_IMAGE = re.compile(
+    r"bash|busybox|alpine|ubuntu|debian|kubectl|curl|nginx|envoy|redis|fluent.?(bit|d)|.*rbac-proxy"
+)
+_IDLE_COMMAND = re.compile(r"\bsleep (inf|\d{4})|\btail .*-[fF]|\bwhile (true|:)|^\S*\b(ba)?sh$")
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 _CERTIFICATE_DIRECTORY = "/tmp/k8s-webhook-server/serving-certs"
 """The default of controller-runtime, where OLM mounts a certificate."""
@@ -205,9 +210,8 @@ def _pod(workload: Object, container_name: str, notes: list[str]) -> Object:
         raise ValueError(f"{_describe(workload)} has no container")
     metadata = deepcopy(workload["spec"]["template"].get("metadata") or {})
     default = (metadata.get("annotations") or {}).get(_DEFAULT_CONTAINER)
-    likely = [default, *filter(_OPERATOR_NAME.search, containers)]
-    likely += [*(name for name in containers if "proxy" not in name), *containers]
-    chosen = container_name or next(name for name in likely if name in containers)
+    chosen = container_name or (default if default in containers else "")
+    chosen = chosen or max(containers, key=lambda name: _likelihood(containers[name], workload))
     if chosen not in containers:
         raise ValueError(
             f"{_describe(workload)} has no container {chosen!r}: {', '.join(containers)}"
@@ -223,6 +227,21 @@ def _pod(workload: Object, container_name: str, notes: list[str]) -> Object:
     return _object("Pod", **metadata | {"name": f"{name}-test", "namespace": namespace}) | {
         "spec": spec
     }
+
+
+def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
+    """Rank a container by the signs that it is the operator, the strongest first."""
+    name = container.get("name", "")
+    image = re.split("[:@]", (container.get("image") or "").rpartition("/")[2])[0]
+    command = " ".join([*(container.get("command") or ()), *(container.get("args") or ())])
+    return (
+        bool(re.search(r"kopf run|leader-elect", command)),
+        not (_TOOL_IMAGE.fullmatch(image) or _IDLE_COMMAND.search(command)),
+        not _SIDECAR_NAME.search(name),
+        bool(_OPERATOR_NAME.search(name)),
+        bool(_OPERATOR_NAME.search(image)),
+        name in workload["metadata"].get("name", ""),
+    )
 
 
 def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:

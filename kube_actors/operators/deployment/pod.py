@@ -1,5 +1,7 @@
 """Stands in for the kubelet and the Services of the operator's pod."""
 
+from collections.abc import Callable, Sequence
+from fnmatch import fnmatchcase
 from functools import partial
 from pathlib import Path, PurePosixPath
 
@@ -16,6 +18,7 @@ from kube_actors.node import volumes as volume_sources
 from kube_actors.node.env import MissingReference, Sources, environment, expand_all, references
 from kube_actors.operators.deployment.arguments import program_arguments
 from kube_actors.operators.deployment.deployment import Deployment
+from kube_actors.operators.deployment.volumes import read_volumes, writable_mounts
 from kube_actors.operators.deployment.webhooks import selects
 from kube_actors.operators.runners import Command, Life, Operator, Resumable, Stage
 
@@ -27,12 +30,14 @@ _RETRY_S = 60.0
 class Pod:
     """Emulates the operator's pod for one run: its environment, volumes and webhook routing.
 
-    Without a ``deployment``, the operator gets only its credentials.
+    Without a ``deployment``, the operator gets only its credentials. ``writable`` lists the mount
+    paths of the volumes that it can write to.
     """
 
     def __init__(self, operator: Operator, deployment: Deployment | None, stage: Stage) -> None:
         self._operator, self._deployment = operator, deployment
         self._pod = deployment.pod if deployment else None
+        self.writable = writable_mounts(self._pod) if self._pod else []
         self._is_process = isinstance(operator, Command)
         self._life: Life | None = None
         self._lives = 0
@@ -60,16 +65,19 @@ class Pod:
             "metadata": {"uid": "", **stored["metadata"]},
             "spec": pod["spec"] | {"nodeName": node},
         }
+        services = (await self._client.list("services", metadata["namespace"]))["items"]
+        # The runner sets the variables that lead to the API server.
+        linked = tuple(svc for svc in services if svc["metadata"]["name"] != "kubernetes")
         try:
-            sources = await self._sources(pod)
+            sources = evolve(await self._sources(pod), services=linked)
             env = {"HOSTNAME": metadata["name"], **environment(pod, container, sources)}
             self._files = {**deployment.files, **volume_files(pod, sources)}
         except MissingReference as error:
             raise ValueError(
                 f"the operator's pod cannot start: {error}; add it with --setup"
             ) from None
-        words = (expand_all(container.get(key) or (), env) for key in ("command", "args"))
-        args = [] if deployment.no_args else program_arguments(*words)
+        command, words = (expand_all(container.get(key) or (), env) for key in ("command", "args"))
+        args = [] if deployment.no_args else program_arguments(command, words, env)
         # These describe the image, or would lead to another cluster.
         foreign = (
             "PATH",
@@ -82,6 +90,19 @@ class Pod:
         self._stage = evolve(self._stage, env=env, args=args, files=self._files)
         if any(map(volume_sources.references, pod["spec"].get("volumes") or ())):
             self._stage.tasks.start_soon(self._sync_volumes, pod)
+
+    async def follow_files(
+        self, report: Callable[[dict[str, str]], None], period_s: float, ignored: Sequence[str]
+    ) -> None:
+        """Keep reporting the files that the operator has written, but for ``ignored`` patterns."""
+
+        def is_compared(path: str) -> bool:
+            return path not in self._files and not any(fnmatchcase(path, glob) for glob in ignored)
+
+        while True:
+            await anyio.sleep(period_s)
+            files = read_volumes(self._stage.directory / "mounts", self.writable)
+            report({path: content for path, content in files.items() if is_compared(path)})
 
     def life(self) -> Life:
         """Return a new instance of the operator, in this pod."""

@@ -1,15 +1,17 @@
 """Renders a Helm chart, a kustomization or plain manifests into the objects to install."""
 
+import re
 import shutil
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import BUILTIN, Object
 from kube_actors.api.manifest import MalformedManifest, parse_manifest
 from kube_actors.client import objects_of
-from kube_actors.serialization import has_suffix, read_document
+from kube_actors.serialization import has_suffix, parse_document, read_document
 
 _CHART = "Chart.yaml"
 _KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -34,13 +36,19 @@ _LAST = ("MutatingWebhookConfiguration", "ValidatingWebhookConfiguration")
 
 
 def render(
-    source: Any, *, namespace: str = "", values: Sequence[Path] = (), settings: Sequence[str] = ()
+    source: Any,
+    *,
+    namespace: str = "",
+    values: Sequence[Path] = (),
+    settings: Sequence[str] = (),
+    installed: Sequence[Object] = (),
 ) -> list[Object]:
     """Return the objects of a chart, a kustomization, a manifest, or a sequence of these.
 
     Rendered objects are sorted into the order of installation; plain manifests keep theirs.
     ``namespace``, ``values`` and ``settings`` are Helm's ``--namespace``, ``--values`` and
-    ``--set``.
+    ``--set``. A chart sees the built-in kinds, and those of the CRDs that are ``installed``, that
+    precede it or that it brings.
 
     Raises:
         ValueError: The renderer is not installed, or has failed.
@@ -49,13 +57,19 @@ def render(
     if isinstance(source, list | tuple):
         if not any(map(is_rendered, source)):
             return objects_of(source)
-        parts = (
-            render(each, namespace=namespace, values=values, settings=settings) for each in source
-        )
-        return [obj for part in parts for obj in part]
+        objects: list[Object] = []
+        for part in source:
+            known = [*installed, *objects]
+            objects += render(
+                part, namespace=namespace, values=values, settings=settings, installed=known
+            )
+        return objects
     if chart := find_chart(source):
         options = [f"--namespace={namespace or 'default'}", f"--kube-version={_KUBE_VERSION}"]
         options += [*(f"--values={each}" for each in values), *(f"--set={s}" for s in settings)]
+        # Helm installs a chart's crds/ before it renders the templates.
+        own = _own_definitions(chart)
+        options += [f"--api-versions={name}" for name in _api_versions([*installed, *own])]
         arguments = ["template", _release(chart), str(chart.absolute()), "--include-crds", *options]
         return in_install_order(list(filter(_is_installed, _run(chart, "helm", arguments))))
     if folder := _find_folder(source, _KUSTOMIZATIONS):
@@ -98,9 +112,36 @@ def _find_folder(source: object, markers: Sequence[str]) -> Path | None:
     return path if any((path / marker).is_file() for marker in markers) else None
 
 
+def _api_versions(objects: Sequence[Object]) -> list[str]:
+    """List what discovery would, as GROUP/VERSION and GROUP/VERSION/Kind."""
+    kinds = [(kind.api_version, kind.kind) for kind in BUILTIN.all()]
+    for obj in objects:
+        if obj["kind"] == "CustomResourceDefinition":
+            with suppress(KeyError, TypeError):  # The API reports a malformed one.
+                spec = obj["spec"]
+                served = (version["name"] for version in spec["versions"] if version["served"])
+                kinds += [(f"{spec['group']}/{name}", spec["names"]["kind"]) for name in served]
+    return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
+
+
+def _own_definitions(chart: Path) -> list[Object]:
+    """Return the CRDs in the crds/ of a chart and its subcharts."""
+    shown = _output(chart, "helm", ["show", "crds", str(chart.absolute())])
+    # Some versions of Helm put no separator between the files.
+    with suppress(MalformedManifest):
+        return parse_manifest(re.sub(rb"(?m)^(?=apiVersion:)", b"---\n", shown))
+    with suppress(MalformedManifest):
+        return parse_manifest(shown)
+    return []
+
+
 def _release(chart: Path) -> str:
     """Name the release after its chart, as most installation guides do."""
-    metadata = read_document(chart / _CHART).value if chart.is_dir() else None
+    if chart.is_dir():
+        metadata = read_document(chart / _CHART).value
+    else:
+        shown = _output(chart, "helm", ["show", "chart", str(chart.absolute())])
+        metadata = parse_document(shown, chart).value
     name = metadata.get("name") if isinstance(metadata, dict) else None
     return str(name or "operator").lower().replace("_", "-")
 
@@ -114,11 +155,11 @@ def _is_installed(obj: Object) -> bool:
     return bool(at_install) and obj["kind"] not in ("Job", "Pod")
 
 
-def _run(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
+def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
     name = f"`{program} {arguments[0]}`"
     if not shutil.which(program):
         raise ValueError(
-            f"{source} is rendered by {name}, but {program} is not on the PATH: "
+            f"{source} cannot be rendered, because {program} is not on the PATH: "
             "install it, or give the rendered manifests"
         )
     try:
@@ -133,8 +174,13 @@ def _run(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
         raise ValueError(f"{source}: {name} did not finish within {_TIMEOUT_S} s") from None
     if done.returncode:
         raise ValueError(f"{source}: {name} failed: {done.stderr.decode(errors='replace').strip()}")
+    return done.stdout
+
+
+def _run(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
+    name = f"`{program} {arguments[0]}`"
     try:
-        objects = parse_manifest(done.stdout)
+        objects = parse_manifest(_output(source, program, arguments))
     except MalformedManifest as error:
         raise ValueError(f"{source}: in the output of {name}: {error}") from None
     if not objects:

@@ -13,7 +13,7 @@ from typing import Any
 from anyio.abc import ByteStream
 
 from kube_actors.actor import Clock
-from kube_actors.apiserver.http import serve_connection
+from kube_actors.apiserver.http import AsgiApp, serve_connection
 from kube_actors.host import has_posix_processes
 from kube_actors.machine.files import HostView
 from kube_actors.machine.guest import (
@@ -117,7 +117,8 @@ class Program:
     def life(self, stage: Stage) -> Life:
         """Return a new instance of the operator."""
         if not isinstance(self._source, Invocation):
-            return FunctionLife(self._source, self._env, stage, _network(stage, random.random()))
+            network = _network(stage, random.random(), stage.cluster.app)
+            return FunctionLife(self._source, self._env, stage, network)
 
         hooks = Hooks(
             stage.output.write, stage.note, _coverage() and self._lines.add, stage.refused
@@ -151,7 +152,7 @@ class _ProcessLife:
         epoch_s: float,
     ) -> None:
         seed, timers = random.random(), stage.cluster.system.timers
-        self._network = _network(stage, seed)
+        self._network = _network(stage, seed, self._serve_api)
         self._process = GuestProcess(
             self._network.host,
             hooks,
@@ -168,6 +169,13 @@ class _ProcessLife:
         with self._stage.ports.served_by(self._network.dial):
             return (await self._run(self._view(directory), directory)).description
 
+    async def _serve_api(self, scope: Any, receive: Any, send: Any) -> None:
+        # TLS is skipped, so the account's token stands in for its client certificate.
+        if self._process.has_client_certificate and b"authorization" not in dict(scope["headers"]):
+            bearer = b"authorization", f"Bearer {self._stage.token}".encode()
+            scope = {**scope, "headers": [*scope["headers"], bearer]}
+        await self._stage.cluster.app(scope, receive, send)
+
     def kill(self) -> None:
         self._process.kill()
 
@@ -182,11 +190,11 @@ class _ProcessLife:
         return self._process.resume(self._view(directory), directory)
 
 
-def _network(stage: Stage, seed: float) -> OperatorNetwork:
+def _network(stage: Stage, seed: float, app: AsgiApp) -> OperatorNetwork:
     def serve(stream: ByteStream) -> None:
         # A connection may still arrive after the run's tasks have ended.
         with suppress(RuntimeError):
-            stage.tasks.start_soon(serve_connection, stage.cluster.app, stream)
+            stage.tasks.start_soon(serve_connection, app, stream)
 
     return OperatorNetwork(stage.cluster.system.timers, random.Random(seed), serve)
 
@@ -203,5 +211,5 @@ def _environment(given: Mapping[str, str]) -> dict[str, str]:
 def _credentials(stage: Stage) -> dict[str, bytes]:
     return {
         _KUBECONFIG: Path(stage.kubeconfig(f"https://{API_HOST}")).read_bytes(),
-        **stage.account_files(),
+        **stage.account_files(f"https://{API_HOST}"),
     }

@@ -7,12 +7,14 @@ import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from random import Random
 from typing import Any, Protocol, runtime_checkable
 
+import orjson
 from anyio.abc import ByteStream, TaskGroup
 from attrs import field, frozen
 
-from kube_actors.apiserver.auth import kubeconfig
+from kube_actors.apiserver.auth import YEAR_S, KeyPair, issue_client, kubeconfig
 from kube_actors.cluster import Cluster, write_kubeconfig
 
 OUTPUT_MAX = 4 << 20
@@ -83,10 +85,18 @@ class Stage:
     private_network: bool = field(default=False, kw_only=True)
     refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
     """Gets the target of each connection that the operator fails to make."""
+    account: str = field(default="operator", kw_only=True)
 
-    def account_files(self) -> dict[str, bytes]:
-        """Return the service account's files, by the paths at which every pod has them."""
+    def account_files(self, server: str = "") -> dict[str, bytes]:
+        """Return the service account's files, by the paths at which every pod has them.
+
+        The user's own kubeconfig, if there is one, is covered with one for ``server``.
+        """
+        own, covered = os.path.expanduser("~/.kube/config"), {}
+        if os.path.isfile(own):
+            covered[own] = orjson.dumps(self._config(server or self.cluster.url))
         return {
+            **covered,
             f"{_ACCOUNT}/token": self.token.encode(),
             f"{_ACCOUNT}/namespace": self.namespace.encode(),
             f"{_ACCOUNT}/ca.crt": self.cluster.keys.authority.certificate_pem,
@@ -101,11 +111,29 @@ class Stage:
 
     def kubeconfig(self, server: str) -> str:
         """Write the operator's kubeconfig file for ``server``, and return its path."""
-        authority = self.cluster.keys.authority.certificate_pem
-        config = kubeconfig(
-            server, authority, token=self.token, user="operator", namespace=self.namespace
+        return str(write_kubeconfig(self.directory / "kubeconfig", self._config(server)))
+
+    def _config(self, server: str) -> dict[str, Any]:
+        return kubeconfig(
+            server,
+            self.cluster.keys.authority.certificate_pem,
+            client=self._certificate() if server.startswith("https:") else None,
+            token=self.token,
+            user="operator",
+            namespace=self.namespace,
         )
-        return str(write_kubeconfig(self.directory / "kubeconfig", config))
+
+    def _certificate(self) -> KeyPair:
+        """Certify the service account: some clients accept no token in a kubeconfig."""
+        return issue_client(
+            self.cluster.keys.authority,
+            f"system:serviceaccount:{self.namespace}:{self.account}",
+            ("system:serviceaccounts", f"system:serviceaccounts:{self.namespace}"),
+            now_s=30 * YEAR_S,
+            valid_s=100 * YEAR_S,
+            # As secret as the token, and the same whenever a seed is run again.
+            entropy=Random(self.token).randbytes,
+        )
 
 
 def given_arguments(

@@ -20,7 +20,7 @@ from kube_actors.operators.definition import InvalidTest, OperatorTest, StepReje
 from kube_actors.operators.injection_points import InjectionPoint, find_points
 from kube_actors.operators.paths import ORACLE
 from kube_actors.operators.record import Record
-from kube_actors.operators.run import run_once
+from kube_actors.operators.run import check_start, run_once
 from kube_actors.operators.scenarios.generation import MID_RECONCILE, OWN, Scenario, generate
 from kube_actors.operators.scenarios.novelty import Injection, InjectionQueue, ScenarioQueue
 from kube_actors.operators.scenarios.probe import Probe, Prober, failures
@@ -36,7 +36,8 @@ _NAMES_MAX = 4
 def list_scenarios(test: OperatorTest) -> list[Scenario]:
     """Return the scenarios of a test with an example; this takes one run. Raises InvalidTest."""
     _check(test)
-    return generate(test, run_once(test, 1).end)
+    check_start(test, first := run_once(test, 1))
+    return generate(test, first.end)
 
 
 def search_scenarios(

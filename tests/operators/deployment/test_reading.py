@@ -11,6 +11,7 @@ import pytest
 
 from kube_actors.operators import InvalidTest, OperatorTest, Program, read_deployment
 from kube_actors.operators.deployment.arguments import program_arguments
+from tests.operators.scripts import manifests
 from tests.operators.widgets import CHART, CRD, OPERATOR, widget
 from tests.programs import find_program
 
@@ -128,3 +129,37 @@ def test_an_unclear_deployment_is_rejected(objects: Any, options: Any, message: 
 )
 def test_arguments_are_what_follows_the_program(command: str, args: str, expected: str) -> None:
     assert program_arguments(shlex.split(command), shlex.split(args)) == shlex.split(expected)
+
+
+def test_a_shell_expands_the_containers_variables() -> None:
+    line = "kopf run x.py -n \"$NS\" --id=${ID:-one} $UNSET '$NS'"
+    assert program_arguments(["sh", "-c"], [line], {"NS": "a"}) == ["-n", "a", "--id=one", "$NS"]
+
+
+@pytest.mark.parametrize(
+    "sidecar",
+    [
+        {"name": "operator-tools", "image": "docker.io/bash:5"},
+        {"name": "first", "command": ["sh", "-c", "sleep infinity"]},
+        {"name": "controller-exporter"},
+    ],
+)
+def test_a_sidecar_is_not_taken_for_the_operator(sidecar: dict[str, Any]) -> None:
+    notes = read_deployment(manifests(sidecar, {})).notes
+    assert notes == [f"the operator is container main; not run: {sidecar['name']}"]
+
+
+@pytest.mark.usefixtures("helm")
+def test_a_packed_chart_has_its_name_and_sees_the_served_kinds(tmp_path: Path) -> None:
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    (chart / "templates" / "operator.yaml").write_text(
+        """{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Release.Name }} }, data: {has: "
+        {{- range list "apps/v1/Deployment" "example.com/v1/Widget" "batch/v1beta1/CronJob" }}
+        {{- $.Capabilities.APIVersions.Has . }} {{ end }}"}}"""
+    )
+    packed = shutil.make_archive(str(tmp_path / "release"), "gztar", tmp_path, "chart")
+    rendered = read_deployment(packed).objects[-1]
+    assert (rendered["metadata"]["name"], rendered["data"]["has"]) == (
+        "widgets",
+        "true true false ",
+    )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import inspect
 import logging
 import os
 import runpy
@@ -101,7 +102,9 @@ def _is_package_of_handlers(name: str) -> bool:
 
 def _run_kopf(kopf: Any, options: list[str]) -> None:
     """Run the registered handlers as ``kopf run -A --standalone`` would, with more ``options``."""
-    if not options:
+    # Before 1.0, kopf has neither -A nor these parameters, and serves all namespaces by default.
+    is_recent = {"clusterwide", "identity"} <= set(inspect.signature(kopf.operator).parameters)
+    if is_recent and not options:
         logging.basicConfig(level=logging.INFO)
         asyncio.run(kopf.operator(clusterwide=True, standalone=True, identity="operator"))
         return
@@ -109,6 +112,7 @@ def _run_kopf(kopf: Any, options: list[str]) -> None:
         default
         for default, overriding in _KOPF_DEFAULTS.items()
         if not any(each.startswith(overriding) for each in options)
+        and (is_recent or default != "-A")
     ]
     import_module("kopf.cli").main(["run", *defaults, *options], prog_name="kopf")
 

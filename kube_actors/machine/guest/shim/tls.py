@@ -27,7 +27,7 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-
 _Context: Any = ssl.SSLContext
 _real = {
     name: getattr(_Context, name)
-    for name in ("wrap_socket", "wrap_bio", "_wrap_bio", "load_verify_locations")
+    for name in ("wrap_socket", "wrap_bio", "_wrap_bio", "load_verify_locations", "load_cert_chain")
 }
 
 
@@ -117,7 +117,18 @@ class _Session:
         return self._socket()
 
 
+def _load_certificate(context: Any, *arguments: Any, **options: Any) -> None:
+    _real["load_cert_chain"](context, *arguments, **options)
+    context._has_certificate = True
+
+
+def _offer_certificate(context: Any, server_side: bool) -> None:
+    if kernel.is_operator and not server_side and vars(context).pop("_has_certificate", False):
+        kernel.events.append(("client-certificate",))
+
+
 def _wrap_socket(context: Any, sock: Any, *arguments: Any, **options: Any) -> Any:
+    _offer_certificate(context, options.get("server_side", False))
     remote = remotes.get(sock.fileno())
     is_plain = kernel.is_operator or (remote and remote.has(PLAINTEXT))
     wrap = plaintext.wrap_socket if is_plain else _real["wrap_socket"]
@@ -132,6 +143,7 @@ def _wrap_bio(
     server_hostname: Any = None,
     session: Any = None,
 ) -> Any:
+    _offer_certificate(context, server_side)
     # Only the name tells which connection the buffers belong to.
     name = server_hostname.decode() if isinstance(server_hostname, bytes) else server_hostname
     addresses = resolved.get(name, [name])
@@ -173,5 +185,6 @@ def install() -> None:
     _Context._wrap_socket = partialmethod(_Session)
     _Context._wrap_bio = _start_session
     _Context.load_verify_locations = _load_authorities
+    _Context.load_cert_chain = _load_certificate
     # A preloaded library makes its context before the guest has volumes.
     _Context.set_default_verify_paths = lambda context: setattr(context, "_trusts_defaults", True)

@@ -1,0 +1,66 @@
+"""The files that the operator has written to its volumes, as objects that runs can compare."""
+
+import hashlib
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
+
+from kube_actors.api import Object
+from kube_actors.machine.files import PLACEHOLDER
+from kube_actors.operators.record import mask_volatile
+
+_FILES_MAX, _BYTES_MAX = 1000, 1 << 20
+_READ_ONLY = {"configMap", "secret", "downwardAPI", "projected"}
+_TRANSIENT = re.compile(r"(\.(log(\.\d+)?|pid|lock|tmp|pyc)|-(wal|shm|journal))$")
+_LOG_LINE = re.compile(r".{0,24}\d\d:\d\d:\d\d")
+
+
+def writable_mounts(pod: Object) -> list[str]:
+    """Return the absolute paths at which the pod's container can write to a volume."""
+    volumes = pod["spec"].get("volumes") or ()
+    writable = {volume.get("name") for volume in volumes if _READ_ONLY.isdisjoint(volume)}
+    paths = (
+        os.path.normpath("/" + mount.get("mountPath", "").lstrip("/"))
+        for mount in pod["spec"]["containers"][0].get("volumeMounts") or ()
+        if mount.get("name") in writable and not mount.get("readOnly")
+    )
+    return [path for path in paths if path != "/tmp"]
+
+
+def summarize(content: bytes) -> str:
+    """Return what is compared of a file's content: a hash, since it may hold a secret.
+
+    The bytes of a log or a database depend on the way to a state, so they are not compared.
+    """
+    if b"\0" in content:
+        return "(binary)"
+    text = content.decode(errors="replace")
+    if _LOG_LINE.match(text) and all(map(_LOG_LINE.match, text.splitlines()[:2])):
+        return "(log)"
+    return f"#{hashlib.sha256(mask_volatile(text).encode()).hexdigest()[:8]}"
+
+
+def read_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
+    """Summarize the files below ``mounts``, which are kept in ``root``, by their paths."""
+    found = {}
+    for file in islice(_files(root, mounts), _FILES_MAX):
+        path = f"/{file.relative_to(root).as_posix()}"
+        with suppress(OSError):  # A process may remove it meanwhile.
+            if file.is_symlink():
+                found[path] = f"-> {file.readlink()}"
+            elif file.is_file():
+                is_large = file.stat().st_size > _BYTES_MAX
+                found[path] = "(large)" if is_large else summarize(file.read_bytes())
+    return found
+
+
+def _files(root: Path, mounts: Sequence[str]) -> Iterator[Path]:
+    for mount in mounts:
+        for folder, folders, names in os.walk(root / mount.lstrip("/")):
+            folders.sort()
+            for name in sorted(names):
+                if name != PLACEHOLDER and not _TRANSIENT.search(name):
+                    yield Path(folder, name)

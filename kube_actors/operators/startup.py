@@ -1,0 +1,72 @@
+"""Explains why an operator did not start, and what to change in the test's set-up. Pure."""
+
+import re
+
+from kube_actors.operators.record import Record, Remark
+
+_LINES_MAX, _LINE_MAX = 12, 240
+_REMEDIES = (
+    (
+        r"No module named|ImportError|PackageNotFoundError",
+        "install its dependencies in a virtual environment, and name that with --interpreter",
+    ),
+    (r"SyntaxError", "name the Python version that it needs with --interpreter"),
+    (
+        r"(?i)no such option|unrecognized arguments|flag provided but not|unknown flag|usage: ",
+        "give its arguments after --; --no-args leaves out those of its container",
+    ),
+    (
+        r"KeyError: '[A-Z][A-Z\d_]+'|(?i:env(ironment)? var|must be set|is not set|field required)",
+        "set the variable with --env NAME=VALUE, or give its Deployment with --from",
+    ),
+    (r"(?i)address already in use", "free the port, or give it its own network with --from"),
+    (
+        r"(?i)no matches for kind|could not find the requested resource",
+        "add the CRDs that it needs with --setup",
+    ),
+    (
+        r"(?i)No such file or directory",
+        "mount the file through --from; with --python, --workdir and --copy give it its image's",
+    ),
+    (
+        r"(?i)simulated world|operator's (lookup|connection)|no stand-in|dial tcp|no such host",
+        "it calls a server outside the cluster: --save-stand-ins FILE writes responses to fill in",
+    ),
+)
+
+
+def failed_before_steps(record: Record) -> bool:
+    """Check whether the operator's crash loop or silence began before the user did anything."""
+    if "alive" not in record.violations:
+        return False
+    return all(moment.step <= 0 for moment in record.moments) or any(
+        isinstance(what, Remark) and what.who == "operator" and what.text.startswith("ends")
+        for _, step, what in record.moments
+        if step <= 0
+    )
+
+
+def describe_start_failure(record: Record) -> str:
+    """Return the cause, the end of the operator's output and a remedy."""
+    cause = record.violations["alive"].text
+    lines = [line[:_LINE_MAX] for line in record.log.splitlines() if line.strip()][-_LINES_MAX:]
+    output = ["its last output:", *(f"    {line}" for line in lines)] if lines else []
+    remedy = _remedy(record, cause, "\n".join(lines))
+    return "\n".join((f"the operator does not start: {cause}", *output, f"remedy: {remedy}"))
+
+
+def _remedy(record: Record, cause: str, output: str) -> str:
+    remarks = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
+    for evidence in (cause, output, "\n".join(remark.text for remark in remarks)):
+        for pattern, remedy in _REMEDIES:
+            if re.search(pattern, evidence):
+                return remedy
+    for line in reversed(record.lines):
+        if line.code == 403:
+            return f"`{line.about}` is forbidden to it: add a role with --setup"
+        if line.code == 404:
+            return f"`{line.about}` finds nothing: add that object or its CRD with --setup"
+    return (
+        "start it as its pod does: give its manifests with --from, variables with --env, "
+        "and arguments after --"
+    )

@@ -1,0 +1,49 @@
+"""The files in the operator's volumes are part of the compared state."""
+
+from pathlib import Path
+
+import pytest
+
+from kube_actors.operators import OperatorTest, read_deployment, search
+from kube_actors.operators.deployment.volumes import summarize
+from tests.operators.scripts import ORDER, QUICK, manifests, script
+
+FORGETFUL = """
+open("/shop-data/starts.log", "a").write("started")
+known = next(polls())
+for names in polls():
+    for name in names - known:
+        open("/shop-data/" + name, "w").close()
+    known = names
+"""
+
+
+@pytest.mark.parametrize(
+    ("ignore", "missing"), [((), ["/shop-data/order"]), ("volume-files/shop-data/o*", [])]
+)
+def test_a_file_that_a_fault_leaves_unwritten_is_a_finding(
+    tmp_path: Path, ignore: str, missing: list[str]
+) -> None:
+    container = {"volumeMounts": [{"name": "data", "mountPath": "/shop-data"}]}
+    deployment = read_deployment(manifests(container, volumes=[{"name": "data", "emptyDir": {}}]))
+    test = OperatorTest(
+        script(tmp_path, FORGETFUL), deployment=deployment, steps=[ORDER], ignore=ignore, **QUICK
+    )
+    findings = search(test, inject=["kill:operator,step=1"]).findings
+    assert [row.key.name for finding in findings for row in finding.differences] == missing
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "equal"),
+    [
+        (b"size: 1", b"size: 2", False),
+        (b"# 2026-01-01T00:00:00Z\nsize: 1", b"# 2026-01-02T00:00:09Z\nsize: 1", True),
+        (b"# 2026-01-01T00:00:00Z\nsize: 1", b"# 2026-01-01T00:00:00Z\nsize: 2", False),
+        (b"10:00:00 start\n", b"10:00:00 start\n10:00:05 start\n", True),
+        (b"SQLite\0a", b"SQLite\0b", True),
+    ],
+)
+def test_contents_are_compared_without_times_logs_and_databases(
+    one: bytes, other: bytes, equal: bool
+) -> None:
+    assert (summarize(one) == summarize(other)) is equal

@@ -1,0 +1,91 @@
+"""What an operator gets when it starts, a failure to start, and steps that wait."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from kube_actors.client import objects_of
+from kube_actors.operators import Command, InvalidTest, OperatorTest, run_once, search
+from tests.operators.deployment.test_pod import as_process
+from tests.operators.scripts import ORDER, QUICK, script
+from tests.operators.widgets import CRD, widget
+
+WITH_CERTIFICATE = """
+import base64, tempfile
+user = json.load(open(os.path.expanduser("~/.kube/config")))["users"][0]["user"]
+assert user["client-key-data"] in open(os.environ["KUBECONFIG"]).read()
+HEADERS.clear()
+try:
+    api(MAPS)
+except OSError as error:
+    print("anonymous:", error.code in (401, 403))
+with tempfile.NamedTemporaryFile(buffering=0) as file:
+    for part in ("certificate", "key"):
+        file.write(base64.b64decode(user[f"client-{part}-data"]))
+    TLS.load_cert_chain(file.name)
+api(MAPS)
+time.sleep(999)
+"""
+
+
+@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.soak)])
+def test_a_kubeconfig_with_a_client_certificate_covers_the_users_own(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
+) -> None:
+    (own := tmp_path / ".kube" / "config").parent.mkdir()
+    own.write_text("production")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    program = script(tmp_path, WITH_CERTIFICATE)
+    process = real_time and as_process() and Command([sys.executable, tmp_path / "main.py"])
+    record = run_once(OperatorTest(process or program, **QUICK), 0)
+    assert (record.log, own.read_text()) == ("anonymous: True\n", "production")
+    last = record.lines[-1]
+    assert (last.user, last.code) == ("system:serviceaccount:default:operator", 200)
+
+
+@pytest.mark.parametrize(
+    ("text", "remedy"),
+    [
+        ("import not_installed", "--interpreter"),
+        ("api(MAPS); time.sleep(3); os.environ['SHOP_URL']", "--env NAME=VALUE"),
+        ("api(MAPS + '/settings')", "`get configmaps default/settings` finds nothing"),
+    ],
+)
+def test_a_failure_to_start_is_a_setup_error_with_a_remedy(
+    tmp_path: Path, text: str, remedy: str
+) -> None:
+    with pytest.raises(InvalidTest, match=f"(?s)does not start.*\nremedy: .*{remedy}"):
+        search(OperatorTest(script(tmp_path, text), steps=[ORDER], **QUICK))
+
+
+def test_a_crash_loop_that_a_step_causes_is_a_finding(tmp_path: Path) -> None:
+    program = script(tmp_path, "for names in polls(): assert not names")
+    verdict = search(OperatorTest(program, steps=[ORDER], **QUICK))
+    assert [finding.invariant for finding in verdict.findings] == ["alive"]
+
+
+def test_custom_objects_of_the_setup_wait_for_the_operators_own_crd(tmp_path: Path) -> None:
+    text = f"""
+    api(MAPS), time.sleep(5)
+    api("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {objects_of(CRD)[0]})
+    time.sleep(999)
+    """
+    record = run_once(OperatorTest(script(tmp_path, text), setup=[widget(size=1)], **QUICK), 0)
+    assert [key.name for key in record.end if key.resource == "widgets"] == ["one"]
+
+
+@pytest.mark.parametrize(
+    ("step", "violated"),
+    [("wait 20s", []), ("wait configmap/late create", []), ("wait cm/other create", ["expect"])],
+)
+def test_a_wait_step_delays_the_next(tmp_path: Path, step: str, violated: list[str]) -> None:
+    text = "api(MAPS), time.sleep(20), api(MAPS, {'metadata': {'name': 'late'}}), time.sleep(999)"
+    test = OperatorTest(script(tmp_path, text), steps=[step, "delete configmap/late"], **QUICK)
+    assert list(run_once(test, 0).violations) == violated
+
+
+@pytest.mark.parametrize("step", ["wait", "wait -1", "wait soon", "wait 999h", "wait pod/a -n b"])
+def test_a_malformed_wait_step_is_rejected(tmp_path: Path, step: str) -> None:
+    with pytest.raises(InvalidTest, match="say 'wait DURATION'"):
+        OperatorTest(script(tmp_path, ""), steps=[step])
