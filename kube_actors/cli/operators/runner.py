@@ -5,8 +5,27 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.output import echo
+
 if TYPE_CHECKING:
     from kube_actors.operators import Command, Program
+
+
+def _parse_copy(text: str) -> tuple[str, str]:
+    source, separator, target = text.rpartition(":/")
+    if not (source and separator):
+        raise click.UsageError(f"--copy takes SOURCE:/PATH, not {text!r}")
+    return f"/{target}", source
+
+
+def _build(command: str) -> None:
+    import subprocess
+
+    echo(f"building: {command}", err=True)
+    done = subprocess.run(command, shell=True, capture_output=True, check=False)
+    if done.returncode:
+        output = (done.stdout + done.stderr).decode(errors="replace")[-2000:]
+        raise click.UsageError(f"--build failed with exit code {done.returncode}\n{output}".strip())
 
 
 def make_runner(
@@ -14,7 +33,7 @@ def make_runner(
 ) -> "Command | Program":
     """Describe how to start the operator under test: as a command or as a Python program.
 
-    ``interpreter``, ``arguments``, ``env`` and ``skip_idle`` are removed from ``options``. Raises
+    It is built if ``--build`` says how. The options used are removed from ``options``. Raises
     UsageError or ValueError.
     """
     from kube_actors import operators
@@ -28,9 +47,15 @@ def make_runner(
     skip_idle = options.pop("skip_idle")
     if python and skip_idle is not None:
         raise click.UsageError("--skip-idle needs --operator: --python runs on virtual time")
+    workdir, copies = options.pop("workdir"), dict(map(_parse_copy, options.pop("copy")))
+    if build := options.pop("build"):
+        _build(build)
     if python:
-        return operators.Program(python, env, args=arguments, interpreter=interpreter)
-    if interpreter:
-        raise click.UsageError("--interpreter needs --python")
+        return operators.Program(
+            python, env, args=arguments, interpreter=interpreter, workdir=workdir, copies=copies
+        )
+    for flag, value in (("--interpreter", interpreter), ("--workdir", workdir), ("--copy", copies)):
+        if value:
+            raise click.UsageError(f"{flag} needs --python")
     line = f"{operator} {shlex.join(arguments)}" if arguments else operator
     return operators.Command(line or "", env, pace, skip_idle=skip_idle)

@@ -13,10 +13,18 @@ from kube_actors.cli.parameters import InputPath
 if TYPE_CHECKING:
     from kube_actors.operators import OperatorTest, Verdict
 
+
+class _Manifest(InputPath):
+    """A file, or its objects written out in braces."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return value if str(value).startswith("{") else super().convert(value, param, ctx)
+
+
 _OPTIONS = (
     click.option(
         "--example",
-        type=InputPath(),
+        type=_Manifest(),
         help="A custom resource. Scenarios are generated from it and its CRD, and explored.",
     ),
     click.option(

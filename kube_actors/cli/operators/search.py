@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
+from kube_actors.cli.operators.configuration import ConfiguredCommand, configuration_options
 from kube_actors.cli.operators.deployment import deployment_options, make_deployment
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
@@ -19,7 +20,8 @@ _COUNT = click.IntRange(1)
 _SEEDS = 20
 
 
-@click.command()
+@click.command(cls=ConfiguredCommand)
+@configuration_options
 @click.option(
     "--operator",
     metavar="COMMAND",
@@ -36,6 +38,14 @@ _SEEDS = 20
     metavar="PATH",
     help="With --python: the operator's Python or virtual environment [default: this one].",
 )
+@click.option("--workdir", metavar="PATH", help="With --python: the operator's working directory.")
+@click.option(
+    "--copy",
+    multiple=True,
+    metavar="SOURCE:/PATH",
+    help="With --python: give the operator a file or directory at this path, as its image does.",
+)
+@click.option("--build", metavar="COMMAND", help="Run this command once, to build the operator.")
 @click.option("--env", multiple=True, metavar="NAME=VALUE", help="Set a variable for the operator.")
 @click.argument("arguments", nargs=-1)
 @deployment_options
@@ -130,9 +140,11 @@ def test(
 ) -> None:
     """Test an operator: with injected faults it must reach the same final state as without.
 
+    In an operator's repository it needs no options.
+
     ARGUMENTS, after --, are passed to the operator.
 
-    Exit codes: 0 no bug found, 1 bug found, 2 usage error, 130 interrupted.
+    Exit codes: 0 no bug found, 1 bug found, 2 usage or set-up error, 130 interrupted.
     """
     from kube_actors import operators
 

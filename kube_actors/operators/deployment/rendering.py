@@ -112,15 +112,23 @@ def _find_folder(source: object, markers: Sequence[str]) -> Path | None:
     return path if any((path / marker).is_file() for marker in markers) else None
 
 
+def defined_kinds(obj: Object) -> list[tuple[str, str]]:
+    """Return the API versions and the kind that a CRD serves; none for any other object."""
+    with suppress(KeyError, TypeError):
+        if (obj["apiVersion"], obj["kind"]) == (
+            "apiextensions.k8s.io/v1",
+            "CustomResourceDefinition",
+        ):
+            spec = obj["spec"]
+            versions = (version["name"] for version in spec["versions"] if version["served"])
+            return [(f"{spec['group']}/{name}", spec["names"]["kind"]) for name in versions]
+    return []
+
+
 def _api_versions(objects: Sequence[Object]) -> list[str]:
     """List what discovery would, as GROUP/VERSION and GROUP/VERSION/Kind."""
     kinds = [(kind.api_version, kind.kind) for kind in BUILTIN.all()]
-    for obj in objects:
-        if obj["kind"] == "CustomResourceDefinition":
-            with suppress(KeyError, TypeError):  # The API reports a malformed one.
-                spec = obj["spec"]
-                served = (version["name"] for version in spec["versions"] if version["served"])
-                kinds += [(f"{spec['group']}/{name}", spec["names"]["kind"]) for name in served]
+    kinds += [pair for obj in objects for pair in defined_kinds(obj)]
     return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
 
 

@@ -8,14 +8,16 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from anyio.abc import ByteStream
+from attrs import evolve
 
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import AsgiApp, serve_connection
 from kube_actors.host import has_posix_processes
-from kube_actors.machine.files import HostView
+from kube_actors.machine.files import HostView, copy_sources
 from kube_actors.machine.guest import (
     GuestProcess,
     Hooks,
@@ -57,6 +59,8 @@ class Program:
         interpreter: The operator's Python, or its virtual environment. The default is the one that
             a console script was installed for, or else the current one.
         files: Contents that the operator finds at these absolute paths.
+        workdir: Its working directory, if not the current one.
+        copies: Files or directories of which the operator finds a copy at these absolute paths.
 
     Raises:
         ValueError: The program does not exist or cannot run on this platform.
@@ -73,6 +77,8 @@ class Program:
         args: Sequence[str] = (),
         interpreter: str | Path | None = None,
         files: Mapping[str, str | bytes] | None = None,
+        workdir: str | Path | None = None,
+        copies: Mapping[str, str | Path] | None = None,
     ) -> None:
         self.arguments = given_arguments(Program, locals())
         if not callable(source) and not has_posix_processes():
@@ -82,9 +88,18 @@ class Program:
             )
         if callable(source) and (args or interpreter or files):
             raise ValueError("args, interpreter and files need a file or module, not a function")
+        if callable(source) and (workdir or copies):
+            raise ValueError("workdir and copies need a file or module, not a function")
+        files = {**_read_copies(copies or {}), **(files or {})}
         if relative := [path for path in files or () if not str(path).startswith("/")]:
             raise ValueError(f"files takes absolute paths, not {relative[0]!r}")
         self._source = source if callable(source) else parse_invocation(source, interpreter, args)
+        if workdir and isinstance(self._source, Invocation):
+            if not os.path.isdir(workdir):
+                raise ValueError(f"the working directory {workdir} does not exist")
+            self._source = evolve(self._source, directory=os.path.abspath(workdir))
+            if self._source.is_module and self._source.search_path == os.getcwd():
+                self._source = evolve(self._source, search_path=self._source.directory)
         self._env = dict(env or {})
         self._files = {
             str(path): content.encode() if isinstance(content, str) else content
@@ -197,6 +212,21 @@ def _network(stage: Stage, seed: float, app: AsgiApp) -> OperatorNetwork:
             stage.tasks.start_soon(serve_connection, app, stream)
 
     return OperatorNetwork(stage.cluster.system.timers, random.Random(seed), serve)
+
+
+def _read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
+    files = {}
+    for target, source in copies.items():
+        if not os.path.exists(source):
+            raise ValueError(f"{source} cannot be copied to {target}: it does not exist")
+        if os.path.isfile(source):
+            files[target] = Path(source).read_bytes()
+            continue
+        with TemporaryDirectory() as scratch:
+            copy_sources(Path(source).absolute(), Path(scratch), without=Path(scratch))
+            for path in sorted(filter(Path.is_file, Path(scratch).rglob("*"))):
+                files[str(target / path.relative_to(scratch))] = path.read_bytes()
+    return files
 
 
 def _coverage() -> Any:

@@ -1,0 +1,59 @@
+"""Completes the options that the user has given with those that the repository shows."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from kube_actors.operators.definition import has_custom_group
+from kube_actors.operators.deployment import Deployment, defined_kinds, read_deployment, render
+from kube_actors.operators.discovery.installation import find_definitions, find_installation
+from kube_actors.operators.discovery.program import find_program
+from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
+from kube_actors.operators.discovery.samples import find_sample
+
+
+def discover(given: Mapping[str, Any]) -> Iterator[Choice]:
+    """Yield the options that ``given`` lacks for the repository in the working directory.
+
+    ``given`` has the values of the user's options, by their names without dashes.
+
+    Raises:
+        NotDiscovered: The program or a sample was not found; the choices before it are valid.
+        ValueError: The user's own manifests cannot be rendered.
+    """
+    repository = Repository()
+
+    @cache
+    def read_once(options: tuple[tuple[str, Any], ...]) -> Deployment:
+        return read_deployment(
+            given.get("from") or [Path(value) for name, value in options if name == "from"],
+            name=given.get("deployment", ""),
+            namespace=given.get("namespace") or dict(options).get("namespace", ""),
+            values=given.get("values", ()),
+            settings=[*(value for name, value in options if name == "set"), *given.get("set", ())],
+        )
+
+    def read(choices: Sequence[Choice]) -> Deployment:
+        return read_once(tuple(choice[:2] for choice in choices))
+
+    installation = [] if "from" in given else find_installation(repository, read)
+    yield from installation
+    deployment = read(installation) if installation or "from" in given else None
+    if not given.keys() & {"python", "operator"}:
+        yield from find_program(repository, deployment)
+    setup = render(list(given["setup"])) if "setup" in given else []
+    installed = [*(deployment.objects if deployment else ()), *setup]
+    served = [pair for obj in installed for pair in defined_kinds(obj)]
+    if all(kind.endswith("KopfPeering") for _, kind in served):
+        for path, definitions in find_definitions(repository):
+            served += [pair for obj in definitions for pair in defined_kinds(obj)]
+            yield Choice("setup", path.as_posix(), "it has CRDs that nothing else installs")
+    if given.keys() & {"example", "step"} or any(map(has_custom_group, setup)):
+        return
+    if not (sample := find_sample(repository, served)):
+        raise NotDiscovered(
+            "no sample object was found: give a custom resource with --example FILE, "
+            "or any objects that the operator acts on with --step FILE"
+        )
+    yield sample

@@ -1,0 +1,67 @@
+"""Reads what a Dockerfile says about how its image starts. Pure."""
+
+import json
+import posixpath
+import re
+import shlex
+from contextlib import suppress
+from copy import deepcopy
+
+from attrs import Factory, define
+
+from kube_actors.operators.deployment import expand_variables
+
+
+@define
+class Image:
+    """The last stage of a Dockerfile. ``copies`` pairs paths of the context with the image's."""
+
+    entrypoint: list[str] = Factory(list)
+    cmd: list[str] = Factory(list)
+    env: dict[str, str] = Factory(dict)
+    workdir: str = "/"
+    copies: list[tuple[str, str]] = Factory(list)
+
+
+def parse_dockerfile(text: str) -> Image:
+    """Return the image that a Dockerfile builds. Lines that cannot be parsed are skipped."""
+    text = re.sub(r"\\[ \t]*\n", " ", re.sub(r"(?m)^\s*#.*\n", "", text))
+    image, stages, build_args = Image(), dict[str, Image](), dict[str, str]()
+    for instruction, rest in re.findall(r"(?m)^[ \t]*([A-Za-z]+)[ \t]+(.*\S)", text):
+        expanded = expand_variables(rest, build_args | image.env)
+        with suppress(ValueError, IndexError):
+            match instruction.upper():
+                case "FROM":
+                    names = [word for word in expanded.split() if not word.startswith("--")]
+                    image = deepcopy(stages.get(names[0], Image()))
+                    stages |= dict.fromkeys(names[2:], image)
+                case "ARG":
+                    build_args |= _assignments(expanded) if "=" in expanded else {}
+                case "ENV":
+                    image.env |= _assignments(expanded)
+                case "WORKDIR":
+                    image.workdir = posixpath.join(image.workdir, expanded.strip("\"'"))
+                case "ENTRYPOINT":
+                    image.entrypoint = _command(rest)
+                case "CMD":
+                    image.cmd = _command(rest)
+                case "COPY" | "ADD" if "--from" not in rest:
+                    paths = re.sub(r"--\S+\s+", "", expanded)
+                    *sources, target = _command(paths) if paths[0] == "[" else paths.split()
+                    target = posixpath.join(image.workdir, target)
+                    image.copies += [(source, target) for source in sources]
+    return image
+
+
+def _command(text: str) -> list[str]:
+    with suppress(ValueError):
+        if isinstance(words := json.loads(text), list):
+            return list(map(str, words))
+    return ["/bin/sh", "-c", text]
+
+
+def _assignments(text: str) -> dict[str, str]:
+    words = shlex.split(text)
+    if "=" not in words[0]:
+        return {words[0]: " ".join(words[1:])}
+    return {name: value for name, _, value in (word.partition("=") for word in words)}

@@ -1,0 +1,154 @@
+"""Translates the command of a Python operator's image into one that runs in its repository."""
+
+import os
+import posixpath
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from pathlib import Path, PurePosixPath
+
+from kube_actors.operators.discovery.dockerfile import Image
+from kube_actors.operators.discovery.repository import Choice, Repository
+
+_HANDLER = re.compile(r"^@kopf\.(on|timer|daemon|index)\b", re.MULTILINE)
+_CLIENT = re.compile(r"(import|from) (kopf|kubernetes|kr8s|lightkube|pykube|easykube|kube_actors)")
+_PROJECT = r"pyproject\.toml|setup\.(py|cfg)"
+
+
+class Layout:
+    """Maps the paths of an image to the repository. ``context`` is its Dockerfile's directory."""
+
+    def __init__(self, repository: Repository, image: Image, context: Path) -> None:
+        self.repository, self.image = repository, image
+        self.copies: list[tuple[PurePosixPath, Path]] = []
+        for source, target in reversed(image.copies):
+            paths = (
+                Path(os.path.normpath(base / source.lstrip("/"))) for base in (context, Path())
+            )
+            local = next((p for p in paths if os.path.exists(p) and ".." not in p.parts), None)
+            if local:
+                name = local.name if local.is_file() and target.endswith(("/", "/.")) else ""
+                self.copies.append((PurePosixPath(target, name), local))
+
+    def copied(self, name: str) -> Path | None:
+        """Return the file or directory that the Dockerfile copies to a path."""
+        path = PurePosixPath(self.image.workdir, name)
+        for target, source in self.copies:
+            if (
+                path.is_relative_to(target)
+                and (local := source / path.relative_to(target)).exists()
+            ):
+                return local
+        return None
+
+    def file(self, name: str) -> Path | None:
+        """Return the file that is copied to a path, or else the one whose path ends most alike."""
+        if (local := self.copied(name)) and local.is_file():
+            return local
+        parts = PurePosixPath(name).parts
+        return next(filter(None, (self._ending(parts[n:]) for n in range(len(parts)))), None)
+
+    def module_root(self, module: str) -> Path | None:
+        """Return the directory from which a module of the repository is imported."""
+        *packages, name = module.split(".")
+        for last in ((name, "__main__.py"), (name, "__init__.py"), (f"{name}.py",)):
+            if found := self._ending((*packages, *last)):
+                return found.parents[len(packages) + len(last) - 1]
+        return None
+
+    def _ending(self, parts: tuple[str, ...]) -> Path | None:
+        files = self.repository.files
+        return next((path for path in files if path.parts[-len(parts) :] == parts), None)
+
+
+def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
+    """Return a program of the image with the repository's paths; None if it is not Python."""
+    repository = layout.repository
+    match program:
+        case ["kopf", "run", *handlers] if handlers:
+            files = {word: layout.file(word) for word in handlers if word.endswith(".py")}
+            words = [str(files.get(word, word)) for word in handlers]
+            return ["-m", "kopf", "run", *words] if all(files.values()) else None
+        case ["-m", module] if layout.module_root(module):
+            return ["-m", module]
+        case [name]:
+            local, script = layout.file(name), posixpath.basename(name)
+            if local and (local.suffix == ".py" or re.match("#!.*python", repository.text(local))):
+                return [local.as_posix()]
+            declared = re.compile(rf"""(?<![\w-]){re.escape(script)}["']?\s*=\s*["']?[\w.]+:\w""")
+            if any(declared.search(repository.text(path)) for path in repository.named(_PROJECT)):
+                return [script]
+    return None
+
+
+def guess_program(repository: Repository) -> tuple[list[str], str] | None:
+    """Find the program from the source alone; return it with the reason."""
+    sources = {path: repository.text(path) for path in repository.sources(".py")}
+    # A home directory may have any script somewhere below it, which must not be run.
+    if not any(map(os.path.exists, (".git", "pyproject.toml", "setup.py", "requirements.txt"))):
+        sources = {path: text for path, text in sources.items() if len(path.parts) == 1}
+    clients = [path for path, text in sources.items() if _CLIENT.search(text)]
+    for path in sources:
+        if path.name == "__main__.py" and any(path.parent in file.parents for file in clients):
+            return _importable(path), f"{path.as_posix()} is the entry point"
+    if handlers := [path for path, text in sources.items() if _HANDLER.search(text)]:
+        words = [word for path in handlers for word in _importable(path)]
+        program = ["-m", "kopf", "run", *words] if handlers[1:] else words
+        return program, "it registers kopf handlers"
+    for path in clients:
+        if re.search("main|operator|controller", path.stem):
+            return [path.as_posix()], "it uses a Kubernetes client"
+    return None
+
+
+def _import_root(path: Path) -> Path:
+    return next((top for top in path.parents if not (top / "__init__.py").exists()), Path())
+
+
+def _importable(path: Path) -> list[str]:
+    parts = path.relative_to(_import_root(path)).with_suffix("").parts
+    module = ".".join(part for part in parts if part not in ("__init__", "__main__"))
+    return ["-m", module] if parts[1:] else [path.as_posix()]
+
+
+def python_options(
+    layout: Layout, program: Sequence[str], arguments: Sequence[str], reason: str
+) -> Iterator[Choice]:
+    """Yield the options that run a program with its image's directories and import path."""
+    workdir = layout.copied(".") or Path()
+    files = [Path(word) for word in program if word.endswith(".py")]
+    # kopf opens its files after the change of directory.
+    words = [os.path.relpath(w, workdir) if w.endswith(".py") else w for w in program[1:]]
+    yield Choice("python", shlex.join([program[0], *words, *arguments]), reason)
+    if workdir.parts:
+        yield Choice("workdir", workdir.as_posix(), f"the image starts in {layout.image.workdir}")
+    modules = [word for flag, word in pairwise(program) if flag == "-m"]
+    roots = [layout.module_root(module) for module in modules if module != "kopf"]
+    roots += [top for path in files if (top := _import_root(path)) != path.parent]
+    roots += map(layout.copied, filter(None, layout.image.env.get("PYTHONPATH", "").split(":")))
+    implied = (None, workdir) if program[0] == "-m" else (None,)
+    if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
+        yield Choice("env", f"PYTHONPATH={os.pathsep.join(paths)}", "its modules are there")
+
+
+def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
+    """Yield the image's files that the source or ``mentions`` name by their absolute paths."""
+    repository = layout.repository
+    texts = [*map(repository.text, repository.sources(".py")), *(f'"{m}' for m in mentions)]
+    named = {path for text in texts for path in re.findall(r"""["'=]((?:/\w[\w.-]*)+)""", text)}
+    for path in sorted(named):
+        is_outermost = named.isdisjoint(map(str, PurePosixPath(path).parents))
+        if is_outermost and (local := layout.copied(path)):
+            yield Choice("copy", f"{local.as_posix()}:{path}", "the Dockerfile copies it there")
+
+
+def find_environment(layout: Layout) -> Iterator[Choice]:
+    """Yield the repository's virtual environment, or else the active one."""
+    projects = layout.repository.named(rf"{_PROJECT}|requirements\.txt")
+    for folder in dict.fromkeys([Path(), *(path.parent for path in projects)]):
+        for marker in sorted(folder.glob("*/pyvenv.cfg")):
+            yield Choice("interpreter", marker.parent.as_posix(), "the repository's environment")
+            return
+    if active := os.environ.get("VIRTUAL_ENV"):
+        yield Choice("interpreter", active, "the active environment")

@@ -1,0 +1,103 @@
+"""The files of the repository in the working directory, without vendored code and environments."""
+
+import os
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import cache
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+
+from kube_actors.api import Object
+from kube_actors.serialization import InputError, parse_documents, read_text
+
+_FILES_MAX, _DEPTH_MAX = 50_000, 8
+_SKIPPED = ("vendor", "node_modules", "third_party", "site-packages", "__pycache__")
+_AUXILIARY = re.compile(r"(^|[/_.-])(tests?|testdata|e2e|examples?|samples?|docs?|hack|dev)(\b|_)")
+
+
+class NotDiscovered(ValueError):
+    """The repository does not show something that a test needs; the message names the option."""
+
+
+class Choice(NamedTuple):
+    """An option of ``kube-actors test`` without its dashes, its value, and why it was chosen."""
+
+    option: str
+    value: str | bool
+    reason: str
+
+
+def is_auxiliary(path: Path) -> bool:
+    """Check whether a path belongs to tests, examples or tools rather than to the product."""
+    return bool(_AUXILIARY.search(path.as_posix().lower()))
+
+
+def objects_in(text: str) -> list[Object]:
+    """Return the objects of a manifest; none if it is a template or anything else."""
+    try:
+        values = [document.value for document in parse_documents(text, allow_duplicates=True)]
+    except InputError:
+        return []
+    shape = {"apiVersion": str, "kind": str, "metadata": dict}
+    is_manifest = all(
+        isinstance(value, dict)
+        and all(isinstance(value.get(key), kind) for key, kind in shape.items())
+        and isinstance(value["metadata"].get("name"), str)
+        and not re.search(r"[{$<]", value["metadata"]["name"])
+        for value in values
+    )
+    return values if is_manifest else []
+
+
+class Repository:
+    """An index of relative paths: the product's before auxiliary ones, and shallow ones first.
+
+    ``text`` and ``objects`` read a file once, and give nothing for one that cannot be read.
+    """
+
+    def __init__(self) -> None:
+        self.files = sorted(
+            islice(_walk(), _FILES_MAX),
+            key=lambda path: (is_auxiliary(path), len(path.parts), path),
+        )
+        self.charts = [path.parent for path in self.named(r"Chart\.yaml")]
+        self.text = cache(_text)
+        self.objects = cache(lambda path: objects_in(self.text(path)))
+
+    def named(self, pattern: str) -> list[Path]:
+        """Return the files whose whole name matches a regular expression."""
+        return [path for path in self.files if re.fullmatch(pattern, path.name)]
+
+    def manifests(self, kinds: str, where: Callable[[Path], bool] = bool) -> Iterator[Path]:
+        """Yield the plain manifests that have an object whose kind matches ``kinds``.
+
+        Parsing is slow, so ``where`` rules out files beforehand.
+        """
+        mention = re.compile(rf"""(?m)(^|[{{,]\s*)["']?kind["']?\s*:\s*["']?({kinds})\b""")
+        for path in filter(where, self.named(r".*\.(ya?ml|json)")):
+            if any(path.is_relative_to(chart / "templates") for chart in self.charts):
+                continue
+            objects = self.objects(path) if mention.search(self.text(path)) else []
+            if any(re.fullmatch(kinds, obj["kind"]) for obj in objects):
+                yield path
+
+    def sources(self, suffix: str) -> list[Path]:
+        """Return the product's own source files."""
+        return [path for path in self.files if path.suffix == suffix and not is_auxiliary(path)]
+
+
+def _text(path: Path) -> str:
+    with suppress(InputError, OSError):
+        return read_text(path) if path.is_file() else ""
+    return ""
+
+
+def _walk() -> Iterator[Path]:
+    for folder, folders, names in os.walk("."):
+        if "pyvenv.cfg" in names or len(Path(folder).parts) > _DEPTH_MAX:
+            folders.clear()
+            continue
+        folders[:] = sorted(name for name in folders if name[0] != "." and name not in _SKIPPED)
+        yield from (Path(folder, name) for name in names)

@@ -1,0 +1,77 @@
+"""Finds a sample of the operator's custom resource: a manifest, or a code block of the docs."""
+
+import json
+import re
+from collections.abc import Collection, Iterator
+from itertools import islice
+from pathlib import Path
+from textwrap import dedent
+
+from kube_actors.api import Object
+from kube_actors.operators.definition import has_custom_group
+from kube_actors.operators.discovery.repository import Choice, Repository, objects_in
+
+_FILES_MAX, _CHARACTERS_MAX = 200, 100_000
+_BLOCK = re.compile(r"^ *```[^\n]*\n(.*?)^ *```", re.DOTALL | re.MULTILINE)
+_SECONDARY = re.compile(r"Backup|Restore|Snapshot|Schedule|Autoscaler|Config(uration)?$")
+_UNSUITABLE = re.compile(r"invalid|bad|broken|fail|assert|patch|template")
+
+
+def find_sample(repository: Repository, served: Collection[tuple[str, str]]) -> Choice | None:
+    """Choose the simplest sample of the main kind among ``served`` (API version, kind) pairs.
+
+    Without any, the operator is taken to install the CRDs whose groups its source names.
+    """
+    served = [pair for pair in served if not pair[1].endswith("KopfPeering")]
+    sources = [] if served else [*repository.sources(".py"), *repository.sources(".go")]
+
+    def is_own(obj: Object) -> bool:
+        if not has_custom_group(obj) or obj["kind"].endswith("KopfPeering"):
+            return False
+        group = obj["apiVersion"].partition("/")[0]
+        named = (group in repository.text(path) for path in sources)
+        return (obj["apiVersion"], obj["kind"]) in served or any(named)
+
+    ranked = []
+    kinds = "|".join(re.escape(str(kind)) for _, kind in served) or r"\w+"
+    for path, objects in _candidates(repository, kinds):
+        if not (own := list(filter(is_own, objects))):
+            continue
+        usable = [obj for obj in objects if obj in own or not has_custom_group(obj)]
+        if any(obj["kind"] == "CustomResourceDefinition" for obj in objects):
+            usable = own
+        is_whole = usable == objects and path.suffix != ".md"
+        value = path.as_posix() if is_whole else " ".join(map(json.dumps, usable))
+        choice = Choice("example", value, f"a sample of {own[0]['kind']} in {path.as_posix()}")
+        ranked.append((_rank(path, own[0], is_whole), choice))
+    return min(ranked)[1] if ranked else None
+
+
+def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list[Object]]]:
+    def is_small(path: Path) -> bool:
+        return len(repository.text(path)) < _CHARACTERS_MAX
+
+    for path in islice(repository.manifests(kinds, is_small), _FILES_MAX):
+        yield path, repository.objects(path)
+    for path in repository.named(r".*\.md"):
+        for block in _BLOCK.findall(repository.text(path)):
+            if re.search(rf"kind: *({kinds})\b", block):
+                yield path, objects_in(dedent(block))
+
+
+def _rank(path: Path, obj: Object, is_whole: bool) -> tuple[int, ...]:
+    where = path.as_posix().lower()
+    return (
+        bool(_UNSUITABLE.search(where)),
+        not any(
+            value for key, value in obj.items() if key not in ("apiVersion", "kind", "metadata")
+        ),
+        bool(_SECONDARY.search(obj["kind"])),
+        not is_whole,
+        not re.search(r"example|sample|\bcr\b|readme", where),
+        not re.search(r"simple|minim|basic|quick", where),
+        not obj["kind"].endswith("Cluster"),
+        len(obj["kind"]),
+        len(path.parts),
+        len(repr(obj)),
+    )
