@@ -26,9 +26,11 @@ nav:
       - real-pod-faults.md
       - virtual-time.md
       - operators.md
+      - operator-discovery.md
       - operator-verdicts.md
       - operator-search.md
       - python-operators.md
+      - operator-stand-ins.md
       - go-operators.md
       - public-operators.md
       - public-programs.md

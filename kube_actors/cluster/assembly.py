@@ -269,6 +269,10 @@ class Assembly(Lifecycle):
         """
         return self._programs_wiring().outside_host(address)
 
+    def client_host(self, address: str, namespace: str) -> "Host":
+        """Return a simulated host that reaches pods and Services, with a namespace's DNS names."""
+        return self._programs_wiring().add_client(address, namespace)
+
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
 

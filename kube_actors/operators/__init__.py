@@ -29,7 +29,7 @@ from kube_actors.operators.record import (
 )
 from kube_actors.operators.regression import regression_tests
 from kube_actors.operators.report import junit_xml, operator_name, write_report
-from kube_actors.operators.run import run_once
+from kube_actors.operators.run import draft_stand_ins, run_once
 from kube_actors.operators.runners import Command, Program
 from kube_actors.operators.scenarios import Scenario, list_scenarios, search_scenarios
 from kube_actors.operators.search import search
@@ -64,6 +64,7 @@ __all__ = [
     "OperatorTest",
     "Trigger",
     "Verdict",
+    "draft_stand_ins",
     "run_once",
     "search",
     "Scenario",

@@ -79,7 +79,7 @@ def worthwhile_steps(planned: Iterable[Sequence[InjectionPoint]]) -> set[int]:
 def can_fork(test: OperatorTest) -> bool:
     """Check whether a forked run of this test would be safe, and lose nothing that a user sees."""
     operator = test.operator
-    if not isinstance(operator, Program) or operator.is_function:
+    if not isinstance(operator, Program) or operator.is_function or test.images:
         return False
     # What the caller's functions do to the caller's variables would stay in the child.
     modules = (getattr(each, "__module__", "") or "" for each in (*test.expect, *test.always))

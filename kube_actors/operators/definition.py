@@ -1,7 +1,7 @@
 """The definition of an operator test: the operator, its user's steps and the expected outcome."""
 
 import re
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -15,14 +15,16 @@ from kube_actors._compat_hooks import (
 )
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.client import Client, objects_of
+from kube_actors.node.images import PythonImage, parse_images
 from kube_actors.operators.checks import read_checks
 from kube_actors.operators.deployment import Deployment, render, with_namespaces
 from kube_actors.operators.injection_points import FAULTS
 from kube_actors.operators.provenance import given_values
 from kube_actors.operators.record import INVARIANTS, VOLUME_FILES
 from kube_actors.operators.runners import Operator, given_arguments
+from kube_actors.operators.stand_ins import read_script
 from kube_actors.operators.vocabulary import suggestion
-from kube_actors.serialization import parse_duration
+from kube_actors.serialization import parse_duration, read_document
 
 _DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
 _WAIT_FOR = re.compile(r"wait (\S+/\S+) (?!-n )(?:--for[= ])?(?:condition=)?(.+?)(?: -n (\S+))?")
@@ -82,6 +84,9 @@ class OperatorTest:
         schedules: How many request orderings are run without faults, to find races.
         example: A manifest that is applied before ``steps``. ``search_scenarios`` generates
             further scenarios from it.
+        stand_ins: A file of scripted responses to HTTP and ``exec`` calls, or its parsed content.
+        images: What pods run, by image name: a ``PythonImage``, a coroutine function or an ASGI
+            app. A path names an image catalogue.
 
     Raises:
         InvalidTest: An argument is invalid.
@@ -106,6 +111,8 @@ class OperatorTest:
         deployment: Deployment | None = None,
         schedules: int = 5,
         example: Any = None,
+        stand_ins: str | Path | Mapping[str, Any] | None = None,
+        images: str | Path | Mapping[str, Any] | None = None,
     ) -> None:
         self.arguments = given_arguments(OperatorTest, locals(), skip="operator")
         if schedules < 1:
@@ -130,6 +137,9 @@ class OperatorTest:
         self.ignored_files = [glob.removeprefix(VOLUME_FILES) for glob in files]
         self.expect = _read("expect", read_checks, expect)
         self.always = _read("always", read_checks, always)
+        self.stand_ins = None if stand_ins is None else _read("stand-ins", read_script, stand_ins)
+        self.images: dict[str, Any] = _read("images", _read_images, images or {})
+        self.drafts_stand_ins = False
         self._plan(list(deployment.objects) if deployment else [], setup, steps, example)
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
@@ -196,6 +206,15 @@ def _read(name: str, read: Callable[[Any], Any], given: Any) -> Any:
         return read(given)
     except (ValueError, TypeError, OSError, StatusError) as error:
         raise InvalidTest(f"{name}: {error}") from None
+
+
+def _read_images(given: Any) -> dict[str, Any]:
+    if isinstance(given, str | Path):
+        given = read_document(Path(given)).convert(partial(parse_images, base=Path(given).parent))
+    for name, image in dict(given).items():
+        if not (callable(image) or isinstance(image, PythonImage)):
+            raise ValueError(f"{name}: simulated nodes run only Python: give `python: DIRECTORY`")
+    return dict(given)
 
 
 def _step(given: Any) -> Step:

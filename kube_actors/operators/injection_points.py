@@ -15,7 +15,7 @@ from attrs import field, frozen
 from kube_actors._compat_hooks import OldAttribute, accepts_old_fields, current_word
 from kube_actors.debug import EVENTS, ApiFault, FaultRule, Traced
 from kube_actors.faults import ApiRule, Conflict, CrashAfter, CrashBefore, Fault, Kill, TimeTravel
-from kube_actors.operators.record import NOISE, Change, Record, is_write
+from kube_actors.operators.record import NOISE, STAND_IN, Change, Record, is_write
 from kube_actors.operators.vocabulary import suggestion
 
 
@@ -61,6 +61,7 @@ _RANK = {name: rank for rank, name in enumerate(_ORDER.split())}
 _AT_ONCE_MAX = 4
 _ECHO_S = 2.0
 _FIELDS = {"step": int, "verb": str, "resource": str, "nth": int, "span": int}
+_OF_CALLS = ("crash-before", "crash-after", "api-lose-answer", "api-status:500", "api-status:429")
 _OF_STEPS = ("kill:operator", "kill:master", "time-travel")
 
 
@@ -122,6 +123,8 @@ def parse_point(text: str) -> InjectionPoint:
     needed = ("step",) if fault in _OF_STEPS else ("step", "verb", "resource")
     if missing := [name for name in needed if name not in values]:
         raise ValueError(f"{text!r} needs {missing[0]}=…")
+    if values.get("resource") == STAND_IN and fault not in _OF_CALLS:
+        raise ValueError(f"a call to a stand-in takes {', '.join(_OF_CALLS)}, not {fault}")
     if values.get("nth") == 0 and fault not in _OF_STEPS:
         raise ValueError(f"nth counts from 1 in {text!r}")
     if fault == "time-travel" and not 0 < values.get("span", 0) <= values["step"]:
@@ -200,7 +203,12 @@ def _of_lines(record: Record, steps: int) -> Iterator[tuple[InjectionPoint, bool
             InjectionPoint, step=step, verb=line.verb, resource=line.resource, nth=counts[place]
         )
         first = counts[place] == 1
-        if line.event in EVENTS:
+        if line.resource == STAND_IN:
+            acts = line.verb not in ("GET", "HEAD")
+            yield from ((here(kind), acts or kind == "api-status:500") for kind in _OF_CALLS[:-1])
+            yield here("api-status:429"), first and line.verb != "EXEC"
+            written = (-1, -1) if acts else written
+        elif line.event in EVENTS:
             for span in (0, 1) if step < steps else (0,):
                 yield here("api-hold-event", span=span), True
                 yield here("api-expire-watch", span=span), first

@@ -12,7 +12,7 @@ from kube_actors.debug import KINDS, FaultRule, Traced
 from kube_actors.faults import ApiRule
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
 from kube_actors.operators.observer import Observer
-from kube_actors.operators.record import key_of
+from kube_actors.operators.record import STAND_IN, key_of
 from kube_actors.operators.runners import Stage
 from kube_actors.operators.supervisor import Supervisor
 
@@ -48,6 +48,23 @@ class Injector:
         self._revisions: dict[int, int] = {}
         self._step = ""
         self.happened: set[int] = set()
+        self._calls_left: dict[InjectionPoint, int] = {}
+        if stage.servers:
+            stage.servers.stand_ins.fault_at = self._fault_at
+
+    def _fault_at(self, call: Traced) -> str:
+        """Count a call to a stand-in, and return the fault that hits it, if any."""
+        armed = [point for point in self._calls_left if point.verb == call.verb]
+        for point in armed:
+            self._calls_left[point] -= 1
+        for point in armed:
+            if self._calls_left[point] <= 0:
+                del self._calls_left[point]
+                self._injected(point, call.about)
+                if point.fault.startswith("crash"):
+                    self._supervisor.kill()
+                return point.fault
+        return ""
 
     def hear(self, line: Traced) -> None:
         """Record a fault whose API rule has matched a request or watch event, and complete it.
@@ -83,6 +100,9 @@ class Injector:
             self._supervisor.kill()
             self._lasting.append((point.step + point.span, self._come_back))
         for point in self._now(*_RULES):
+            if point.resource == STAND_IN:
+                self._calls_left[point] = point.nth
+                continue
             aimed = partial(evolve, verbs=(point.verb,), resources=(point.resource,), times=1)
             rules = (aimed(rule, after=point.nth - 1) for rule in _RULES[point.fault])
             added = self._cluster.faults.add(*rules)

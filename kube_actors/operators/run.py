@@ -6,6 +6,7 @@ import math
 import shutil
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
+from copy import copy
 from functools import lru_cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory, mkdtemp
@@ -19,6 +20,7 @@ from kube_actors._compat_hooks import (
 )
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.debug import ApiFault, FaultRule
+from kube_actors.node.runtimes import SimulatedRuntime
 from kube_actors.operators.checks import failure, unknown_name
 from kube_actors.operators.comparison import Mask, loss, written
 from kube_actors.operators.definition import InvalidTest, OperatorTest, Step, variant
@@ -28,7 +30,8 @@ from kube_actors.operators.injector import Injector
 from kube_actors.operators.logs import split_log
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import VOLUME_FILES, Key, Record, Remark, Timing, is_write, key_of
-from kube_actors.operators.runners import Output, Stage
+from kube_actors.operators.runners import Output, Servers, Stage
+from kube_actors.operators.stand_ins import Script, StandIns, skeleton
 from kube_actors.operators.startup import describe_start_failure, failed_before_steps
 from kube_actors.operators.supervisor import Supervisor
 from kube_actors.operators.timing import initial_timing
@@ -86,6 +89,24 @@ def check_start(test: OperatorTest, first: Record) -> None:
             first.violate("alive", "it exits, even if the user does nothing")
     if failed_before_steps(first):
         raise InvalidTest(describe_start_failure(first))
+
+
+def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:
+    """Make one run in which every HTTP request is answered, and draft a stand-ins file from it.
+
+    Returns:
+        YAML with the test's rules and one for each unmatched call, and the number of the latter.
+
+    Raises:
+        InvalidTest: The test cannot be run.
+    """
+    test, script = copy(test), test.stand_ins or Script()
+    test.stand_ins, test.drafts_stand_ins, test.expect, test.always = script, True, (), ()
+    test.without |= {"progress"}
+    text, added = skeleton(script, record := run_once(test, 1))
+    if not added:
+        check_start(test, record)
+    return text, added
 
 
 class Variant(NamedTuple):
@@ -228,6 +249,7 @@ class OperatorRun(ClusterRun[Record]):
             test.masters,
             test.nodes,
             runtime="simulated",
+            images=test.images,
             timings=alone if test.masters == 1 else Timings(),
             ready_timeout_s=START_S * operator.pace,
             **operator.cluster_options(self.seed),
@@ -244,7 +266,9 @@ class OperatorRun(ClusterRun[Record]):
         directory = Path(self._directory)
         stage = Stage(cluster, self.tasks, directory, namespace, token, self._output, observer.note)
         account = test.account.partition("/")[2] or "operator"
-        stage = evolve(stage, refused=observer.refused, account=account)
+        stage = evolve(
+            stage, refused=observer.refused, account=account, servers=self._servers(namespace)
+        )
         self._pod = Pod(test.operator, test.deployment, stage)
         await self._pod.prepare()
         self._before_step(0)
@@ -262,6 +286,18 @@ class OperatorRun(ClusterRun[Record]):
         observer.heal_faults = partial(self._injector.release, math.inf)
         self.record.happened = self._injector.happened
         cluster.app.faults.listeners += [observer.hear, self._supervisor.hear, self._injector.hear]
+
+    def _servers(self, namespace: str) -> Servers | None:
+        test, cluster = self._test, self.cluster
+        if not (test.stand_ins or test.images):
+            return None
+        script = test.stand_ins or Script()
+        stand_ins = StandIns(script, self._observer, answers_all=test.drafts_stand_ins)
+        for machine in cluster.faults.machines.values():
+            if isinstance(machine.runtime, SimulatedRuntime):
+                machine.runtime.on_exec = stand_ins.exec
+        operands = cluster.client_host("client/operator", namespace) if test.images else None
+        return Servers(stand_ins, operands, self.tasks)
 
     @contextmanager
     def observing(self) -> Iterator[None]:

@@ -12,6 +12,7 @@ from kube_actors.cli.operators.deployment import deployment_options, make_deploy
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
+from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, InputPath, Number
 
@@ -50,6 +51,7 @@ _SEEDS = 20
 @click.argument("arguments", nargs=-1)
 @deployment_options
 @scenario_options
+@stand_in_options
 @click.option(
     "--setup",
     multiple=True,
@@ -57,7 +59,10 @@ _SEEDS = 20
     help="Manifests, a chart or a kustomization to apply first; their custom objects are step 1.",
 )
 @click.option(
-    "--step", "steps", multiple=True, help="A further step: a manifest, or 'delete KIND/NAME'."
+    "--step",
+    "steps",
+    multiple=True,
+    help="A further step: a manifest, 'delete KIND/NAME', 'wait 5m' or 'wait KIND/NAME CONDITION'.",
 )
 @click.option(
     "--expect", multiple=True, type=_INPUT, help="State that must eventually hold: YAML or Python."
@@ -171,7 +176,11 @@ def test(
             operators.add_accepted(accepted, [])
         who = make_runner(operator, python, pace, said)
         said["deployment"] = make_deployment(said)
+        draft = said.pop("save_stand_ins")
         test = operators.OperatorTest(who, **{k: v for k, v in said.items() if v not in (None, ())})
+        if draft:
+            save_stand_ins(test, draft)
+            return
         shown.verdict = search(test, progress=shown.hear)
         shown.is_complete = True
         if update:

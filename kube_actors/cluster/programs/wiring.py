@@ -22,6 +22,7 @@ from kube_actors.cluster.load_balancer import PINNED_MASTER, ApiLoadBalancer
 from kube_actors.cluster.programs.fabric import API_PORT, ClusterFabric
 from kube_actors.cluster.programs.faults import DnsFaults, PodFileFaults, TrafficFaults
 from kube_actors.cluster.programs.hosts import ClientHost, ClusterHost, NodeHost
+from kube_actors.cluster.programs.names import search_path
 from kube_actors.cluster.programs.objects import NetworkObjects
 from kube_actors.machine.network import Host, Listener, Network, Stream, connect
 from kube_actors.node.images import PythonImage
@@ -156,6 +157,15 @@ class ProgramWiring:
         """Add a client that is on no node and dials pods directly, as a load balancer does."""
         ip = self._in_family(next(self._spare_ips))
         return ClientHost(self._network, ip, address, lambda frontend: None, Random(0), 0.0)
+
+    def add_client(self, address: str, namespace: str) -> Host:
+        """Add a client that is on no node, and finds Services as a pod of ``namespace`` does."""
+        ip, route = self._in_family(next(self._spare_ips)), self.client_host.service_route
+        host = ClientHost(
+            self._network, ip, address, route, Random(f"{self._system.seed}/{ip}"), 0.0
+        )
+        host.searches = search_path({"metadata": {"namespace": namespace}, "spec": {}})
+        return host
 
     def add_pod(self, node: NodeHost, pod: Object, ip: str, address: str) -> Host:
         """Put a pod on the network; ``address`` is that of its actor."""

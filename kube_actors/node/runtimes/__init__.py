@@ -37,6 +37,7 @@ from kube_actors.node.runtimes.session import PortForwarder, Session, SessionCon
 from kube_actors.node.runtimes.simulated import (
     Script,
     SimulatedRuntime,
+    SimulatedSession,
     Stage,
     runs_to_completion,
     simulated_usage,
@@ -85,6 +86,7 @@ __all__ = [
     "Session",
     "SessionConfig",
     "SimulatedRuntime",
+    "SimulatedSession",
     "Stage",
     "ImageLister",
     "namespaces_unavailable",

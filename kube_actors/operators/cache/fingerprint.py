@@ -44,6 +44,7 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
     inherited = {k: v for k, v in sorted(os.environ.items()) if k not in _SHELL_VARIABLES}
     arguments = {name: value for name, value in test.arguments.items() if name != "faults"}
     own, operator = list(_strings(arguments)), list(_strings(test.operator.arguments))
+    own += _strings([(image.directory, image.interpreter) for image in test.images.values()])
     files = _Files(outputs, inherited | dict(test.operator.arguments.get("env") or {}))
     try:
         files.add_tree(Path(__file__).parents[2])
@@ -121,10 +122,7 @@ class _Files:
             while (root / "__init__.py").exists():
                 root = root.parent
             self.add_tree(root)
-        if path.suffix in (".yaml", ".yml"):  # A file of stand-ins names their programs.
-            for text in re.findall(r"\S+\.py\b", content):
-                self.add_named(text, path.parent)
-        elif path.suffix in _SCRIPTS and path.suffix != ".sh":
+        if path.suffix in _SCRIPTS and path.suffix != ".sh":
             paths = re.findall(r"""(?<=["'])(?:\.\.)?/[^"'\n]+|\A#!.*""", content)
             for text in paths:
                 self.add_named(text, path.parent)

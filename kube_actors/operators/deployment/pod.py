@@ -41,7 +41,7 @@ class Pod:
         self._is_process = isinstance(operator, Command)
         self._life: Life | None = None
         self._lives = 0
-        private = deployment is not None and not deployment.host_network
+        private = not deployment.host_network if deployment else stage.servers is not None
         self._stage = evolve(stage, private_network=private)
         self._client = stage.cluster.client.with_timeouts(attempt_s=_RETRY_S, retry_s=_RETRY_S)
         stage.cluster.app.webhook_routers.append(self._route)

@@ -15,6 +15,7 @@ from kube_actors.operators.runners.protocol import (
     Stage,
     given_arguments,
 )
+from kube_actors.operators.runners.servers import Servers
 
 __all__ = [
     "Command",
@@ -24,6 +25,7 @@ __all__ = [
     "Ports",
     "Program",
     "Resumable",
+    "Servers",
     "Stage",
     "given_arguments",
 ]

@@ -84,6 +84,7 @@ class Command:
 class _Process:
     def __init__(self, line: str, env: Mapping[str, str], stage: Stage, time: Choice) -> None:
         self._namespaces = Namespaces(stage)
+        env = {**env, **self._namespaces.environment()}
         command = self._namespaces.command(("/bin/sh", "-c", line))
         self._spawn = behind_shell(traced(command) if time.traces else command, Path.cwd(), env)
         self._output, self._note, self._time = stage.output, stage.note, time

@@ -14,10 +14,11 @@ from anyio.abc import ByteStream
 from kube_actors.actor.tcp import BareStream
 from kube_actors.network import connect_socket, connect_tcp
 from kube_actors.operators.runners.protocol import Stage
+from kube_actors.operators.runners.proxy import TLS_HANDSHAKE, proxy_environment, serve_proxy
+from kube_actors.operators.runners.servers import STREAM_ERRORS
 
 _SCRIPT = Path(__file__).with_stem("namespace_init")
 _LOOPBACK = "127.0.0.1"
-_STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
 
 
 class Namespaces:
@@ -37,6 +38,11 @@ class Namespaces:
         where = [str(self._stage.directory), str(self._api_port)]
         network = "private" if self._private else "host"
         return [sys.executable, "-I", "-S", str(_SCRIPT), *where, network, *words]
+
+    def environment(self) -> dict[str, str]:
+        """Return the variables that lead to stand-ins, whose proxy shares the API's port."""
+        has_proxy = self._stage.servers and self._private
+        return proxy_environment(self._stage, self._api_port) if has_proxy else {}
 
     def served_ports(self) -> set[int] | None:
         """Return the ports that this process serves; None if the operator reaches no others."""
@@ -65,6 +71,8 @@ class Namespaces:
         if status not in ("ok", ""):
             self._stage.note(f"the pod's files are not mounted, for lack of namespaces: {status}")
         if listener is None:
+            if self._stage.servers and status:
+                self._stage.note("without its own network, it reaches no HTTP stand-in or operand")
             self._private = self._private and not status
             return
         self._control = control
@@ -87,7 +95,13 @@ class Namespaces:
         return await connect_socket(made, _LOOPBACK, port)
 
     async def _relay(self, accepted: socket.socket) -> None:
-        with accepted, suppress(*_STREAM_ERRORS):
+        with accepted, suppress(*STREAM_ERRORS):
+            if self._stage.servers:
+                await anyio.wait_readable(accepted)
+                if accepted.recv(1, socket.MSG_PEEK) != TLS_HANDSHAKE:
+                    async with BareStream(accepted) as client:
+                        await serve_proxy(self._stage, client)
+                    return
             async with (
                 BareStream(accepted) as inside,
                 await connect_tcp(_LOOPBACK, self._api_port) as outside,
@@ -98,7 +112,7 @@ class Namespaces:
 
 
 async def _copy(source: ByteStream, sink: ByteStream, both: anyio.CancelScope) -> None:
-    with suppress(*_STREAM_ERRORS):
+    with suppress(*STREAM_ERRORS):
         async for data in source:
             await sink.send(data)
     both.cancel()

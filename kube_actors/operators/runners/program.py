@@ -47,7 +47,7 @@ _POD_ENV = {
 class Program:
     """A Python operator that runs on virtual time, so that the seed decides the whole run.
 
-    It finds the cluster through $KUBECONFIG or in-cluster configuration, and reaches nothing else.
+    It finds the cluster through $KUBECONFIG or in-cluster configuration, and reaches no real host.
     A file or module that only registers kopf handlers runs as under ``kopf run -A --standalone``.
 
     Args:
@@ -211,7 +211,7 @@ def _network(stage: Stage, seed: float, app: AsgiApp) -> OperatorNetwork:
         with suppress(RuntimeError):
             stage.tasks.start_soon(serve_connection, app, stream)
 
-    return OperatorNetwork(stage.cluster.system.timers, random.Random(seed), serve)
+    return OperatorNetwork(stage.cluster.system.timers, random.Random(seed), serve, stage.servers)
 
 
 def _read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:

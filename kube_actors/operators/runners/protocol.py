@@ -16,6 +16,7 @@ from attrs import field, frozen
 
 from kube_actors.apiserver.auth import YEAR_S, KeyPair, issue_client, kubeconfig
 from kube_actors.cluster import Cluster, write_kubeconfig
+from kube_actors.operators.runners.servers import Servers
 
 OUTPUT_MAX = 4 << 20
 _ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -68,7 +69,7 @@ class Stage:
     ``tasks`` and ``directory`` last as long as the run. ``note`` reports a way in which the run
     differs from a real cluster. ``env``, ``args`` and ``files`` (contents by absolute path) are
     what the operator's pod would add. With ``private_network``, a process reaches only the API
-    server.
+    server and ``servers``.
     """
 
     cluster: Cluster
@@ -85,6 +86,7 @@ class Stage:
     private_network: bool = field(default=False, kw_only=True)
     refused: Callable[[str], None] = field(default=lambda target: None, kw_only=True)
     """Gets the target of each connection that the operator fails to make."""
+    servers: Servers | None = field(default=None, kw_only=True)
     account: str = field(default="operator", kw_only=True)
 
     def account_files(self, server: str = "") -> dict[str, bytes]:

@@ -80,6 +80,8 @@ class SimulatedRuntime:
     version = "0.1.0"
     uses_files = False
     root_dir: Path | None = None
+    on_exec: Callable[[str, str, Sequence[str]], Session | None] | None = None
+    """If set, gets the pod, container and command of each exec session, and may answer it."""
 
     def __init__(
         self,
@@ -340,6 +342,11 @@ class SimulatedRuntime:
         container = self._containers.get(container_id)
         if container is None or container.status.state is not ContainerState.RUNNING:
             raise RuntimeRefused("NotRunning", "container is not running")
+        if self.on_exec and config.command:
+            pod = self._pods[container.status.pod_uid].status.name
+            if session := self.on_exec(pod, container.status.name, config.command):
+                yield session
+                return
         script = container.script
         if config.command:
             said = scripted(script.exec_output)

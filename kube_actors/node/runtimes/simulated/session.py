@@ -11,14 +11,18 @@ class SimulatedSession:
     It outputs the chunks that the generator ``said`` yields, then exits with ``exit_code``.
     """
 
-    def __init__(self, said: AsyncGenerator[bytes, None], exit_code: int) -> None:
-        self._said = said
+    def __init__(
+        self, said: AsyncGenerator[bytes, None], exit_code: int, stderr: bytes = b""
+    ) -> None:
+        self._said, self._stderr = said, stderr
         self.exit_code = exit_code
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Yield the scripted output as stdout."""
+        """Yield the scripted output as stdout, and then ``stderr``."""
         async for data in self._said:
             yield "stdout", data
+        if self._stderr:
+            yield "stderr", self._stderr
 
     async def write(self, data: bytes) -> int:
         """Discard the input, and report all of it as written."""

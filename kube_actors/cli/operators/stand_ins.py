@@ -1,0 +1,50 @@
+"""The options of ``kube-actors test`` for what an operator needs outside the API."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from kube_actors.cli.output import echo, show_progress
+from kube_actors.cli.parameters import InputPath
+
+if TYPE_CHECKING:
+    from kube_actors.operators import OperatorTest
+
+_OPTIONS = (
+    click.option(
+        "--stand-ins", type=InputPath(), help="Scripted responses to its HTTP and exec calls."
+    ),
+    click.option(
+        "--save-stand-ins",
+        type=click.Path(dir_okay=False, path_type=Path),
+        help="Make one run, and write a --stand-ins file with the calls that had no response.",
+    ),
+    click.option(
+        "--images", type=InputPath(), help="An image catalogue: Python programs that its pods run."
+    ),
+)
+
+
+def stand_in_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add ``--stand-ins`` and its related options to a command."""
+    for option in reversed(_OPTIONS):
+        command = option(command)
+    return command
+
+
+def save_stand_ins(test: "OperatorTest", path: Path) -> None:
+    """Write the test's stand-ins and a skeleton of the missing ones. Raises ValueError, OSError."""
+    from kube_actors.operators import draft_stand_ins
+
+    given = test.arguments.get("stand_ins")
+    if path.exists() and not (given and path.samefile(given)):
+        raise ValueError(f"{path} exists: to add to it, give it with --stand-ins too")
+    text, added = draft_stand_ins(test)
+    show_progress("", err=True)
+    if not added:
+        echo("the operator made no HTTP or exec call that lacks a response: nothing was written")
+        return
+    path.write_text(text, encoding="utf-8")
+    echo(f"new rules in {path}: {added}. Fill in their responses, and run with --stand-ins {path}")

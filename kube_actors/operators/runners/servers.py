@@ -1,0 +1,79 @@
+"""The servers that an operator reaches besides the API: stand-ins, and pods that run programs."""
+
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+
+import anyio
+from anyio.abc import AnyByteStream, TaskGroup
+from attrs import frozen
+
+from kube_actors.apiserver.http import serve_connection
+from kube_actors.machine.network import Host, connect, is_loopback
+from kube_actors.operators.stand_ins import StandIns
+
+Handler = Callable[[AnyByteStream], Awaitable[None]]
+STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
+
+
+@frozen
+class Servers:
+    """Finds who answers at a name or address. A stand-in's rule comes before a pod.
+
+    ``operands`` is a host on the cluster's simulated network, if any pod runs a program.
+    """
+
+    stand_ins: StandIns
+    operands: Host | None
+    tasks: TaskGroup
+
+    def has_stand_in(self, name: str) -> bool:
+        """Check whether a stand-in may answer at a host name."""
+        return self.stand_ins.answers_all or self.stand_ins.serves(name)
+
+    async def serve_script(self, stream: AnyByteStream) -> None:
+        """Serve a connection to a stand-in."""
+        await serve_connection(self.stand_ins, stream)
+
+    def addresses(self, name: str) -> list[str]:
+        """Return the addresses that the cluster's DNS has for a name."""
+        with suppress(OSError):
+            return self.operands.resolve(name) if self.operands else []
+        return []
+
+    def find(self, host: str, port: int) -> Handler | None:
+        """Return the function that serves a connection; None if it would be refused."""
+        if self.stand_ins.serves(host, port):
+            return self.serve_script
+        for ip in self.addresses(host):
+            assert self.operands
+            with suppress(OSError):
+                to = None if is_loopback(ip) else self.operands.route("TCP", (ip, port))
+                if to and (pod := self.operands.find(to[0])) and pod.bound("TCP", to):
+                    return partial(_relay, self.operands, *to)
+        return self.serve_script if self.stand_ins.answers_all else None
+
+    def start(self, handler: Handler, stream: AnyByteStream) -> None:
+        """Serve a connection in the background."""
+        with suppress(RuntimeError):  # It may arrive after the run's tasks have ended.
+            self.tasks.start_soon(handler, stream)
+
+
+async def _relay(source: Host, ip: str, port: int, inside: AnyByteStream) -> None:
+    with suppress(*STREAM_ERRORS):
+        async with (
+            inside,
+            await connect(source, ip, port) as pod,
+            anyio.create_task_group() as tasks,
+        ):
+            tasks.start_soon(_copy, inside, pod)
+            await _copy(pod, inside)
+            tasks.cancel_scope.cancel()
+
+
+async def _copy(source: AnyByteStream, sink: AnyByteStream) -> None:
+    with suppress(*STREAM_ERRORS):
+        async for data in source:
+            await sink.send(data)
+    with suppress(*STREAM_ERRORS, NotImplementedError):  # TLS has no half-close.
+        await sink.send_eof()

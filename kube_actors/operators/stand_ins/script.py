@@ -1,0 +1,137 @@
+"""The stand-ins file: its rules, and the calls that they match."""
+
+import json
+import re
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from attrs import Factory, frozen
+
+from kube_actors.serialization import Malformed, StrictConverter, read_document, shown
+
+Scalar = str | int | bool
+CONVERTER = StrictConverter(camel=True, omit_defaults=True)
+_URL = re.compile(r"(?:https?://)?([\w.*-]+)(?::(\d{1,5}|\*))?(/\S*)?")
+_FRAMING = ("content-length", "transfer-encoding", "connection")
+
+
+def matches(pattern: str, text: str) -> bool:
+    """Match a whole string. Only ``*`` is a wildcard, as URLs and commands have ``?`` and ``[``."""
+    first, *others = pattern.split("*")
+    if not others or not text.startswith(first):
+        return pattern == text
+    rest = text[len(first) :]
+    for part in filter(None, others[:-1]):
+        _, found, rest = rest.partition(part)
+        if not found:
+            return False
+    return rest.endswith(others[-1])
+
+
+@frozen(kw_only=True)
+class Rule:
+    """A response that applies ``when`` variables have some values, and then changes some."""
+
+    when: Mapping[str, Scalar] = Factory(dict)
+    set: Mapping[str, Scalar] = Factory(dict)
+
+
+@frozen
+class HttpRule(Rule):
+    """The response to the requests that match ``url``, ``method`` and the body ``request``."""
+
+    url: str
+    method: str = "*"
+    request: str = "*"
+    status: int = 200
+    headers: Mapping[str, str | int] = Factory(dict)
+    body: Any = None
+
+    @property
+    def parts(self) -> tuple[str, str, str]:
+        """The patterns for the host, the port and the path."""
+        match = _URL.fullmatch(self.url)
+        assert match
+        return match[1].lower(), match[2] or "*", match[3] or "*"
+
+    def accepts(self, method: str, authority: str, target: str, body: str) -> bool:
+        """Check a request. Its query counts only if the rule has one."""
+        host, port, path = self.parts
+        name, _, number = authority.lower().partition(":")
+        return (
+            matches(self.method.upper(), method)
+            and matches(host, name)
+            and (port in ("*", number) or (not number and port in ("80", "443")))
+            and matches(path, target if "?" in path else target.partition("?")[0])
+            and matches(self.request, body)
+        )
+
+    def response(self) -> tuple[list[tuple[bytes, bytes]], bytes]:
+        """Return the headers and the body. A body that is not a string is sent as JSON."""
+        is_text = isinstance(self.body, str | None)
+        text = (self.body or "") if is_text else json.dumps(self.body)
+        is_json = not is_text or text.startswith(("{", "["))
+        headers = {"content-type": "application/json" if is_json else "text/plain; charset=utf-8"}
+        headers |= {name.lower(): str(value) for name, value in self.headers.items()}
+        kept = [(k.encode(), v.encode()) for k, v in headers.items() if k not in _FRAMING]
+        return kept, b"" if self.status in (204, 304) else text.encode()
+
+
+@frozen
+class ExecRule(Rule):
+    """The result of the commands that match, with their words joined by spaces."""
+
+    command: str
+    pod: str = "*"
+    container: str = "*"
+    stdout: str = ""
+    stderr: str = ""
+    exit_code: int = 0
+
+    def accepts(self, pod: str, container: str, command: str) -> bool:
+        """Check a command in a container."""
+        patterns = (self.pod, self.container, self.command.strip())
+        return all(map(matches, patterns, (pod, container, command.strip())))
+
+
+@frozen
+class Script:
+    """The rules of a stand-ins file; the first that matches a call answers it."""
+
+    http: tuple[HttpRule, ...] = ()
+    exec: tuple[ExecRule, ...] = ()
+
+
+def read_script(source: str | Path | Mapping[str, Any]) -> Script:
+    """Read a stand-ins file, or its parsed content. Raises ValueError."""
+    if isinstance(source, Mapping):
+        return _parse(dict(source))
+    return read_document(Path(source)).convert(_parse)
+
+
+def _parse(value: Any) -> Script:
+    script = CONVERTER.read(Script, {} if value is None else value)
+    for index, rule in enumerate(script.http):
+        check = partial(_check, f"http[{index}]")
+        is_url = _URL.fullmatch(rule.url) and int(rule.parts[1].replace("*", "0")) < 1 << 16
+        check("url", rule.url, is_url, "a URL such as https://example.com/users/*")
+        check("method", rule.method, re.fullmatch(r"[A-Za-z]+|\*", rule.method), "one method")
+        check("status", rule.status, 200 <= rule.status < 600, "a status from 200 to 599")
+        for line in (f"{name}: {text}" for name, text in rule.headers.items()):
+            check("headers", line, re.fullmatch(r"(?a)[\w-]+: [ -~]*", line), "one line of ASCII")
+    for index, code in enumerate(command.exit_code for command in script.exec):
+        _check(f"exec[{index}]", "exitCode", code, 0 <= code < 256, "a code from 0 to 255")
+    variables = {name for rule in (*script.http, *script.exec) for name in rule.set}
+    for section, rules in (("http", script.http), ("exec", script.exec)):
+        for index, name in ((n, name) for n, rule in enumerate(rules) for name in rule.when):
+            _check(
+                f"{section}[{index}]", "when", name, name in variables, "a name that a rule sets"
+            )
+    return script
+
+
+def _check(rule: str, field: str, value: object, is_valid: object, expected: str) -> None:
+    if not is_valid:
+        raise Malformed(f"{rule}.{field}", f"expected {expected}, got {shown(value)}")

@@ -1,0 +1,138 @@
+"""Answers one run's calls to stand-ins, records them, and applies the faults that hit them."""
+
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
+from typing import Any, Protocol, TypeVar
+
+from attrs import evolve
+
+from kube_actors.debug import Traced
+from kube_actors.node.runtimes import RuntimeRefused, Session, SimulatedSession
+from kube_actors.operators.record import STAND_IN
+from kube_actors.operators.stand_ins.script import ExecRule, HttpRule, Rule, Scalar, Script, matches
+from kube_actors.operators.stand_ins.skeleton import EXEC, UNMATCHED
+
+_R = TypeVar("_R", bound=Rule)
+_BODY_MAX, _UNMATCHED_MAX = 1 << 20, 100
+_LOST, _NOT_IMPLEMENTED = -1, 501
+_EFFECTS = {
+    "crash-before": ("lose-request", _LOST),
+    "crash-after": ("lose-answer", _LOST),
+    "api-lose-answer": ("lose-answer", _LOST),
+    "api-status:500": ("status", 500),
+    "api-status:429": ("status", 429),
+}
+
+
+class Recorder(Protocol):
+    """The part of a run's observer that stand-ins report to."""
+
+    @property
+    def elapsed_s(self) -> float:
+        """The time since the run began."""
+
+    def hear(self, line: Traced) -> None:
+        """Record a call."""
+
+    def note(self, text: str) -> None:
+        """Record a difference from a real cluster."""
+
+    def set_outside(self, resource: str, contents: dict[str, str]) -> None:
+        """Record state outside the API."""
+
+
+class StandIns:
+    """The stand-ins of one run: an ASGI app, and ``exec``. Variables outlive the operator.
+
+    With ``answers_all``, every server exists and an unmatched request gets ``{}``, so that the
+    operator shows as many of its calls as possible. ``fault_at`` names the fault that hits a call.
+    """
+
+    def __init__(self, script: Script, recorder: Recorder, *, answers_all: bool = False) -> None:
+        self._script, self._recorder, self.answers_all = script, recorder, answers_all
+        self._variables: dict[str, str] = {}
+        self._unmatched: set[str] = set()
+        self.fault_at: Callable[[Traced], str] = lambda call: ""
+
+    def serves(self, host: str, port: int | None = None) -> bool:
+        """Check whether a rule names a host, on this port or on any."""
+        return any(
+            matches(name, host) and (port is None or number in ("*", str(port)))
+            for name, number, _ in (rule.parts for rule in self._script.http)
+        )
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        if scope["type"] != "http":
+            raise ConnectionAbortedError("stand-ins serve no WebSockets")
+        body, message = b"", {"more_body": True}
+        while message.get("more_body"):
+            message = part = await receive()
+            body = (body + part.get("body", b""))[:_BODY_MAX]
+        rule = self._respond(scope, body.decode(errors="replace"))
+        headers, content = rule.response()
+        headers.append((b"content-length", b"%d" % len(content)))
+        await send({"type": "http.response.start", "status": rule.status, "headers": headers})
+        await send({"type": "http.response.body", "body": content})
+
+    def _respond(self, scope: Any, body: str) -> HttpRule:
+        method, path = scope["method"], scope["raw_path"].decode("latin-1")
+        host = dict(scope["headers"]).get(b"host", b"").decode("latin-1")
+        target = f"{path}?{scope['query_string'].decode('latin-1')}"
+        rule = self._first(r for r in self._script.http if r.accepts(method, host, target, body))
+        if rule is None:
+            text = self._note_unmatched(f"{method} {host}{path}")
+            unknown = HttpRule("*", status=_NOT_IMPLEMENTED, body=text)
+            return HttpRule("*", body={}) if self.answers_all else unknown
+        error = self._perform(rule, method, rule.url, rule.status)
+        if error == _LOST:
+            raise ConnectionAbortedError("an injected fault")
+        if error:
+            return HttpRule("*", status=error, headers={"retry-after": 1}, body="an injected fault")
+        return rule
+
+    def exec(self, pod: str, container: str, words: Sequence[str]) -> Session | None:
+        """Return the scripted session of a command, if there is one. Raises RuntimeRefused."""
+        command = " ".join(words)
+        rule = self._first(r for r in self._script.exec if r.accepts(pod, container, command))
+        if rule is None:
+            self._note_unmatched(f"{EXEC} {command}")
+            return None
+        if self._perform(rule, EXEC, " ".join(rule.command.split()), 200):
+            raise RuntimeRefused("InjectedFault", "the connection to the container was lost")
+        return SimulatedSession(_stdout(rule), rule.exit_code, stderr=rule.stderr.encode())
+
+    def _first(self, rules: Iterable[_R]) -> _R | None:
+        for rule in rules:
+            if all(self._variables.get(name, "") == _text(v) for name, v in rule.when.items()):
+                return rule
+        return None
+
+    def _perform(self, rule: Rule, verb: str, pattern: str, code: int) -> int:
+        """Record a call and set its variables; return the error of a fault, or 0."""
+        # The pattern names the call, since its real URL or command may hold a secret.
+        at_s = round(self._recorder.elapsed_s, 4)
+        call = Traced(at_s=at_s, verb=verb, resource=STAND_IN, name=pattern)
+        effect, error = _EFFECTS.get(self.fault_at(call), ("", 0))
+        if effect:
+            self._recorder.hear(evolve(call, fault=effect))
+        if effect != "lose-request":
+            self._recorder.hear(evolve(call, code=error if effect == "status" else code))
+        if effect in ("", "lose-answer"):
+            values = self._variables | {name: _text(value) for name, value in rule.set.items()}
+            self._variables = {name: value for name, value in values.items() if value}
+            self._recorder.set_outside(STAND_IN, self._variables)
+        return error
+
+    def _note_unmatched(self, call: str) -> str:
+        if call not in self._unmatched and len(self._unmatched) < _UNMATCHED_MAX:
+            self._unmatched.add(call)
+            self._recorder.note(UNMATCHED + call)
+        return UNMATCHED + call
+
+
+def _text(value: Scalar) -> str:
+    return {True: "true", False: ""}[value] if isinstance(value, bool) else str(value)
+
+
+async def _stdout(rule: ExecRule) -> AsyncGenerator[bytes, None]:
+    if rule.stdout:
+        yield rule.stdout.encode()

@@ -1,0 +1,33 @@
+"""A stand-ins file to fill in, made from the calls of a run that no rule matched. Pure."""
+
+import re
+
+from kube_actors.api.manifest import dump_yaml
+from kube_actors.operators.record import Record, Remark, mask_volatile
+from kube_actors.operators.stand_ins.script import CONVERTER, Script
+
+UNMATCHED = "no stand-in matches "
+EXEC = "EXEC"
+_HEADING = (
+    "# Responses for `kube-actors test --stand-ins`. The first match wins; * is a wildcard.\n"
+)
+
+
+def skeleton(script: Script, record: Record) -> tuple[str, int]:
+    """Return the script's rules and one for each unmatched call as YAML, and how many are new."""
+    notes = (moment.what.text for moment in record.moments if isinstance(moment.what, Remark))
+    calls = dict.fromkeys(
+        _generalized(note.removeprefix(UNMATCHED)) for note in notes if note.startswith(UNMATCHED)
+    )
+    http, commands = ([*map(CONVERTER.write, rules)] for rules in (script.http, script.exec))
+    for verb, _, target in (call.partition(" ") for call in calls):
+        if verb == EXEC:
+            commands.append({"command": target, "stdout": "", "exitCode": 0})
+        else:
+            http.append({"url": target, "method": verb, "status": 200, "body": {}})
+    return _HEADING + dump_yaml({"http": http, "exec": commands}), len(calls)
+
+
+def _generalized(call: str) -> str:
+    """Put wildcards for redacted secrets, and for what differs in the next run."""
+    return mask_volatile(re.sub(r"‹[^›]*›", "*", re.sub(r"\b10(\.\d+){3}\b", "10.*", call)))
