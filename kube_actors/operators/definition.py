@@ -35,6 +35,10 @@ class InvalidTest(ValueError):
     """The operator test cannot run as defined; the message says what to change."""
 
 
+class NeedsProcess(InvalidTest):
+    """The operator does something that is not possible on virtual time."""
+
+
 class StepRejected(InvalidTest):
     """The API server rejected one of the test's steps, such as applying a manifest."""
 

@@ -23,7 +23,7 @@ from kube_actors.debug import ApiFault, FaultRule
 from kube_actors.node.runtimes import SimulatedRuntime
 from kube_actors.operators.checks import failure, unknown_name
 from kube_actors.operators.comparison import Mask, loss, written
-from kube_actors.operators.definition import InvalidTest, OperatorTest, Step, variant
+from kube_actors.operators.definition import InvalidTest, NeedsProcess, OperatorTest, Step, variant
 from kube_actors.operators.deployment import Pod
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.injector import Injector
@@ -190,7 +190,7 @@ class OperatorRun(ClusterRun[Record]):
                 self._test.operator.drive(main, self.seed)
         except determinism.Nondeterminism as error:
             why = str(error).partition(" in a simulated run")[0]
-            raise InvalidTest(
+            raise NeedsProcess(
                 f"it cannot run on virtual time, for {why}: try it as a process"
             ) from None
         except determinism.Livelock as error:

@@ -57,9 +57,12 @@ def run(*words: str) -> tuple[int, str]:
             ["python src/h.py", "interpreter .venv"],
         ),
         (
-            {"src/h.py": "", "Dockerfile": "FROM a\nENV NS=x B=2\nCMD kopf run \\\n /h.py -n $NS"},
+            {
+                "src/h.py": "",
+                "Dockerfile": "FROM a\nENV NS=x B=2\nCMD kopf run \\\n /h.py --id $NS",
+            },
             {"env": [{"name": "NS", "value": "shop"}]},
-            ["python -m kopf run src/h.py -n shop", "env B=2"],
+            ["python -m kopf run src/h.py --id shop", "env B=2"],
         ),
         (
             {"src/shop/__main__.py": "", "Dockerfile": 'FROM a\nCMD ["other"]'},
@@ -112,6 +115,20 @@ def test_a_sample_comes_from_the_readme_or_else_from_the_schema() -> None:
     shutil.rmtree("crds")
     with pytest.raises(NotDiscovered, match="--step FILE"):
         chosen()
+
+
+def test_the_sample_goes_to_the_namespace_that_the_operator_watches() -> None:
+    repository({"h.py": ""}, command=["kopf", "run", "h.py", "--namespace=events"])
+    assert json.loads(chosen()[-1].removeprefix("example "))["metadata"]["namespace"] == "events"
+
+
+def test_a_process_gets_paths_from_its_working_directory() -> None:
+    image = "FROM a\nCOPY . /app\nWORKDIR /app/src\nENV PYTHONPATH=/app\nCMD python op.py"
+    repository({"src/op.py": "", ".venv/pyvenv.cfg": "", "Dockerfile": image})
+    assert [choice[:2] for choice in discover({}, as_process=True)][2:-2] == [
+        ("operator", "cd src && exec ../.venv/bin/python op.py"),
+        ("env", "PYTHONPATH=.."),
+    ]
 
 
 def test_the_bare_command_runs_the_operator_with_its_images_files() -> None:

@@ -21,6 +21,7 @@ Setting = tuple[str, str | bool]
 _ARGUMENTS = "arguments"
 _ACTIONS = ("config", "discover", "save-config", "dry-run", "list", "save-stand-ins")
 _ONE_RUN = ("seed", "point", "inject", "scenario", "list-scenarios")
+_OF_PYTHON = ("python", "interpreter", "workdir", "copy")
 _MERGED = ("env", "set", "values", "setup", "copy", "ignore")
 _OPTIONS = (
     click.option(
@@ -50,7 +51,7 @@ class ConfiguredCommand(click.Command):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Keep the words, to parse them again with the added options."""
-        ctx.meta[__name__] = list(args)
+        ctx.meta[_key(ctx)] = list(args)
         return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
@@ -67,8 +68,25 @@ class ConfiguredCommand(click.Command):
             echo(f"options from {path}", err=True)
             ctx = self._with(ctx, _read_file(ctx, path))
         if "discover" in given or _given(ctx).keys().isdisjoint(("python", "operator")):
-            ctx = self._with(ctx, _discovered(ctx))
-        settings = list(_settings(ctx))
+            return self._discover(ctx)
+        return self._finish(ctx)
+
+    def _discover(self, ctx: click.Context) -> Any:
+        from kube_actors.operators import NeedsProcess
+
+        completed = self._with(ctx, _discovered(ctx, as_process=False))
+        # Only with its deployment is a process kept off the machine's network.
+        may_switch = "from" in _given(completed) and _given(ctx).keys().isdisjoint(_OF_PYTHON)
+        try:
+            return self._finish(completed)
+        except click.UsageError as error:
+            if not (may_switch and isinstance(error.__context__, NeedsProcess)):
+                raise
+            echo(error.message, err=True)
+        return self._finish(self._with(ctx, _discovered(ctx, as_process=True)))
+
+    def _finish(self, ctx: click.Context) -> Any:
+        given, settings = _given(ctx), list(_settings(ctx))
         if "save-config" in given:
             _save(ctx, [setting for setting in settings if setting[0] not in _ONE_RUN])
         if "dry-run" in given:
@@ -81,13 +99,17 @@ class ConfiguredCommand(click.Command):
         if taken & {"python", "operator"}:
             taken |= {"python", "operator"}
         added = [setting for setting in settings if setting[0] not in taken]
-        return self.make_context(ctx.info_name, _words(ctx, added, ctx.meta[__name__]), ctx.parent)
+        return self.make_context(ctx.info_name, _words(ctx, added, ctx.meta[_key(ctx)]), ctx.parent)
 
     def _run(self, ctx: click.Context) -> Any:
         for name in ("config", "discover", "save_config", "dry_run"):
             del ctx.params[name]
             ctx.set_parameter_source(name, ParameterSource.DEFAULT)
         return super().invoke(ctx)
+
+
+def _key(ctx: click.Context) -> str:
+    return f"{__name__}.{id(ctx)}"  # Contexts share their parent's ``meta``.
 
 
 def _parameters(ctx: click.Context) -> dict[str, click.Parameter]:
@@ -122,7 +144,7 @@ def _words(ctx: click.Context, settings: Sequence[Setting], own: Sequence[str]) 
     return [*words, *own, *(["--"] if arguments and "--" not in own else []), *arguments]
 
 
-def _discovered(ctx: click.Context) -> list[Setting]:
+def _discovered(ctx: click.Context, *, as_process: bool) -> list[Setting]:
     from kube_actors.api import StatusError
     from kube_actors.operators.discovery import discover
 
@@ -132,7 +154,7 @@ def _discovered(ctx: click.Context) -> list[Setting]:
         given.get(name, 0) not in (0, "0") for name in ("seed", "seeds", "runs", "point")
     )
     try:
-        for option, value, reason in discover(given):
+        for option, value, reason in discover(given, as_process=as_process):
             if option in given and option not in _MERGED:
                 continue
             if not settings:

@@ -12,7 +12,7 @@ from kube_actors.cli.operators.deployment import deployment_options, make_deploy
 from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
-from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options
+from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options, suggest_stand_ins
 from kube_actors.cli.output import echo
 from kube_actors.cli.parameters import NODES, InputPath, Number
 
@@ -190,6 +190,7 @@ def test(
         raise click.UsageError(str(error)) from None
     finally:
         shown.finish(campaign)
+    suggest_stand_ins(shown.verdict.fault_free)
     sys.exit(bool(shown.verdict.findings))
 
 

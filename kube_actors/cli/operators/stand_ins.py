@@ -10,7 +10,7 @@ from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
-    from kube_actors.operators import OperatorTest
+    from kube_actors.operators import OperatorTest, Record
 
 _OPTIONS = (
     click.option(
@@ -32,6 +32,12 @@ def stand_in_options(command: Callable[..., None]) -> Callable[..., None]:
     for option in reversed(_OPTIONS):
         command = option(command)
     return command
+
+
+def suggest_stand_ins(fault_free: "Record") -> None:
+    """Name the option that helps an operator whose connections failed without any fault."""
+    for _, target in fault_free.refusals[:1]:
+        echo(f"it could not reach {target}: --save-stand-ins FILE drafts responses", err=True)
 
 
 def save_stand_ins(test: "OperatorTest", path: Path) -> None:

@@ -5,18 +5,21 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from kube_actors.api import Object
 from kube_actors.operators.definition import has_custom_group
 from kube_actors.operators.deployment import Deployment, defined_kinds, read_deployment, render
 from kube_actors.operators.discovery.installation import find_definitions, find_installation
-from kube_actors.operators.discovery.program import find_program
+from kube_actors.operators.discovery.program import find_program, watched_namespace
+from kube_actors.operators.discovery.python import to_process
 from kube_actors.operators.discovery.repository import Choice, NotDiscovered, Repository
 from kube_actors.operators.discovery.samples import find_sample
 
 
-def discover(given: Mapping[str, Any]) -> Iterator[Choice]:
+def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[Choice]:
     """Yield the options that ``given`` lacks for the repository in the working directory.
 
-    ``given`` has the values of the user's options, by their names without dashes.
+    ``given`` has the values of the user's options, by their names without dashes. With
+    ``as_process``, a Python operator is run by ``--operator``.
 
     Raises:
         NotDiscovered: The program or a sample was not found; the choices before it are valid.
@@ -40,20 +43,25 @@ def discover(given: Mapping[str, Any]) -> Iterator[Choice]:
     installation = [] if "from" in given else find_installation(repository, read)
     yield from installation
     deployment = read(installation) if installation or "from" in given else None
-    if not given.keys() & {"python", "operator"}:
-        yield from find_program(repository, deployment)
+    is_named = given.keys() & {"python", "operator"}
+    program = [] if is_named else list(find_program(repository, deployment))
+    yield from to_process(program) if as_process else program
     setup = render(list(given["setup"])) if "setup" in given else []
-    installed = [*(deployment.objects if deployment else ()), *setup]
-    served = [pair for obj in installed for pair in defined_kinds(obj)]
-    if all(kind.endswith("KopfPeering") for _, kind in served):
-        for path, definitions in find_definitions(repository):
-            served += [pair for obj in definitions for pair in defined_kinds(obj)]
-            yield Choice("setup", path.as_posix(), "it has CRDs that nothing else installs")
+    definitions = _own_definitions([*(deployment.objects if deployment else ()), *setup])
+    for path, objects in () if definitions else find_definitions(repository):
+        definitions += _own_definitions(objects)
+        yield Choice("setup", path.as_posix(), "it has CRDs that nothing else installs")
     if given.keys() & {"example", "step"} or any(map(has_custom_group, setup)):
         return
-    if not (sample := find_sample(repository, served)):
+    namespace = watched_namespace(program, deployment)
+    if not (sample := find_sample(repository, definitions, namespace)):
         raise NotDiscovered(
             "no sample object was found: give a custom resource with --example FILE, "
             "or any objects that the operator acts on with --step FILE"
         )
     yield sample
+
+
+def _own_definitions(objects: Sequence[Object]) -> list[Object]:
+    definitions = filter(defined_kinds, objects)
+    return [crd for crd in definitions if "KopfPeering" not in str(crd["spec"]["names"]["kind"])]

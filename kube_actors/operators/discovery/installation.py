@@ -25,6 +25,8 @@ from kube_actors.serialization import InputError, parse_document
 CRD = "CustomResourceDefinition"
 _TRIES_MAX, _WORKLOADS_MAX = 8, 30
 _OPERATOR = re.compile("operator|controller|manager")
+_PART = re.compile("crds?|rbac|samples|scorecard|prometheus|certmanager|webhook|manager")
+"""Kustomizations that are only a part of an installation. Rendering large CRDs takes long."""
 _SUPPORTING = rf"{CRD}|Namespace|ServiceAccount|(Cluster)?Role(Binding)?|ConfigMap|Secret|Service"
 _CRD_SWITCH = re.compile(r"(install|create)crds?|crds?\.(install|create|enabled)", re.IGNORECASE)
 Reader = Callable[[Sequence[Choice]], Deployment]
@@ -74,6 +76,7 @@ def _candidates(repository: Repository) -> Iterator[list[Path]]:
         chart for chart in repository.charts if not set(repository.charts) & set(chart.parents)
     ]
     overlays = [path.parent for path in repository.named(r"kustomization\.ya?ml")]
+    overlays = [path for path in overlays if not _PART.fullmatch(path.name)]
     if defaults := [path for path in overlays if path.name == "default"]:
         overlays = [path for path in overlays if not path.is_relative_to(defaults[0].parent)]
     charts.sort(key=lambda chart: not _OPERATOR.search(chart.name))

@@ -2,7 +2,7 @@
 
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 
 from kube_actors.api import Object
@@ -21,6 +21,10 @@ from kube_actors.operators.discovery.repository import (
 _OF_THE_IMAGE = re.compile(
     r"(PYTHON|PIP_|UV_|POETRY_|LC_|LD_|CGO|DEBIAN_|SSL_|KUBERNETES_).*"
     r"|PATH|HOME|LANG|USER|VIRTUAL_ENV|GO(PATH|OS|ARCH|PROXY|FLAGS|111MODULE)"
+)
+_WATCH_VARIABLE = re.compile(r"WATCH(ED)?_NAMESPACES?")
+_WATCH_FLAG = re.compile(
+    r"(?:--(?:watch-)?namespaces?|kopf run.* -n)[= ]([a-z\d][a-z\d-]*)(?![^ ,])"
 )
 _LAUNCH = re.compile(r"^[ \t]*(exec .*|(?:\S*/)?(?:kopf run|python[\d.]*) .*)", re.MULTILINE)
 
@@ -63,6 +67,17 @@ def find_program(repository: Repository, deployment: Deployment | None) -> Itera
     for name, value in layout.image.env.items():
         if name not in overridden and not _OF_THE_IMAGE.fullmatch(name):
             yield Choice("env", f"{name}={value}", "the Dockerfile sets it")
+
+
+def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:
+    """Return the only namespace that the operator watches, if that is not its own; or else ""."""
+    container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
+    env = _known_variables(container, own := deployment.namespace if deployment else "default")
+    words = [str(choice.value) for choice in program if choice.option in ("python", "operator")]
+    words += program_arguments(container.get("command") or (), container.get("args") or (), env)
+    words += [f"--watch-namespace={env[name]}" for name in env if _WATCH_VARIABLE.fullmatch(name)]
+    flag = _WATCH_FLAG.search(" ".join(words))
+    return flag[1] if flag and flag[1] not in (own, "all") else ""
 
 
 def _known_variables(container: Object, namespace: str) -> dict[str, str]:

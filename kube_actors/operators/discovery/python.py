@@ -4,6 +4,7 @@ import os
 import posixpath
 import re
 import shlex
+import sys
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path, PurePosixPath
@@ -130,6 +131,30 @@ def python_options(
     implied = (None, workdir) if program[0] == "-m" else (None,)
     if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
         yield Choice("env", f"PYTHONPATH={os.pathsep.join(paths)}", "its modules are there")
+
+
+def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
+    """Turn the options of a program on virtual time into those of a process."""
+    values = {choice.option: str(choice.value) for choice in choices}
+    workdir, environment = values.get("workdir", "."), values.get("interpreter")
+    python = (
+        os.path.relpath(f"{environment}/bin/python", workdir) if environment else sys.executable
+    )
+    first, *rest = shlex.split(values["python"])
+    if first != "-m":
+        script = os.path.join(os.path.dirname(python), first)
+        first = os.path.relpath(first, workdir) if os.path.isfile(first) else script
+    line = shlex.join([python, first, *rest])
+    if workdir != ".":
+        line = f"cd {shlex.quote(workdir)} && exec {line}"
+    yield Choice("operator", line, "it cannot run on virtual time")
+    for choice in choices:
+        name, _, paths = str(choice.value).partition("=")
+        if name == "PYTHONPATH":
+            moved = (os.path.relpath(path, workdir) for path in paths.split(os.pathsep))
+            yield choice._replace(value=f"{name}={os.pathsep.join(moved)}")
+        elif choice.option in ("env", "no-args"):
+            yield choice
 
 
 def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:

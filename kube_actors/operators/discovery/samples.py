@@ -2,14 +2,16 @@
 
 import json
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from textwrap import dedent
 
 from kube_actors.api import Object
 from kube_actors.operators.definition import has_custom_group
+from kube_actors.operators.deployment import defined_kinds
 from kube_actors.operators.discovery.repository import Choice, Repository, objects_in
+from kube_actors.operators.scenarios import required_of
 
 _FILES_MAX, _CHARACTERS_MAX = 200, 100_000
 _BLOCK = re.compile(r"^ *```[^\n]*\n(.*?)^ *```", re.DOTALL | re.MULTILINE)
@@ -17,12 +19,15 @@ _SECONDARY = re.compile(r"Backup|Restore|Snapshot|Schedule|Autoscaler|Config(ura
 _UNSUITABLE = re.compile(r"invalid|bad|broken|fail|assert|patch|template")
 
 
-def find_sample(repository: Repository, served: Collection[tuple[str, str]]) -> Choice | None:
-    """Choose the simplest sample of the main kind among ``served`` (API version, kind) pairs.
+def find_sample(
+    repository: Repository, definitions: Sequence[Object], namespace: str
+) -> Choice | None:
+    """Choose the simplest sample of the main kind, or else make one from its schema.
 
-    Without any, the operator is taken to install the CRDs whose groups its source names.
+    Without CRDs, the operator is taken to install those whose groups its source names. The sample
+    is moved to ``namespace``, unless that is "".
     """
-    served = [pair for pair in served if not pair[1].endswith("KopfPeering")]
+    served = {pair: crd for crd in definitions for pair in defined_kinds(crd)}
     sources = [] if served else [*repository.sources(".py"), *repository.sources(".go")]
 
     def is_own(obj: Object) -> bool:
@@ -40,11 +45,34 @@ def find_sample(repository: Repository, served: Collection[tuple[str, str]]) -> 
         usable = [obj for obj in objects if obj in own or not has_custom_group(obj)]
         if any(obj["kind"] == "CustomResourceDefinition" for obj in objects):
             usable = own
+        usable = [_moved(obj, namespace) for obj in usable]
         is_whole = usable == objects and path.suffix != ".md"
         value = path.as_posix() if is_whole else " ".join(map(json.dumps, usable))
-        choice = Choice("example", value, f"a sample of {own[0]['kind']} in {path.as_posix()}")
+        reason = f"a sample of {own[0]['kind']}" + ("" if is_whole else f", from {path.as_posix()}")
+        choice = Choice("example", value, reason)
         ranked.append((_rank(path, own[0], is_whole), choice))
+    for (version, kind), crd in () if ranked else served.items():
+        made = _moved(_from_schema(version, kind, crd), namespace)
+        choice = Choice("example", json.dumps(made), "no sample was found: its required fields")
+        ranked.append((_rank(Path(), made, False), choice))
     return min(ranked)[1] if ranked else None
+
+
+def _moved(obj: Object, namespace: str) -> Object:
+    if not namespace or obj["kind"] == "Namespace":
+        return obj
+    return obj | {"metadata": obj["metadata"] | {"namespace": namespace}}
+
+
+def _from_schema(api_version: str, kind: str, crd: Object) -> Object:
+    versions = {version["name"]: version for version in crd["spec"]["versions"]}
+    version = versions[api_version.rpartition("/")[2]]
+    schema = (version.get("schema") or {}).get("openAPIV3Schema") or {}
+    body = required_of(schema)
+    if spec := (schema.get("properties") or {}).get("spec"):
+        body["spec"] = required_of(spec)
+    head = {"apiVersion": api_version, "kind": kind, "metadata": {"name": "sample"}}
+    return head | body | head
 
 
 def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list[Object]]]:

@@ -1,8 +1,9 @@
 """The servers that an operator reaches besides the API: stand-ins, and pods that run programs."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
+from typing import Any
 
 import anyio
 from anyio.abc import AnyByteStream, TaskGroup
@@ -12,7 +13,7 @@ from kube_actors.apiserver.http import serve_connection
 from kube_actors.machine.network import Host, connect, is_loopback
 from kube_actors.operators.stand_ins import StandIns
 
-Handler = Callable[[AnyByteStream], Awaitable[None]]
+Handler = Callable[[AnyByteStream], Coroutine[Any, Any, None]]
 STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
 
 

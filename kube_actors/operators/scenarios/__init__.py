@@ -8,5 +8,6 @@ The runs least like those already made come first, so a short time budget is spe
 
 from kube_actors.operators.scenarios.campaign import TIME_S, list_scenarios, search_scenarios
 from kube_actors.operators.scenarios.generation import Scenario
+from kube_actors.operators.scenarios.values import required_of
 
-__all__ = ["TIME_S", "Scenario", "list_scenarios", "search_scenarios"]
+__all__ = ["TIME_S", "Scenario", "list_scenarios", "required_of", "search_scenarios"]
