@@ -4,6 +4,7 @@ import re
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
+from kube_actors.operators.causes import Cause
 from kube_actors.operators.definition import InvalidTest
 from kube_actors.operators.record import INVARIANTS
 from kube_actors.operators.verdict import Diagnosis, Verdict
@@ -52,13 +53,16 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
 
 
 def is_accepted(finding: Diagnosis, accepted: Collection[str]) -> bool:
-    """Check a finding against the accepted identifiers.
+    """Check whether every symptom of a finding is accepted.
 
-    Any run of a cause may come first in the next search, so one match is enough. Findings without
-    faults are grouped more loosely, so each of their symptoms must be accepted.
+    Grouping is a heuristic, so it must not hide a new symptom behind an accepted one.
     """
-    matches = any if finding.faults else all
-    return matches(identifier in accepted for identifier in finding.ids)
+    return not _new_causes(finding, accepted)
+
+
+def _new_causes(finding: Diagnosis, accepted: Collection[str]) -> list[Cause]:
+    known = [cause for cause in finding.causes if cause.id in accepted]
+    return [cause for cause in finding.causes if not any(map(cause.same_symptom, known))]
 
 
 def count_new(verdict: Verdict, accepted: Collection[str]) -> int:
@@ -90,5 +94,11 @@ def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, search
     ]
     failed = (run.finding for run in verdict.results if run.finding is not None)
     verdict.broken = sum(bool(verdict.findings[index].faults) for index in failed)
+    verdict.notes += [
+        f"finding {number} is accepted but for a new symptom, {cause.id}: {cause.symptom}"
+        for number, finding in enumerate(verdict.findings, 1)
+        if finding.id in accepted
+        for cause in _new_causes(finding, accepted)
+    ]
     if unseen := accepted.difference(*(f.ids for f in (*findings, *verdict.warnings))):
         verdict.notes.append(f"accepted, but not seen in these runs: {', '.join(sorted(unseen))}")

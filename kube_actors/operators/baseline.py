@@ -46,6 +46,9 @@ class Baseline:
         usable: Whether the runs passed, so that runs with faults can be compared with them.
     """
 
+    verdict: Verdict
+    usable: bool
+
     def __init__(self, test: OperatorTest, jobs: int, cache: Cache | None = None) -> None:
         self.cache = cache or Cache()
         self._establish(test, jobs)

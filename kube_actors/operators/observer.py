@@ -178,7 +178,7 @@ class Observer:
             plain = b64decode(value).decode(errors="replace")
             if len(plain) >= _SECRET_MIN and not _NO_SECRET.search(name):
                 self.secrets[plain] = self.secrets[value] = f"{name} of {key}"
-        return redact_secret(secret, self._test.given)
+        return redact_secret(secret, self._test.given, self._record.revisions)
 
     def _note(self, what: Traced | Change | Remark, *, stirs: bool) -> None:
         now_s = anyio.current_time()

@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.operators.fields import Difference, fields_of
+from kube_actors.operators.fields import Difference, field_rank, fields_of
 from kube_actors.operators.names import Names
 from kube_actors.operators.record import Key, Record, find_volatile, is_custom, key_of
 
@@ -24,7 +24,8 @@ _ASSIGNED = {
 }
 """The fields of built-in objects in which the cluster hands out a value."""
 _SERVER_FIELDS = re.compile(
-    r"^\.metadata\.(name|generateName|namespace|generation)$|\]\.observedGeneration$"
+    r"^\.metadata\.(name|generateName|namespace|generation|creationTimestamp)$"
+    r"|\]\.observedGeneration$|\.deprecated\.daemonset\.template\.generation$"
     r"|\.(resourceVersion|deployment\.kubernetes\.io/revision|pod-template-hash)$"
 )
 _WORD = r"\d+(?:\.\d+){3}|[0-9a-z]*\d[0-9a-z]*"
@@ -128,7 +129,7 @@ class Issued:
             source
             for _, source, obj in (*versions, *((0, *item) for item in end.items()))
             if str(obj["metadata"].get("generation")) == parts[index]
-            and (is_custom(source) or is_custom(key))
+            and (is_custom(source) or is_custom(key) or field_rank(path))
             and source in end
             and _spec(obj) == _spec(end[source])
         }

@@ -97,11 +97,14 @@ def has_time(text: str, given: Collection[str]) -> bool:
     return any(match[0] not in given for match in re.finditer(_TIME, text))
 
 
-def redact_secret(secret: Object, given: Collection[str] = ()) -> Object:
+def redact_secret(
+    secret: Object, given: Collection[str] = (), revisions: Collection[str] = ()
+) -> Object:
     """Return a Secret with hashes for its values.
 
     Times are masked first, since a hash could not be masked later. A UUID in the data stays, as it
-    may be a password, and so does a time that the user has ``given``.
+    may be a password, and so does a time that the user has ``given``. An annotation that is one
+    of the run's ``revisions`` is not hashed.
     """
 
     def digest(value: bytes) -> str:
@@ -113,6 +116,8 @@ def redact_secret(secret: Object, given: Collection[str] = ()) -> Object:
     # kubectl and kopf keep a copy of the whole object in an annotation.
     annotations = secret["metadata"].get("annotations") or {}
     hashed = {name: digest(mask_volatile(text).encode()) for name, text in annotations.items()}
+    # A hash could not be recognized as a revision.
+    hashed |= {name: text for name, text in annotations.items() if text in revisions}
     data = secret.get("data") or {}
     return {
         **secret,

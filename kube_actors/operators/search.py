@@ -181,10 +181,10 @@ class _Runs:
             closing(self._outcomes(queue, count, checkpoints)) as outcomes,
         ):
             for plan, outcome in outcomes:
-                known = len(verdict.findings)
+                known, ids = len(verdict.findings), verdict.ids
                 self._add(plan, outcome)
                 queue.observe(plan, outcome.record, len(verdict.findings) - known)
-                cache.add(name_of(plan), (finding.id for finding in verdict.findings[known:]))
+                cache.add(name_of(plan), verdict.ids - ids)
                 self._progress(verdict, planned)
                 if self._has_enough():
                     break

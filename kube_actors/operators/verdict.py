@@ -248,6 +248,11 @@ class Verdict:
         return f"{text}, with {count} warning{'s' * (count > 1)}" if count else text
 
     @property
+    def ids(self) -> set[str]:
+        """The identifiers of all ``findings``."""
+        return {identifier for finding in self.findings for identifier in finding.ids}
+
+    @property
     def coverage(self) -> list[str]:
         """Describe, line by line, what the search tested and what it left out."""
         remarks = (m.what for m in self.fault_free.moments if isinstance(m.what, Remark))

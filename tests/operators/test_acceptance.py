@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from attrs import evolve
 from click.testing import CliRunner
 
 from kube_actors.cli import main
@@ -24,9 +25,9 @@ from kube_actors.operators import (
     add_accepted,
     operator_name,
 )
-from kube_actors.operators.acceptance import conclude, read_accepted
+from kube_actors.operators.acceptance import conclude, is_accepted, read_accepted
 from kube_actors.operators.injection_points import parse_point
-from kube_actors.operators.verdict import RunResult
+from kube_actors.operators.verdict import RunResult, Trigger
 from tests.operators.corpus import FOLDER, RESIZE, SETUP
 
 CRASH = "crash-after,step=1,verb=create,resource=secrets"
@@ -62,6 +63,13 @@ def test_only_new_findings_remain(searched: bool, indexes: Any) -> None:
     conclude(verdict, frozenset([old.id]), strict=False, searched=searched)
     assert verdict.findings == ([new] if searched else [old, new])
     assert [run.finding for run in verdict.results] == indexes
+
+
+def test_a_new_symptom_does_not_hide_behind_an_accepted_cause() -> None:
+    old, new = finding(CRASH), finding(CRASH, ".data.other")
+    grouped = evolve(old, also=(Trigger(new.faults, "", "", cause=new.cause),))
+    assert old.explains(new)
+    assert [is_accepted(grouped, ids) for ids in ([old.id], grouped.ids)] == [False, True]
 
 
 def test_adding_keeps_comments_and_a_bad_line_is_named(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from kube_actors.debug import Traced
-from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark
+from kube_actors.operators import Change, Key, Mask, Moment, Record, Remark, redact_secret
 from kube_actors.operators.fields import collapse
 from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.logs import split_log
@@ -204,6 +204,12 @@ def test_endless_retries_are_an_unmet_goal(
         line = Traced(at_s=at_s, verb="get", resource="secrets", name=name, code=404)
         record.moments.append(Moment(at_s, 1, line))
     assert bool(unfinished_work(record, 1)) == is_stuck
+
+
+def test_a_revision_in_a_secrets_annotation_stays_recognizable() -> None:
+    secret = {"metadata": {"annotations": {"source": "100", "pin": "4711"}}}
+    annotations = redact_secret(secret, revisions={"100"})["metadata"]["annotations"]
+    assert (annotations["source"], annotations["pin"][0]) == ("100", "#")
 
 
 def test_a_secret_that_json_has_escaped_is_redacted() -> None:

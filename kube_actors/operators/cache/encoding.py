@@ -29,7 +29,7 @@ def encode(value: Any) -> Any:
         content = value._asdict()
     elif isinstance(value, tuple | set | frozenset):
         content = list(value)
-    elif isinstance(value, _CLASSES):
+    elif type(value) in _CLASSES:
         content = attrs.asdict(value, recurse=False)
     else:
         return value

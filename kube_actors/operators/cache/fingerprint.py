@@ -83,7 +83,9 @@ class _Files:
     def __init__(self, outputs: Iterable[Path], env: Mapping[str, str]) -> None:
         self.stamps: dict[str, object] = {}
         self._env, self._followed = env, set[Path]()
-        self._skipped = {os.path.realpath(p) for p in (*outputs, "/dev/stdout", "/dev/stderr")}
+        self._skipped = {
+            os.path.realpath(p) for p in (*map(str, outputs), "/dev/stdout", "/dev/stderr")
+        }
 
     def add_named(self, text: str, directory: Path) -> None:
         """Add the files, directories and programs that an argument or a script names."""

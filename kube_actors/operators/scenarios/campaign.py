@@ -200,7 +200,7 @@ class _Campaign:
     ) -> None:
         """Add a run's result to the verdict, to the order of further runs and to the cache."""
         findings = self._verdict.findings
-        known = len(findings)
+        known, ids = len(findings), self._verdict.ids
         if isinstance(result, Probe):
             queue.observe(result.scenario, result.record)
             self._add_probe(result, with_faults)
@@ -208,7 +208,7 @@ class _Campaign:
         elif isinstance(task, Injection):
             self._add_run(task, result)
             self._injections.yields.observe(result, task.point, len(findings) - known)
-            found = [finding.id for finding in findings[known:]]
+            found = self._verdict.ids - ids
             self._cache.add(task.name, found)
             if found:  # The next search reaches this run through its scenario.
                 self._cache.add(task.scenario, found)
