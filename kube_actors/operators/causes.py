@@ -3,7 +3,7 @@
 Two runs share a cause if the operator faced the same kind of situation, such as a restart or a
 failed request, and either showed the same symptom or was hit at the same request. One symptom can
 therefore have several causes, and one cause several symptoms. Runs with one symptom also share a
-cause if different faults stopped the operator after the same write, or made it miss an event.
+cause if different faults stopped the operator after the same write, or hit its watches alike.
 """
 
 import hashlib
@@ -34,7 +34,11 @@ _SITUATIONS = {
 }
 _UNACKNOWLEDGED = ("crash-after", "api-lose-answer")
 """After either, a write has happened and the operator does not know it."""
-_MISSED_EVENTS = ("kill:operator", "api-expire-watch")
+_SAME_EFFECT = (
+    {"api-expire-watch", "kill:operator"},  # Events are missed.
+    {"api-expire-watch", "api-hold-event", "api-delay"},  # The view is stale for a while.
+    {"api-expire-watch", "api-cut-watch", "kill:master"},  # A watch breaks.
+)
 _PARTICULARS = re.compile(r"/\S+|\w*\d\w*|(, at last:|; its last write:|; another fault-free).*")
 """The parts of a violation's text that vary between runs with one cause."""
 
@@ -77,8 +81,8 @@ class Cause:
         def alike(mine: InjectionPoint, its: InjectionPoint) -> bool:
             both = mine.fault in _UNACKNOWLEDGED and its.fault in _UNACKNOWLEDGED
             same = self._situation(mine) == other._situation(its)
-            missed = mine.fault in _MISSED_EVENTS and its.fault in _MISSED_EVENTS
-            return same or missed or (both and _request(mine) == _request(its))
+            same |= any({mine.fault, its.fault} <= faults for faults in _SAME_EFFECT)
+            return same or (both and _request(mine) == _request(its))
 
         if self.same_symptom(other):
             if self.interrupted and self.interrupted == other.interrupted:

@@ -13,26 +13,28 @@ from typing import NamedTuple
 from kube_actors.debug import EVENTS, Traced
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.logs import template_of
-from kube_actors.operators.record import NOISE, Record
+from kube_actors.operators.record import NOISE, Change, Key, Record
 
 _MEASURED: Mapping[str, Mapping[str, tuple[int, int]]] = {
-    "api-cut-watch": {"watch": (1, 10)},
-    "api-delay": {"create": (1, 7), "update": (0, 6)},
-    "api-expire-watch": {"watch": (0, 15)},
-    "api-hold-event": {"watch": (0, 21)},
-    "api-lose-answer": {"create": (2, 6), "delete": (0, 1), "update": (0, 6)},
-    "api-status:429": {"create": (0, 6), "delete": (1, 1), "update": (0, 6)},
-    "api-status:500": {"create": (1, 7), "delete": (1, 1), "get": (0, 11), "update": (0, 6)},
-    "conflict": {"update": (1, 6)},
-    "crash-after": {"create": (2, 6), "delete": (0, 1), "update": (0, 6)},
-    "crash-before": {"create": (0, 5), "delete": (1, 1), "update": (0, 3)},
-    "kill:master": {"": (1, 10)},
-    "kill:operator": {"": (1, 15)},
-    "time-travel": {"": (0, 15)},
+    "api-cut-watch": {"watch": (2, 23)},
+    "api-delay": {"create": (2, 17), "delete": (0, 1), "update": (0, 13)},
+    "api-expire-watch": {"watch": (3, 35)},
+    "api-hold-event": {"watch": (2, 50)},
+    "api-lose-answer": {"create": (3, 13), "delete": (1, 3), "update": (0, 13)},
+    "api-status:429": {"create": (0, 13), "delete": (1, 3), "update": (0, 13)},
+    "api-status:500": {"create": (1, 17), "delete": (1, 3), "get": (0, 13), "update": (1, 14)},
+    "conflict": {"update": (2, 14)},
+    "crash-after": {"create": (2, 13), "delete": (1, 3), "update": (0, 13)},
+    "crash-before": {"create": (0, 9), "delete": (1, 3), "update": (1, 9)},
+    "kill:master": {"": (2, 21)},
+    "kill:operator": {"": (1, 32)},
+    "time-travel": {"": (1, 32)},
 }
 """The failed runs and all runs, by fault and verb, in ``benchmarks.simulation.operator_yield``."""
 _POOLED_RUNS = 10
 """A verb has few runs, so its fault's overall yield is mixed in with this weight."""
+_VERBS = {"patch": "update", "POST": "create", "PUT": "update", "PATCH": "update", "GET": "get"}
+"""Verbs that count as another; those in capitals are calls to stand-ins."""
 _YIELD_MIN = 0.03
 _PRIOR_RUNS = 4
 """The measured yield weighs as much as this many runs of the operator under test."""
@@ -41,24 +43,41 @@ _NOVELTY = 0.1
 
 
 class Site(NamedTuple):
-    """An injection point, and the name of the object that it hits in the fault-free run."""
+    """An injection point, and the name of the object that it hits in the fault-free run.
+
+    With ``spans_recreation``, the operator is down or sent back in time across the deletion and
+    recreation of an object. It may then take one for the other, as in Sieve's stale-state bugs.
+    """
 
     point: InjectionPoint
     name: str
+    spans_recreation: bool = False
 
 
 def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     """Find the object that each point of a fault-free run is about."""
     names = defaultdict(list)
-    for _, step, line in record.moments:
-        if isinstance(line, Traced) and (not line.event or line.event in EVENTS):
-            names[step, line.verb, line.resource].append(line.name)
-    return [Site(p, "".join(names[p.step, p.verb, p.resource][p.nth - 1 : p.nth])) for p in points]
+    deleted: dict[Key, int] = {}
+    recreations = set()
+    for _, step, what in record.moments:
+        if isinstance(what, Traced) and (not what.event or what.event in EVENTS):
+            names[step, what.verb, what.resource].append(what.name)
+        elif isinstance(what, Change) and what.after is None:
+            deleted[what.key] = step
+        elif isinstance(what, Change) and deleted.pop(what.key, step) == step - 1:
+            recreations.add(step)
+
+    def site(point: InjectionPoint) -> Site:
+        name = "".join(names[point.step, point.verb, point.resource][point.nth - 1 : point.nth])
+        last = point.step if point.fault == "time-travel" else point.step + point.span
+        return Site(point, name, bool(point.span and not point.verb and last in recreations))
+
+    return list(map(site, points))
 
 
 def kind_of(point: InjectionPoint) -> tuple[str, str]:
-    """Return the fault and the verb by which yields are counted; a patch counts as an update."""
-    return point.fault, "update" if point.verb == "patch" else point.verb
+    """Return the fault and the verb by which yields are counted."""
+    return point.fault, _VERBS.get(point.verb, point.verb)
 
 
 class Yields:
@@ -77,7 +96,7 @@ class Yields:
         repetition = 1 + self._tried[request] / 4 + self._tried[target]
         # Every fault gets an early turn, and little goes wrong before the user's first step.
         weight = (1 if self._tried[fault] else 2) * (1 if site.point.step else 0.2)
-        return rate * weight / repetition
+        return rate * weight * (4 if site.spans_recreation else 1) / repetition
 
     def take(self, site: Site) -> None:
         """Count a run that is started, or that an earlier search has made."""
@@ -96,7 +115,9 @@ def _measured_yield(fault: str, verb: str) -> float:
     verbs = _MEASURED.get(fault, {"": (0, 1)})
     overall = sum(failed for failed, _ in verbs.values()) / sum(runs for _, runs in verbs.values())
     failed, runs = verbs.get(verb, (0, 0))
-    return max(_YIELD_MIN, (failed + overall * _POOLED_RUNS) / (runs + _POOLED_RUNS))
+    rate = max(_YIELD_MIN, (failed + overall * _POOLED_RUNS) / (runs + _POOLED_RUNS))
+    # On public operators, this alone found three of five bugs.
+    return 2 * rate if (fault, verb) == ("crash-after", "create") else rate
 
 
 def _groups(site: Site) -> tuple[Hashable, ...]:

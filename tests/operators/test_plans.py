@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kube_actors.debug import Traced
-from kube_actors.operators import InjectionPoint, Moment, Record
+from kube_actors.operators import Change, InjectionPoint, Key, Moment, Record
 from kube_actors.operators.confirmation import Plan
 from kube_actors.operators.plans import PlanQueue, name_of
 from kube_actors.operators.record import LogLine
@@ -43,6 +43,13 @@ def test_findings_new_requests_and_new_log_lines_attract_runs(
     queue.observe(queue.pop(), Record(0), 0)
     queue.observe(queue.pop(), record, found)
     assert queue.pop().faults[0].verb == verb
+
+
+def test_time_travel_across_a_recreation_comes_first() -> None:
+    key = Key("", "pods", "n", "a")
+    changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
+    plans = [Plan(0, (InjectionPoint("time-travel", n, span=2),), "--point 1") for n in (2, 3)]
+    assert PlanQueue(plans, Record(0, changes), lambda run: 0).pop() == plans[1]
 
 
 def test_earlier_failures_come_first_and_earlier_passes_last() -> None:

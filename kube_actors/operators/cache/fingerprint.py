@@ -92,7 +92,7 @@ class _Files:
         text = re.sub(r"\$\{?(\w+)\}?", lambda match: self._env.get(match[1], " "), text)
         quoted = re.findall(r"[\"']([^\"'\n]+)[\"']", text)
         for word in dict.fromkeys((text, *quoted, *_WORD.findall(text.removeprefix("#!")))):
-            if not word.strip("/.") or "\0" in word:
+            if not (word.strip("/.") or word == text) or "\0" in word:
                 continue
             if program := "/" not in word and shutil.which(word, path=self._env.get("PATH")):
                 self._follow(Path(program))
