@@ -25,7 +25,9 @@ def annotated(text):
 )
 def test_a_candidate_is_awaited_until_it_writes_the_lock(resource, obj, is_lock):
     pending = PendingWork(Timing(30, 10), 1, Mask(()), lambda key: lock_duration_s(obj))
-    pending.add(Moment(0, 0, Traced(0, verb="get", resource=resource, name="lock", code=200)))
+    pending.add(Moment(0, 0, Traced(at_s=0, verb="get", resource=resource, name="lock", code=200)))
     assert pending.awaits_lease(14) == is_lock
-    pending.add(Moment(16, 0, Traced(16, verb="update", resource=resource, name="lock", code=200)))
+    pending.add(
+        Moment(16, 0, Traced(at_s=16, verb="update", resource=resource, name="lock", code=200))
+    )
     assert not pending.awaits_lease(17)
