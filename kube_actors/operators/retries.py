@@ -1,7 +1,8 @@
 """Finds what an operator still retries in vain when a scenario ends. Pure.
 
 The evidence is its failed connections, its failed requests and the errors in its log. It takes a
-run that lingers to tell an endless retry from one that succeeds a little later.
+run that lingers to tell an endless retry from one that succeeds a little later. A retry may be
+rarer than that, so a failure also counts if it comes again when the operator is restarted.
 """
 
 import re
@@ -12,7 +13,7 @@ from itertools import pairwise
 from kube_actors.debug import Traced
 from kube_actors.operators.fields import fields_of
 from kube_actors.operators.logs import is_error, readable, template_of
-from kube_actors.operators.record import NOISE, Record, is_custom, is_write
+from kube_actors.operators.record import NOISE, Record, Remark, is_custom, is_write
 
 UNREACHABLE = re.compile(
     r"connection refused|connect call failed|no such host|network is unreachable|no route to host"
@@ -28,6 +29,10 @@ _TEXT_MAX = 160
 def endless_retries(record: Record, steps: int) -> list[str]:
     """Describe the failures that still recur at the end of the last of so many ``steps``."""
     end_s = next((m.at_s for m in record.moments if m.step > steps), record.lasted_s)
+    step_s = next((m.at_s for m in record.moments if m.step == steps), 0.0)
+    remarks = {m.what.text: m.at_s for m in record.moments if isinstance(m.what, Remark)}
+    cleared_s = remarks.get("delete everything", record.lasted_s)
+    after_restart = set()
     times: dict[str, list[float]] = defaultdict(list)
     texts: dict[str, str] = {}
     for at_s, text in (*_connections(record), *_requests(record, steps), *_errors(record)):
@@ -35,7 +40,9 @@ def endless_retries(record: Record, steps: int) -> list[str]:
         if at_s <= end_s and (not times[kind] or at_s > times[kind][-1] + _BURST_S):
             times[kind].append(at_s)
             texts[kind] = text
-    return [text for kind, text in texts.items() if _goes_on(times[kind], end_s)]
+        elif end_s < at_s < cleared_s and times[kind] and times[kind][-1] >= step_s:
+            after_restart.add(kind)
+    return [t for kind, t in texts.items() if kind in after_restart or _goes_on(times[kind], end_s)]
 
 
 def _goes_on(times_s: list[float], end_s: float) -> bool:

@@ -206,6 +206,16 @@ def test_endless_retries_are_an_unmet_goal(
     assert bool(unfinished_work(record, 1)) == is_stuck
 
 
+@pytest.mark.parametrize(("times_s", "is_stuck"), [((1, 30), True), ((1,), False), ((30,), False)])
+def test_a_failure_that_returns_after_a_restart_is_an_unmet_goal(
+    times_s: Any, is_stuck: bool
+) -> None:
+    record = run(widget())
+    record.moments.append(Moment(10, 2, Remark("user", "restart the operator")))
+    record.lasted_s, record.refusals = 40, [(at_s, "database") for at_s in times_s]
+    assert bool(unfinished_work(record, 1)) == is_stuck
+
+
 def test_a_revision_in_a_secrets_annotation_stays_recognizable() -> None:
     secret = {"metadata": {"annotations": {"source": "100", "pin": "4711"}}}
     annotations = redact_secret(secret, revisions={"100"})["metadata"]["annotations"]

@@ -3,30 +3,42 @@
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 
 import anyio
 
+from kube_actors.node.runtimes.process import group_members
 from kube_actors.serialization import InputError, read_text
 
 _PERIOD_S = 1.0
 _COUNTERS = ("AttemptFails", "OutNoRoutes")
 
 
-async def watch_refusals(pid: int, refused: Callable[[str], None]) -> None:
-    """Call ``refused`` whenever the kernel has counted more failures, until cancelled."""
-    known = 0
-    while True:
+async def watch_refusals(group: int, refused: Callable[[str], None]) -> None:
+    """Call ``refused`` whenever the kernel has counted more failures of a process group."""
+    known, pid = 0, None
+    for attempt in count():
         await anyio.sleep(_PERIOD_S)
-        with suppress(OSError, InputError):
-            before, known = known, _failures(pid)
+        # The search for the process reads all of /proc, and may never succeed.
+        if pid is None and attempt.bit_count() <= 1:
+            pid = _isolated_member(group)
+        with suppress(InputError):
+            before, known = known, _failures(pid) if pid else 0
             if known > before:
                 refused("a server outside the API")
 
 
+def _isolated_member(group: int) -> int | None:
+    """Find a process with counters of its own. The group's leader may be a tracer outside."""
+    for pid in sorted(group_members(group)):
+        with suppress(OSError):
+            if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
+                return pid
+    return None
+
+
 def _failures(pid: int) -> int:
-    if os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
-        return 0  # These counters are the whole machine's.
     # A line of names is followed by a line of their values.
     lines = read_text(Path(f"/proc/{pid}/net/snmp")).splitlines()
     names, values = (" ".join(lines[first::2]).split() for first in (0, 1))
