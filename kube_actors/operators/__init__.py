@@ -13,7 +13,7 @@ from kube_actors.operators.acceptance import add_accepted
 from kube_actors.operators.cache import default_cache
 from kube_actors.operators.checks import Check, check_failure, find_unknown_name, read_checks
 from kube_actors.operators.comparison import Mask
-from kube_actors.operators.definition import InvalidTest, NeedsProcess, OperatorTest
+from kube_actors.operators.definition import InvalidTest, NeedsProcess, OperatorTest, StartFailure
 from kube_actors.operators.deployment import Deployment, read_deployment
 from kube_actors.operators.fields import Difference
 from kube_actors.operators.injection_points import FAULTS, InjectionPoint
@@ -54,6 +54,7 @@ __all__ = [
     "INVARIANTS",
     "InvalidTest",
     "NeedsProcess",
+    "StartFailure",
     "Command",
     "Deployment",
     "read_deployment",

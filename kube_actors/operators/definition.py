@@ -35,6 +35,10 @@ class InvalidTest(ValueError):
     """The operator test cannot run as defined; the message says what to change."""
 
 
+class StartFailure(InvalidTest):
+    """The operator does not start. The message has several lines: cause, output and remedy."""
+
+
 class NeedsProcess(InvalidTest):
     """The operator does something that is not possible on virtual time."""
 

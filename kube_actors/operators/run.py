@@ -23,7 +23,14 @@ from kube_actors.debug import ApiFault, FaultRule
 from kube_actors.node.runtimes import SimulatedRuntime
 from kube_actors.operators.checks import failure, unknown_name
 from kube_actors.operators.comparison import Mask, loss, written
-from kube_actors.operators.definition import InvalidTest, NeedsProcess, OperatorTest, Step, variant
+from kube_actors.operators.definition import (
+    InvalidTest,
+    NeedsProcess,
+    OperatorTest,
+    StartFailure,
+    Step,
+    variant,
+)
 from kube_actors.operators.deployment import Pod
 from kube_actors.operators.injection_points import InjectionPoint
 from kube_actors.operators.injector import Injector
@@ -32,7 +39,7 @@ from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import VOLUME_FILES, Key, Record, Remark, Timing, is_write, key_of
 from kube_actors.operators.runners import Output, Servers, Stage
 from kube_actors.operators.stand_ins import Script, StandIns, skeleton
-from kube_actors.operators.startup import describe_start_failure, failed_before_steps
+from kube_actors.operators.startup import describe_start_failure
 from kube_actors.operators.supervisor import Supervisor
 from kube_actors.operators.timing import initial_timing
 from kube_actors.operators.user import User
@@ -82,13 +89,14 @@ def run_once(
 
 def check_start(test: OperatorTest, first: Record) -> None:
     """Raise InvalidTest if the first fault-free run shows that the operator cannot start."""
-    if "alive" in first.violations and first.exited and not failed_before_steps(first):
+    if "alive" in first.violations and first.violations["alive"].step != 0:
+        if not first.exited:
+            return
         # A slow start may fail only after the first step, without being caused by it.
-        first = run_once(variant(test, []), first.seed)
-        if first.exited and "alive" not in first.violations:
-            first.violate("alive", "it exits, even if the user does nothing")
-    if failed_before_steps(first):
-        raise InvalidTest(describe_start_failure(first))
+        timing = evolve(initial_timing(test), final_wait_s=first.lasted_s / test.operator.pace)
+        first = run_once(variant(test, []), first.seed, timing=timing)
+    if "alive" in first.violations and first.violations["alive"].step == 0:
+        raise StartFailure(describe_start_failure(first))
 
 
 def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:

@@ -35,17 +35,6 @@ _REMEDIES = (
 )
 
 
-def failed_before_steps(record: Record) -> bool:
-    """Check whether the operator's crash loop or silence began before the user did anything."""
-    if "alive" not in record.violations:
-        return False
-    return all(moment.step <= 0 for moment in record.moments) or any(
-        isinstance(what, Remark) and what.who == "operator" and what.text.startswith("ends")
-        for _, step, what in record.moments
-        if step <= 0
-    )
-
-
 def describe_start_failure(record: Record) -> str:
     """Return the cause, the end of the operator's output and a remedy."""
     cause = record.violations["alive"].text

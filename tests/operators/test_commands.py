@@ -80,6 +80,7 @@ def test_a_package_of_handlers_takes_kopfs_options_and_is_replayed_as_typed(tmp_
         ((), 2, "give either --operator"),
         (("--operator", "true", "--masters", "2"), 2, "use 1, 3 or 5"),
         (("--operator", "./nothing"), 2, "cannot be run"),
+        (("--operator", "echo A_URL is not set; false"), 2, "\nremedy: set the variable"),
         (("--list",), 0, "time-travel"),
     ],
 )

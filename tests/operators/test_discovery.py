@@ -162,6 +162,7 @@ def test_saved_options_replace_discovery_and_yield_to_the_command_line() -> None
     [
         ("steps: [a]", "did you mean step"),
         ("from: absent", "does not exist"),
+        (r'step: "wait\xa05m"', "no-break space"),
         ("strict: 1", "true or false"),
         ("nodes: [1]", "a string or a number"),
     ],

@@ -60,7 +60,13 @@ def test_a_failure_to_start_is_a_setup_error_with_a_remedy(
 
 
 def test_a_crash_loop_that_a_step_causes_is_a_finding(tmp_path: Path) -> None:
-    program = script(tmp_path, "for names in polls(): assert not names")
+    text = """
+    if not next(polls()):
+        api(MAPS, {"metadata": {"name": "certificate"}}), exit("restarting once, to use it")
+    for names in polls():
+        assert "order" not in names
+    """
+    program = script(tmp_path, text)
     verdict = search(OperatorTest(program, steps=[ORDER], **QUICK))
     assert [finding.invariant for finding in verdict.findings] == ["alive"]
 

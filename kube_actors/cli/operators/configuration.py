@@ -210,6 +210,8 @@ def _values(ctx: click.Context, parameter: click.Parameter, given: Any) -> list[
 def _word(value: Any) -> str:
     if not isinstance(value, str | int | float):
         raise click.BadParameter("expected a string or a number")
+    if "\xa0" in str(value):
+        raise click.BadParameter("it has a no-break space, U+00A0: use an ordinary one")
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 

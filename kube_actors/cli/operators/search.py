@@ -13,7 +13,7 @@ from kube_actors.cli.operators.results import SearchOutput
 from kube_actors.cli.operators.runner import make_runner
 from kube_actors.cli.operators.scenarios import make_search, scenario_options
 from kube_actors.cli.operators.stand_ins import save_stand_ins, stand_in_options, suggest_stand_ins
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, show_progress
 from kube_actors.cli.parameters import NODES, InputPath, Number
 
 _INPUT = InputPath(dir_okay=True)
@@ -186,6 +186,10 @@ def test(
         if update:
             added = operators.add_accepted(accepted, shown.verdict.findings)
             shown.verdict.notes.append(f"ids added to {accepted}: {added}")
+    except operators.StartFailure as error:
+        show_progress("", err=True)
+        echo(*f"error: {error}".splitlines(), err=True)
+        sys.exit(2)
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     finally:

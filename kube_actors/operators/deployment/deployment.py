@@ -91,8 +91,7 @@ def read_deployment(
         raise ValueError("--values and --set need a Helm chart")
     files = [Path(each) for each in values]
     rendered = deepcopy(render(source, namespace=namespace, values=files, settings=settings))
-    for obj in rendered:
-        _check(obj)
+    unknown_fields = list(filter(None, map(_check, rendered)))
     workload_name, _, container_name = name.partition("/")
     workload = _find_workload(rendered, workload_name)
     own = workload["metadata"].get("namespace") if workload else None
@@ -100,6 +99,7 @@ def read_deployment(
         raise ValueError(f"the manifests put the operator in namespace {own}, not {namespace}")
     namespace = own or namespace or "default"
     objects, notes = _installable(rendered, namespace)
+    notes += unknown_fields
     if workload is None:
         notes.append("the manifests have no Deployment, so the operator has all permissions")
         installed = with_namespaces(in_install_order(objects), [namespace])
@@ -143,11 +143,23 @@ def _describe(obj: Object) -> str:
     return f"{obj['kind']} {obj['metadata'].get('name', '')}"
 
 
-def _check(obj: Object) -> None:
-    """Reject fields of the wrong type now, since they are read before the API sees them."""
+def _check(obj: Object) -> str:
+    """Reject fields of the wrong type now, since they are read before the API sees them.
+
+    Unknown fields are removed, as the API does without strict validation; the result names them.
+    """
     obj["metadata"] = obj.get("metadata") or {}
-    if (kind := _builtin(obj)) and (errors := validate_structure(kind, obj).errors):
+    if (kind := _builtin(obj)) is None:
+        return ""
+    pruned, unknown, errors = validate_structure(kind, obj)
+    if errors:
         raise ValueError(f"{_describe(obj)}: {errors[0]}")
+    if not unknown:
+        return ""
+    pruned = deepcopy(pruned)
+    obj.clear()
+    obj.update(pruned)
+    return f"unknown fields of {_describe(obj)}, which kubectl would reject: {', '.join(unknown)}"
 
 
 def _pod_spec(workload: Object) -> Object:

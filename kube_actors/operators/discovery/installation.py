@@ -66,7 +66,7 @@ def find_installation(repository: Repository, read: Reader) -> list[Choice]:
             unbound = choices
     if errors:
         raise NotDiscovered(
-            f"{errors[0]}\n--set and --values pass values, and --from names other manifests"
+            f"{errors[0]}; --set and --values pass values, and --from names other manifests"
         )
     return unbound
 

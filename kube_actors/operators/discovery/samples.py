@@ -50,11 +50,11 @@ def find_sample(
         value = path.as_posix() if is_whole else " ".join(map(json.dumps, usable))
         reason = f"a sample of {own[0]['kind']}" + ("" if is_whole else f", from {path.as_posix()}")
         choice = Choice("example", value, reason)
-        ranked.append((_rank(path, own[0], is_whole), choice))
+        ranked.append((_rank(path, own[0]), choice))
     for (version, kind), crd in () if ranked else served.items():
         made = _moved(_from_schema(version, kind, crd), namespace)
-        choice = Choice("example", json.dumps(made), "no sample was found: its required fields")
-        ranked.append((_rank(Path(), made, False), choice))
+        choice = Choice("example", json.dumps(made), "no sample was found, so this is made up")
+        ranked.append((_rank(Path(), made), choice))
     return min(ranked)[1] if ranked else None
 
 
@@ -70,7 +70,9 @@ def _from_schema(api_version: str, kind: str, crd: Object) -> Object:
     schema = (version.get("schema") or {}).get("openAPIV3Schema") or {}
     body = required_of(schema)
     if spec := (schema.get("properties") or {}).get("spec"):
-        body["spec"] = required_of(spec)
+        # Schemas often fail to require the image, without which no pod can be created.
+        image = {"image"}.intersection(spec.get("properties") or ())
+        body["spec"] = required_of(spec | {"required": [*(spec.get("required") or ()), *image]})
     head = {"apiVersion": api_version, "kind": kind, "metadata": {"name": "sample"}}
     return head | body | head
 
@@ -87,7 +89,7 @@ def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list
                 yield path, objects_in(dedent(block))
 
 
-def _rank(path: Path, obj: Object, is_whole: bool) -> tuple[int, ...]:
+def _rank(path: Path, obj: Object) -> tuple[int, ...]:
     where = path.as_posix().lower()
     return (
         bool(_UNSUITABLE.search(where)),
@@ -95,7 +97,7 @@ def _rank(path: Path, obj: Object, is_whole: bool) -> tuple[int, ...]:
             value for key, value in obj.items() if key not in ("apiVersion", "kind", "metadata")
         ),
         bool(_SECONDARY.search(obj["kind"])),
-        not is_whole,
+        path.suffix == ".md",
         not re.search(r"example|sample|\bcr\b|readme", where),
         not re.search(r"simple|minim|basic|quick", where),
         not obj["kind"].endswith("Cluster"),

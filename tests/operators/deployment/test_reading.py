@@ -131,6 +131,12 @@ def test_arguments_are_what_follows_the_program(command: str, args: str, expecte
     assert program_arguments(shlex.split(command), shlex.split(args)) == shlex.split(expected)
 
 
+def test_an_unknown_field_is_dropped_with_a_note() -> None:
+    found = read_deployment([workload("a", restart="always")])
+    assert "restart" not in found.objects[-1]["spec"]["template"]["spec"]
+    assert [note.rpartition(": ")[2] for note in found.notes] == ["spec.template.spec.restart"]
+
+
 def test_a_shell_expands_the_containers_variables() -> None:
     line = "kopf run x.py -n \"$NS\" --id=${ID:-one} $UNSET '$NS'"
     assert program_arguments(["sh", "-c"], [line], {"NS": "a"}) == ["-n", "a", "--id=one", "$NS"]
