@@ -50,6 +50,10 @@ class Difference(NamedTuple):
     expected: Any
 
     def __str__(self) -> str:
+        if isinstance(self.expected, Subtree):
+            return f"{self.key}: all of {self.path} is missing ({self.expected})"
+        if isinstance(self.actual, Subtree):
+            return f"{self.key}: all of {self.path} is left over ({self.actual})"
         if self.path == COUNT:
             return f"{self.key}: there are {self.actual}, not {self.expected}"
         return f"{self.key}: {self.path} is {_short(self.actual)}, not {_short(self.expected)}"

@@ -170,7 +170,7 @@ class _Runs:
     ) -> None:
         verdict, cache, count = self._verdict, self._baseline.cache, min(len(plans), budget)
         planned = verdict.runs + count
-        queue = PlanQueue(plans, verdict.fault_free, lambda run: cache.turn(run, self._accepted))
+        queue = PlanQueue(plans, verdict.fault_free, cache.turn)
         self._progress(verdict, planned)
         if self._test is not verdict.test and self._has_enough():
             return
@@ -184,7 +184,7 @@ class _Runs:
                 known, ids = len(verdict.findings), verdict.ids
                 self._add(plan, outcome)
                 queue.observe(plan, outcome.record, len(verdict.findings) - known)
-                cache.add(name_of(plan), verdict.ids - ids)
+                cache.add(name_of(plan), revealed=verdict.ids != ids)
                 self._progress(verdict, planned)
                 if self._has_enough():
                     break

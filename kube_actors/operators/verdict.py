@@ -326,7 +326,7 @@ class Verdict:
             lines.append(f"{number:>2}. {each}")
             if alike := self.same_symptom(each):
                 lines.append(f"    same symptom, other cause: finding {', '.join(map(str, alike))}")
-        lines += [printable(f"accepted: {found.id}: {found.text}") for found in self.accepted]
+        lines += [printable(f"accepted: {f.text} ({', '.join(f.ids)})") for f in self.accepted]
         lines += [f"warning: {each}" for each in self.warnings]
         return "\n".join((*lines, *map(printable, self.coverage)))
 

@@ -66,12 +66,13 @@ def test_options_and_variables_are_inputs(root: Path, monkeypatch: pytest.Monkey
 def test_a_damaged_or_foreign_entry_is_ignored(tmp_path: Path, content: bytes) -> None:
     for name in ("run", "progress"):
         (tmp_path / name).write_bytes(zlib.compress(content))
-    assert (Cache(tmp_path).load("run"), Cache(tmp_path).turn("a", ())) == (None, 0)
+    assert (Cache(tmp_path).load("run"), Cache(tmp_path).turn("a")) == (None, 0)
 
 
-def test_a_run_with_a_finding_comes_first_until_that_is_accepted(tmp_path: Path) -> None:
-    Cache(tmp_path).add("run", ["an-id"])
-    assert [Cache(tmp_path).turn("run", accepted) for accepted in ([], ["an-id"])] == [-1, 1]
+def test_a_run_with_a_finding_comes_first_and_the_others_take_turns(tmp_path: Path) -> None:
+    for run in "abb":
+        Cache(tmp_path).add(run, revealed=run == "a")
+    assert list(map(Cache(tmp_path).turn, "abc")) == [-1, 2, 0]
 
 
 def test_a_search_continues_unless_the_operator_behaves_differently(

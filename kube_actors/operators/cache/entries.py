@@ -6,7 +6,7 @@ import os
 import re
 import zlib
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -39,11 +39,10 @@ class Cache:
     def __init__(self, directory: Path | None = None, problem: str = "") -> None:
         self._directory, self._problem, self.reused = directory, problem, 0
         self._asked: Counter[str] = Counter()
-        self._earlier: dict[str, tuple[int, list[str]]] = {}
+        self._earlier: dict[str, int] = {}
         with suppress(AttributeError, TypeError, ValueError):
-            stored = self._read(_PROGRESS).items()
-            self._earlier = {run: (int(n), list(map(str, ids))) for run, (n, ids) in stored}
-        self._made: dict[str, tuple[int, list[str]]] = {}
+            self._earlier = {run: int(turn) for run, turn in self._read(_PROGRESS).items()}
+        self._made: dict[str, int] = {}
 
     @classmethod
     def open(
@@ -91,14 +90,13 @@ class Cache:
             self._directory = None if self._directory.exists() else self._directory
         self._asked, self._earlier, self.reused = Counter(), {}, 0
 
-    def turn(self, run: str, accepted: Collection[str]) -> int:
-        """Return how often earlier searches made a run, or -1 if it gave an unaccepted finding."""
-        count, findings = self._earlier.get(run, (0, []))
-        return count if all(finding in accepted for finding in findings) else -1
+    def turn(self, run: str) -> int:
+        """Return how often earlier searches made a run, or -1 if it revealed a finding."""
+        return self._earlier.get(run, 0)
 
-    def add(self, run: str, findings: Iterable[str]) -> None:
-        """Note that a run was made, with the identifiers of the findings that it revealed."""
-        self._made[run] = self._earlier.get(run, (0, []))[0] + 1, list(findings)
+    def add(self, run: str, *, revealed: bool) -> None:
+        """Note that a run was made, and whether it ``revealed`` a finding."""
+        self._made[run] = -1 if revealed else max(self.turn(run), 0) + 1
         self.save(_PROGRESS, self._earlier | self._made)
 
     @property

@@ -152,7 +152,7 @@ class _Campaign:
         self._references: dict[str, _Reference] = {}
         self._baselines = {OWN: baseline}
         self._cache = baseline.cache
-        self._injections = InjectionQueue(self._turn)
+        self._injections = InjectionQueue(self._cache.turn)
         self._passed: Counter[str] = Counter()
         self._skipped: dict[str, list[str]] = defaultdict(list)
         self._notes = list(self._verdict.notes)
@@ -171,7 +171,7 @@ class _Campaign:
 
     def run(self, scenarios: Sequence[Scenario], with_faults: bool) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
-        queue = ScenarioQueue(scenarios, self._turn)
+        queue = ScenarioQueue(scenarios, self._cache.turn)
         while (queue or self._injections) and not self._stopped():
             batch = self._batch(queue)
             jobs = min(self._jobs, len(batch))
@@ -188,9 +188,6 @@ class _Campaign:
         if left or self._verdict.runs < self._injections.total:
             self._verdict.notes.append(f"stopped early, by {self._stopped()}")
 
-    def _turn(self, run: str) -> int:
-        return self._cache.turn(run, self._limits.accepted)
-
     def _add(
         self,
         queue: ScenarioQueue,
@@ -204,14 +201,14 @@ class _Campaign:
         if isinstance(result, Probe):
             queue.observe(result.scenario, result.record)
             self._add_probe(result, with_faults)
-            self._cache.add(task.name, [result.finding.id] if result.finding else [])
+            self._cache.add(task.name, revealed=self._verdict.ids != ids)
         elif isinstance(task, Injection):
             self._add_run(task, result)
             self._injections.yields.observe(result, task.point, len(findings) - known)
-            found = self._verdict.ids - ids
-            self._cache.add(task.name, found)
-            if found:  # The next search reaches this run through its scenario.
-                self._cache.add(task.scenario, found)
+            revealed = self._verdict.ids != ids
+            self._cache.add(task.name, revealed=revealed)
+            if revealed:  # The next search reaches this run through its scenario.
+                self._cache.add(task.scenario, revealed=True)
 
     def _stopped(self) -> str:
         limits, verdict = self._limits, self._verdict
