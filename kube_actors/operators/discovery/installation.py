@@ -80,8 +80,10 @@ def _candidates(repository: Repository) -> Iterator[list[Path]]:
     if defaults := [path for path in overlays if path.name == "default"]:
         overlays = [path for path in overlays if not path.is_relative_to(defaults[0].parent)]
     charts.sort(key=lambda chart: not _OPERATOR.search(chart.name))
+    bundles = repository.named(r"(bundle|install)\.ya?ml")
+    bundles = [path for path in bundles if f"kind: {CRD}" in repository.text(path)]
     for where in (lambda path: not is_auxiliary(path), is_auxiliary):
-        yield from ([path] for path in (*defaults, *charts, *overlays) if where(path))
+        yield from ([path] for path in (*defaults, *charts, *bundles, *overlays) if where(path))
         workloads = islice(repository.manifests("Deployment|StatefulSet", where), _WORKLOADS_MAX)
         for path in sorted(workloads, key=lambda path: not _OPERATOR.search(repository.text(path))):
             yield _with_neighbours(repository, path)
