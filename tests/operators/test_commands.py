@@ -37,7 +37,16 @@ def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) 
         )
     (injected,) = broken.value.verdict.findings[0].record.injected
     assert injected.endswith("crashes just after `create configmaps default/first`")
+    assert re.search("it recurred in 1 of [12] repetitions", str(broken.value))
     assert set(psutil.Process().children(recursive=True)) <= before
+
+
+def test_a_failed_build_ends_the_command_with_its_output(tmp_path: Path) -> None:
+    build = "expr 6000 + 7; exit 3"
+    done = kube_actors("test", "--operator", "touch started", "--build", build, cwd=tmp_path)
+    assert done.returncode == 2
+    assert re.search(r"(?s)--build failed with exit code 3.*6007", done.stderr)
+    assert not (tmp_path / "started").exists()
 
 
 def test_what_ran_on_virtual_time_runs_as_a_process_beside_a_hurried_cluster() -> None:
