@@ -67,7 +67,7 @@ def test_a_python_operator_starts(site: Path) -> None:
     (site / "exits.py").write_text("raise SystemExit('the operator ran')")
     (site / "step.yaml").write_text("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}")
     line = "test --python exits.py --step step.yaml --seeds 0 --schedules 1 --jobs 1 --settle 5"
-    assert "the operator ran" in cli(site, line, code=1)
+    assert "the operator ran" in cli(site, line, code=2)
 
 
 def test_a_compiled_example_is_not_copied(site: Path) -> None:
