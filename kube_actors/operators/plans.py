@@ -34,7 +34,7 @@ class PlanQueue:
 
     @property
     def adapts(self) -> bool:
-        """Whether outcomes can change the order."""
+        """True if the outcomes of runs can change the order."""
         return bool(self._sites)
 
     def pop(self) -> Plan:

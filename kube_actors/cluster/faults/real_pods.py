@@ -1,4 +1,4 @@
-"""Which faults reach real pods, and the pauses, clocks and power cuts of their processes."""
+"""Faults of real pods: checks of their reach, and pauses, clock skew and power cuts."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial

@@ -109,7 +109,7 @@ class GuestProcess:
         self._timer: Cancellable | None = None
         self._due_s, self._now_s = math.inf, -math.inf
         self.has_client_certificate = False
-        """Whether the operator has offered a certificate on a connection that it opened."""
+        """True if the operator has offered a certificate on a connection that it opened."""
         self._is_paused = self._has_started = False
         self._transcript: list[tuple[bytes, bytes]] = []
         self._transcript_room = _TRANSCRIPT_MAX if is_operator else 0

@@ -30,7 +30,7 @@ def default_cache() -> Path:
 
 
 class Cache:
-    """What earlier searches have left for one test; without a ``directory`` it keeps nothing.
+    """The saved runs and progress of one test; without a ``directory`` it keeps nothing.
 
     Attributes:
         reused: The number of fault-free runs that were read.

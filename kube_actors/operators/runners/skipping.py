@@ -15,7 +15,7 @@ _SCRIPT_BYTES_MAX: Final = 1 << 16
 
 
 class Choice(NamedTuple):
-    """Whether to follow the command's processes, whether Go is expected among them, and why not."""
+    """The choice of skipped or real time for a command; ``obstacle`` says why it cannot skip."""
 
     traces: bool
     expects_go: bool = False
