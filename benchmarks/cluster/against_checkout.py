@@ -59,13 +59,14 @@ def run_pair(checkouts: list[Path], name: str, size: str, cache: str) -> list[di
 
 
 def compare(other: Path, name: str, rounds: int, size: str, cache: str) -> list[Row]:
-    """Return the median ratio for each part of one workload."""
+    """Return the median ratio, and this checkout's CPU time, for each part of one workload."""
     pairs = [run_pair([ROOT, other], name, size, cache) for _ in range(rounds)]
     rows = []
     for part in pairs[0][0]:
         ratios = [ours[part] / theirs[part] for ours, theirs in pairs]
-        spread = f"times ({min(ratios):.2f} to {max(ratios):.2f})"
-        rows.append(Row(part, median(ratios), spread))
+        cpu_s = median([ours[part] for ours, _ in pairs])
+        unit = f"times ({min(ratios):.2f} to {max(ratios):.2f}); this checkout: {cpu_s:.3f} s"
+        rows.append(Row(part, median(ratios), unit))
     return rows
 
 
