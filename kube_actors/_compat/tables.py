@@ -20,6 +20,7 @@ NAMES: Final = {
     "kube_actors.actor:tell_metrics": "kube_actors.actor:serve_metrics",
     "kube_actors.actor:Parking": "kube_actors.actor:WaitQueue",
     "kube_actors.actor:Answering": "kube_actors.actor:OnDemandHandler",
+    "kube_actors.api:readonly": "kube_actors._compat.api:readonly",
     "kube_actors.api:twin": "kube_actors.api:ipv6_counterpart",
     "kube_actors.grpc:Answers": "kube_actors.grpc:ResponseWriter",
     "kube_actors.network:Fabric": "kube_actors.network:ClusterNetwork",

@@ -37,7 +37,6 @@ from kube_actors.api.containers import (
     resources_by_name,
     with_resources,
 )
-from kube_actors.api.copy_on_write import readonly
 from kube_actors.api.device_claims import DEVICE_FINALIZER, device_claims_of
 from kube_actors.api.discovery import paths
 from kube_actors.api.errors import (
@@ -148,7 +147,6 @@ __all__ = [
     "quality_of_service",
     "quote",
     "read_amounts",
-    "readonly",
     "repelled",
     "resources_by_name",
     "remembered",

@@ -2,22 +2,10 @@
 
 Every function returns its argument itself when there is nothing to do, so a caller can detect
 changes by identity, and defaulting an object that is already complete allocates nothing.
-
-The class decorator ``readonly`` makes a class frozen for the type checker, but not at run time. It
-is for objects that are created on every request or change and stay within one actor: freezing them
-at run time too makes construction three times slower.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from functools import partial
-from typing import TYPE_CHECKING, Any
-
-from kube_actors._base.frozen import define
-
-if TYPE_CHECKING:
-    from attrs import frozen as readonly
-else:
-    readonly = partial(define, unsafe_hash=True)
+from typing import Any
 
 __all__ = [
     "Edit",
@@ -29,7 +17,6 @@ __all__ = [
     "filled",
     "nonzero",
     "only",
-    "readonly",
     "replaced",
 ]
 

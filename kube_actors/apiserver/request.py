@@ -19,7 +19,7 @@ import attrs
 import orjson
 
 from kube_actors._base.frozen import define, frozen
-from kube_actors.api import Object, errors, quote, readonly
+from kube_actors.api import Object, errors, quote
 from kube_actors.apiserver.cache import ErrorWatcher, Watcher
 
 JSON = "application/json"
@@ -36,7 +36,7 @@ Extra = tuple[tuple[str, tuple[str, ...]], ...]
 _NODE_PREFIX, _NODES = "system:node:", "system:nodes"
 
 
-@readonly
+@frozen
 class User:
     """An authenticated user: name, groups, uid and extra attributes."""
 
@@ -58,7 +58,7 @@ class User:
 ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 
-@readonly
+@frozen
 class Credentials:
     """What a request presents to authenticate: an already known user, or a bearer token.
 
@@ -177,7 +177,7 @@ class Request:
     headers: Sequence[tuple[bytes, bytes]] = attrs.field(default=(), repr=False)
 
 
-@readonly
+@frozen
 class ApiServerResponse:
     """A response with a complete body; ``json`` is that body before it became YAML or protobuf."""
 

@@ -1,6 +1,7 @@
 """Parse a method and a path into verb, kind and object (RequestInfo). Pure."""
 
-from kube_actors.api import Kind, Kinds, errors, readonly
+from kube_actors._base.frozen import frozen
+from kube_actors.api import Kind, Kinds, errors
 
 _VERBS_ONE = {"GET": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete", "POST": "create"}
 _VERBS_MANY = {"GET": "list", "POST": "create", "DELETE": "deletecollection"}
@@ -20,7 +21,7 @@ VERBS = frozenset(
 _LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 
 
-@readonly
+@frozen
 class Target:
     """A parsed request. A non-resource URL has no ``kind``; ``verb`` is its lower-case method.
 

@@ -12,8 +12,9 @@ from functools import partial
 import anyio
 import attrs
 
+from kube_actors._base.frozen import frozen
 from kube_actors.actor import Blob
-from kube_actors.api import Kind, Object, errors, readonly
+from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.objects import decode_value, encode_value, object_key
 from kube_actors.apiserver.server import Server
 from kube_actors.store.messages import (
@@ -42,7 +43,7 @@ _FAN_OUT = 4
 _Operation = Range | Put | DeleteRange | Txn
 
 
-@readonly
+@frozen
 class Stored:
     """An object's bytes as stored, and the revision that wrote them."""
 
@@ -65,7 +66,7 @@ class KindChanged(Exception):
         self.revision = revision
 
 
-@readonly(kw_only=True)
+@frozen(kw_only=True)
 class Plan:
     """A write to make to one object: store ``value``, or delete the object.
 

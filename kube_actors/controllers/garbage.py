@@ -17,7 +17,7 @@ from typing import Any
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import BUILTIN, Kind, Kinds, Object, Propagation, readonly
+from kube_actors.api import BUILTIN, Kind, Kinds, Object, Propagation
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -47,7 +47,7 @@ _OWNER_CACHES = {"configmaps": "ConfigMap", "secrets": "Secret", "events.events.
 """For the resources that are not fully cached, the names of the watches that start on demand."""
 
 
-@readonly
+@frozen
 class GraphNode(Record):
     """A node in the ownership graph: one object's metadata. ``kind`` is its group resource."""
 

@@ -10,15 +10,15 @@ from typing import Any
 
 import attrs
 
+from kube_actors._base.frozen import frozen
 from kube_actors.api.apply.fields import Fields, MalformedFields, read, union
-from kube_actors.api.copy_on_write import readonly
 
 APPLY, UPDATE = "Apply", "Update"
 UPDATERS_MAX = 10
 _ANCIENT = "ancient-changes"
 
 
-@readonly(kw_only=True)
+@frozen(kw_only=True)
 class Entry:
     """One entry of ``metadata.managedFields``: a field manager and the fields that it owns.
 

@@ -31,7 +31,6 @@ from kube_actors.api.apply.pruning import pruned
 from kube_actors.api.apply.shapes import newborn, shape_of
 from kube_actors.api.apply.versions import Changes, Convert, reset_fields
 from kube_actors.api.causes import Cause, quote
-from kube_actors.api.copy_on_write import readonly
 from kube_actors.api.errors import StatusError
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.manifest import kept_json
@@ -59,7 +58,7 @@ _TEMPLATES_MAX = 64
 _TEMPLATE_BYTES_MAX = 16 * 1024
 
 
-@readonly(kw_only=True)
+@frozen(kw_only=True)
 class Writer:
     """Describes a write for ``managedFields``: which field manager makes it, where and when.
 

@@ -13,7 +13,6 @@ import orjson
 
 from kube_actors._base.frozen import frozen
 from kube_actors.api.causes import shortened
-from kube_actors.api.copy_on_write import readonly
 from kube_actors.api.errors import STRICT_ERRORS_MAX, StatusError
 from kube_actors.api.manifest.value_limit import check_nodes
 
@@ -37,7 +36,7 @@ def malformed(message: str, line: int = 0, column: int = 0) -> MalformedManifest
     return MalformedManifest(400, "BadRequest", message, line=line, column=column)
 
 
-@readonly
+@frozen
 class Decoded:
     """A parsed JSON or YAML value, and the paths of the fields that occurred more than once.
 

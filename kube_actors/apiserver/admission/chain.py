@@ -9,7 +9,7 @@ from functools import lru_cache
 from random import Random
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Kind, Object, readonly
+from kube_actors.api import Kind, Object
 from kube_actors.apiserver.admission import (
     admin_access,
     certificates,
@@ -32,7 +32,7 @@ from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.request import User
 
 
-@readonly
+@frozen
 class Admission:
     """The input of admission plugins: the user, the object's kind and the watch cache.
 

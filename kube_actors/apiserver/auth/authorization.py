@@ -10,7 +10,7 @@ from typing import Any
 import attrs
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, errors, readonly, remembered
+from kube_actors.api import Object, errors, remembered
 from kube_actors.api.selectors import FieldSelector
 from kube_actors.apiserver.auth.covering import url_matches
 from kube_actors.apiserver.cache import WatchCache
@@ -21,7 +21,7 @@ _USERS_MAX = 4096
 _NO_FIELDS = FieldSelector()
 
 
-@readonly
+@frozen
 class Attributes:
     """A request's authorization attributes.
 

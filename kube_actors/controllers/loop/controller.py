@@ -12,7 +12,7 @@ from typing import Any, Generic, Protocol, TypeVar
 from attrs import field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Kind, Kinds, Object, readonly
+from kube_actors.api import Kind, Kinds, Object
 from kube_actors.controllers.loop.effects import Effect, Question
 
 S = TypeVar("S")
@@ -94,7 +94,7 @@ class Unanswered(Exception):
         self.questions = questions
 
 
-@readonly
+@frozen
 class Round:
     """The context that the loop passes to each call of a controller's pure ``reconcile``.
 

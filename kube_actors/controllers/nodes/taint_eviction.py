@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterable
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, Taint, Toleration, readonly, taints_of, tolerations_of
+from kube_actors.api import Object, Taint, Toleration, taints_of, tolerations_of
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -46,7 +46,7 @@ class TaintedNode(Record):
     taints: tuple[NoExecuteTaint, ...]
 
 
-@readonly
+@frozen
 class TolerantPod(Record):
     """A pod's node ("" if unscheduled) and its tolerations."""
 

@@ -8,7 +8,8 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from kube_actors.api import Object, readonly
+from kube_actors._base.frozen import frozen
+from kube_actors.api import Object
 from kube_actors.controllers.loop import (
     Patch,
     Record,
@@ -25,7 +26,7 @@ DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 FINISHED_PHASES = ("Succeeded", "Failed")
 
 
-@readonly
+@frozen
 class PodRecord(Record):
     """A cached pod. ``ready_since_s`` is None unless ready; ``owner_uid`` is "" for an orphan."""
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, readonly
+from kube_actors.api import Object
 from kube_actors.controllers.loop import (
     Record,
     View,
@@ -37,7 +37,7 @@ ContainerPort = tuple[str, str, int]
 """A named container port: (name, protocol, number)."""
 
 
-@readonly
+@frozen
 class BackendPod(Record):
     """A cached pod, with the fields needed to list it as an endpoint of a Service.
 

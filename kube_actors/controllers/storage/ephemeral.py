@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, readonly
+from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Announce,
@@ -32,7 +32,7 @@ from kube_actors.controllers.loop import (
 from kube_actors.controllers.objects import controlled_by
 
 
-@readonly
+@frozen
 class EphemeralPod(Record):
     """A cached pod; ``templates`` holds (PVC name, template as JSON) per ephemeral volume."""
 

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from attrs import asdict, field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, StatusError, readonly
+from kube_actors.api import Object, StatusError
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
     Controller,
@@ -70,7 +70,7 @@ class ScaleRecord(Record):
     replicas: int
 
 
-@readonly
+@frozen
 class BudgetPod(PodRecord):
     """A cached pod for the disruption controller, with its owner's apiVersion, kind and name."""
 

@@ -9,7 +9,7 @@ terminated within its grace period and then cleaned up.
 from collections.abc import Container, Iterator
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, container_statuses, readonly
+from kube_actors.api import Object, container_statuses
 from kube_actors.node.lifecycle.assessment import (
     Assessment,
     BackoffPolicies,
@@ -100,7 +100,7 @@ class Finish:
 Action = RunSandbox | Pull | Start | Stop | Signal | StopSandbox | Reclaim | Finish
 
 
-@readonly
+@frozen
 class Plan:
     """A pod's next actions, and ``wake_at``: when to sync it again (unix seconds, inf: never)."""
 

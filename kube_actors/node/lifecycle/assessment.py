@@ -10,7 +10,7 @@ from enum import StrEnum
 from attrs import evolve
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, names, readonly
+from kube_actors.api import Object, names
 from kube_actors.node.backoff import BackoffPolicy, format_duration, retry_at
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import (
@@ -48,7 +48,7 @@ class Need(StrEnum):
     DONE = "done"
 
 
-@readonly
+@frozen
 class Assessment:
     """The kubelet's conclusion about one container: what to do next, and why.
 
@@ -91,7 +91,7 @@ class Assessment:
         return self.need is Need.DONE and self.run is not None and self.run.exit_code == 0
 
 
-@readonly
+@frozen
 class Containers:
     """The next step for each of a pod's containers, in spec order.
 

@@ -11,7 +11,7 @@ from typing import Any
 from attrs import field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.api import Object, container_statuses, readonly
+from kube_actors.api import Object, container_statuses
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.probes import ProbeView
 from kube_actors.node.runtimes import (
@@ -71,7 +71,7 @@ class Resize:
     error: str = ""
 
 
-@readonly
+@frozen
 class Observed:
     """The kubelet's observed state of one pod.
 

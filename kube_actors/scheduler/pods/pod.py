@@ -7,7 +7,8 @@ import sys
 from collections.abc import Mapping, Sequence, Set
 from typing import Any
 
-from kube_actors.api import Object, allocated_spec, device_claims_of, readonly
+from kube_actors._base.frozen import frozen
+from kube_actors.api import Object, allocated_spec, device_claims_of
 from kube_actors.scheduler.pods.affinity import InterPodConstraints, constraints_of
 from kube_actors.scheduler.pods.requirements import NodeRequirements, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
@@ -15,7 +16,7 @@ from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_o
 TERMINAL = ("Succeeded", "Failed")
 
 
-@readonly
+@frozen
 class PodInfo:
     """The fields of a pod that scheduling reads.
 
