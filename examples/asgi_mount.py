@@ -43,10 +43,10 @@ async def fetch(port: int, path: str, token: str = "") -> str:
         if token:
             request += f"Authorization: Bearer {token}\r\n"
         await stream.send(f"{request}\r\n".encode())
-        answer = b""
+        response = b""
         async for chunk in stream:
-            answer += chunk
-    return answer.decode()
+            response += chunk
+    return response.decode()
 
 
 async def main() -> None:

@@ -1,8 +1,8 @@
 """A small controller, and a test that breaks the cluster under it.
 
 The controller keeps a ConfigMap ``badge`` in every namespace labelled ``badge=yes``. The test kills
-the store's leader, an apiserver and the network between the masters while namespaces come and go,
-and then asks for one thing only: when the faults are over, the controller's promise holds.
+the store's leader, crashes an API server and partitions a master while it creates namespaces. Once
+the faults have healed, every namespace must have its badge.
 
     python -m pytest examples/chaos_test.py
 """
@@ -12,16 +12,15 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors import Cluster
+from kube_actors import Client, Cluster, StatusError
 from kube_actors.actor import ActorError
-from kube_actors.api import StatusError
-from kube_actors.client import Client, Informer, WorkQueue
+from kube_actors.client import Informer, WorkQueue
 
 Object = dict[str, Any]
 
 
 async def reconcile(client: Client, namespace: str, wanted: bool) -> None:
-    """Make one namespace as it should be; raises what the API says."""
+    """Create the namespace's badge if it is missing. Raises StatusError if the API fails."""
     if not wanted:
         return
     badge = {
@@ -47,19 +46,19 @@ async def run_badges(client: Client) -> None:
     queue = WorkQueue(client.actor.clock)
     namespaces = Informer(client, "namespaces", project=wants_badge)
 
-    def changed(old: tuple[str, bool] | None, new: tuple[str, bool] | None) -> None:
+    def enqueue(old: tuple[str, bool] | None, new: tuple[str, bool] | None) -> None:
         if new is not None:
             queue.add(new[0])
 
-    namespaces.subscribe(changed)
+    namespaces.subscribe(enqueue)
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(queue.run)
         tasks.start_soon(namespaces.run)
         while True:
             name = await queue.get()
-            known = namespaces.get("", name)
+            cached = namespaces.get("", name)
             try:
-                await reconcile(client, name, known is not None and known[1])
+                await reconcile(client, name, cached is not None and cached[1])
             except (StatusError, ActorError):
                 queue.add_rate_limited(name)
             else:
@@ -72,8 +71,8 @@ def namespace(name: str) -> Object:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}
 
 
-async def create_until_known(client: Client, obj: Object) -> None:
-    """Create through faults: an unknown outcome is asked again until the object is there."""
+async def create_with_retries(client: Client, obj: Object) -> None:
+    """Retry until the object exists. A failed attempt may have created it."""
     while True:
         try:
             await client.create(obj)
@@ -88,8 +87,8 @@ async def create_until_known(client: Client, obj: Object) -> None:
 
 
 async def badges(client: Client) -> set[str]:
-    found = await client.list("configmaps", field_selector="metadata.name=badge")
-    return {item["metadata"]["namespace"] for item in found["items"]}
+    configmaps = await client.items("configmaps", field_selector="metadata.name=badge")
+    return {configmap["metadata"]["namespace"] for configmap in configmaps}
 
 
 @pytest.mark.anyio
@@ -99,13 +98,13 @@ async def test_every_namespace_has_its_badge_when_the_faults_are_over() -> None:
         anyio.create_task_group() as tasks,
     ):
         tasks.start_soon(run_badges, cluster.client)
-        await create_until_known(cluster.client, namespace("calm"))
+        await create_with_retries(cluster.client, namespace("calm"))
         with cluster.faults.kill("leader"):
-            await create_until_known(cluster.client, namespace("leaderless"))
+            await create_with_retries(cluster.client, namespace("leaderless"))
         cluster.faults.crash("apiserver/2")
         with cluster.faults.partition("master/3"):
-            await create_until_known(cluster.client, namespace("parted"))
-        await create_until_known(cluster.client, namespace("healed"))
+            await create_with_retries(cluster.client, namespace("parted"))
+        await create_with_retries(cluster.client, namespace("healed"))
         with anyio.fail_after(60):
             while await badges(cluster.client) != {"calm", "leaderless", "parted", "healed"}:
                 await anyio.sleep(0.1)

@@ -1,4 +1,4 @@
-"""A cluster inside an async program: apply, wait, look, leave. Runs on asyncio or trio.
+"""A cluster inside an async program: deploy two real pods and list them, on asyncio or trio.
 
 python examples/embed.py [asyncio|trio]
 """

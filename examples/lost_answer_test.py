@@ -1,9 +1,8 @@
-"""An operator on the official Kubernetes client, and the night when an answer gets lost.
+"""Two operators on the official Kubernetes client, and a lost response that breaks one of them.
 
-For every ConfigMap labelled ``order=yes`` the operator makes one ``payment-…``. Both operators here
-try again after an error, as they should. The first lets the server choose the payment's name: when
-its create was done but the answer never came, the second try pays twice. The other one gives the
-payment a name that follows from the order, so that trying again changes nothing.
+Both create a ``payment-…`` for every ConfigMap labelled ``order=yes``, and retry after an error.
+The first lets the server generate the payment's name, so it pays twice if its create succeeds but
+the response is lost. The second derives the name from the order, which makes the retry idempotent.
 
     python -m pytest examples/lost_answer_test.py
 
@@ -29,11 +28,11 @@ def create(api: client.CoreV1Api, metadata: dict[str, Any]) -> None:
     api.create_namespaced_config_map("default", {"metadata": metadata})
 
 
-def pay_under_any_name(api: client.CoreV1Api, order: str) -> None:
+def pay_with_generated_name(api: client.CoreV1Api, order: str) -> None:
     create(api, {"generateName": "payment-", "labels": {"pays": order}})
 
 
-def pay_under_its_name(api: client.CoreV1Api, order: str) -> None:
+def pay_with_derived_name(api: client.CoreV1Api, order: str) -> None:
     try:
         create(api, {"name": f"payment-{order}", "labels": {"pays": order}})
     except client.ApiException as error:
@@ -42,7 +41,7 @@ def pay_under_its_name(api: client.CoreV1Api, order: str) -> None:
 
 
 def operate(api: client.CoreV1Api, pay: Pay) -> None:
-    """Pay every order that is not paid, and try again after what a network may do."""
+    """Pay every order, and retry after a network error."""
     for order in api.list_namespaced_config_map("default", label_selector="order=yes").items:
         while True:
             try:
@@ -53,24 +52,24 @@ def operate(api: client.CoreV1Api, pay: Pay) -> None:
 
 
 async def payments(pay: Pay) -> int:
-    """Run an operator over one order while an answer gets lost; return how often it was paid."""
+    """Run an operator over one order while a response is lost; return how often it was paid."""
     async with Cluster(masters=1, nodes=0) as cluster:
         with config.new_client_from_config_dict(cluster.kubeconfig) as connection:
             api = client.CoreV1Api(connection)
             order = {"name": "shoes", "labels": {"order": "yes"}}
             await anyio.to_thread.run_sync(create, api, order)
-            with cluster.faults.inject(LOST_ANSWER):
+            with cluster.faults.inject(LOST_ANSWER) as fault:
                 await anyio.to_thread.run_sync(operate, api, pay)
-            assert [hit.verb for hit in cluster.faults.hits] == ["create"]
+            assert fault.affected == 1
         paid = await cluster.client.items("configmaps", "default", label_selector="pays=shoes")
         return len(paid)
 
 
 @pytest.mark.anyio
-async def test_whoever_lets_the_server_choose_the_name_pays_twice() -> None:
-    assert await payments(pay_under_any_name) == 2
+async def test_a_retry_with_a_generated_name_pays_twice() -> None:
+    assert await payments(pay_with_generated_name) == 2
 
 
 @pytest.mark.anyio
-async def test_whoever_derives_the_name_pays_once() -> None:
-    assert await payments(pay_under_its_name) == 1
+async def test_a_retry_with_a_derived_name_pays_once() -> None:
+    assert await payments(pay_with_derived_name) == 1

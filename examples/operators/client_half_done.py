@@ -1,4 +1,4 @@
-"""With kubernetes_asyncio: it takes the first of two objects for proof that both are there."""
+"""With kubernetes_asyncio: assumes that both of its objects exist if the first one does."""
 
 import asyncio
 

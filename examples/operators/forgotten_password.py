@@ -1,4 +1,4 @@
-"""Keeps in memory what it has drawn: every start locks the users out."""
+"""Keeps generated passwords only in memory, so every restart changes them."""
 
 import asyncio
 import secrets

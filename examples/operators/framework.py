@@ -1,4 +1,4 @@
-"""What the operators of this folder share: a plain, right loop over Databases.
+"""A correct list-and-watch loop over Databases, which this folder's operators share.
 
 Each has one bug, and with MENDED=1 in its environment it has none. They run against any cluster.
 """
@@ -53,7 +53,7 @@ def settings(database):
 
 
 async def unless(code, request):
-    """Give the answer, or None if it is a refusal with that code."""
+    """Return the response, or None if the request fails with that status code."""
     try:
         return await request
     except StatusError as error:
@@ -68,20 +68,20 @@ async def read(client, obj):
 
 
 async def put(client, obj):
-    """Write on what was read: a request may arrive after its sender has begun anew."""
+    """Create or update. The resourceVersion keeps a delayed request from undoing a later one."""
     if found := await read(client, obj):
         obj["metadata"]["resourceVersion"] = found["metadata"]["resourceVersion"]
     await (client.update if found else client.create)(obj)
 
 
 async def delete(client, obj):
-    """Delete that very object if it has been read, else whatever has its name."""
+    """Delete an object, with its UID as a precondition if it has one."""
     meta = obj["metadata"]
     await client.delete(obj["kind"], meta["name"], meta.get("namespace"), uid=meta.get("uid"))
 
 
 async def hold(client, database, held):
-    """Put our finalizer on it, or take it off."""
+    """Add or remove our finalizer."""
     if held != bool(database["metadata"].get("finalizers")):
-        database["metadata"]["finalizers"] = ["example.com/clean-up"] * held
+        database["metadata"]["finalizers"] = ["example.com/clean-up"] if held else []
         await client.update(database)

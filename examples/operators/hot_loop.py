@@ -1,4 +1,4 @@
-"""Writes the time into the status, hears of its own write, and writes the time."""
+"""Writes the current time into the status, which triggers its next reconcile."""
 
 import asyncio
 from datetime import UTC, datetime

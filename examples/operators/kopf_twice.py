@@ -1,4 +1,4 @@
-"""With kopf: a handler runs again when its success was not stored, and makes a second object."""
+"""With kopf: a handler runs again if its success was not stored, and creates a duplicate."""
 
 import kopf
 from framework import MENDED, part

@@ -1,4 +1,4 @@
-"""With kr8s: it cleans up when it sees a deletion, and it does not see every one."""
+"""With kr8s: cleans up on DELETED events, which it misses while it is not watching."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Trusts the garbage collector with a ClusterRole, which nothing in a namespace can own."""
+"""Leaves a ClusterRole to the garbage collector, but a namespaced object cannot own one."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Says what it could not make, password and all."""
+"""Logs the Secret that it failed to create, password included."""
 
 import asyncio
 import secrets

@@ -1,4 +1,4 @@
-"""After a 410 it lists only to learn from where to watch: what changed meanwhile is lost."""
+"""After a 410, resumes its watch without reconciling the list, and so misses changes."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Counts its shards in a cache, which may not have its own last writes yet."""
+"""Counts its shards in a cache, which may not show its own latest writes yet."""
 
 import asyncio
 import json

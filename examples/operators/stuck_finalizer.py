@@ -1,4 +1,4 @@
-"""Cannot clean up twice: what is gone already is an error, and the Database stays for ever."""
+"""Treats a 404 during clean-up as an error, so a retry never removes the finalizer."""
 
 import asyncio
 

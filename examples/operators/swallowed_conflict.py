@@ -1,4 +1,4 @@
-"""Takes a conflict for a sign that somebody else has done the work."""
+"""Ignores a conflict, as if another writer had made the same change."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Deletes data by name when it hears that a Database goes: that may be an earlier one."""
+"""Deletes data by name, so a stale view of an earlier Database destroys the new one's."""
 
 import asyncio
 

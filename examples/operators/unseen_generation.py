@@ -1,4 +1,4 @@
-"""Says that it has dealt with the newest generation, though it has worked on an older one."""
+"""Reports the newest generation as observed, although it reconciled an older one."""
 
 import asyncio
 

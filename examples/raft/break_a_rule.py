@@ -1,8 +1,8 @@
-"""A student's experiment: take one rule of Raft away and watch a promise break.
+"""Remove one rule of Raft, and see State Machine Safety fail.
 
 §5.4.2 of the paper says that a leader never commits an entry of an older term by counting copies.
 Figure 8 shows why. Here its five members go through exactly that, once with the rule and once
-without; the ledger of what was applied says whether anybody applied two entries at one index.
+without; a ledger of the applied entries shows whether two members disagree at an index.
 """
 
 from collections.abc import Callable
@@ -20,7 +20,7 @@ class Group:
         self.hard = dict.fromkeys(MEMBERS, HardState())
         self.disk: dict[int, list[Entry]] = {member: [] for member in MEMBERS}
         self.ledger: dict[int, Entry] = {}
-        self.kept = True
+        self.is_safe = True
         self.members: dict[int, Raft] = {}
         for member in MEMBERS:
             self.restart(member)
@@ -33,15 +33,15 @@ class Group:
         self.members[member] = raft
         return raft
 
-    def talk(self, *reachable: int, lose: Lose = lambda message: False) -> None:
-        """Let these members talk until they are done; what they say to others is lost."""
+    def deliver(self, *reachable: int, lose: Lose = lambda message: False) -> None:
+        """Deliver messages among these members until none is left; messages to others are lost."""
         while any(self.members[member].has_ready() for member in reachable):
             for member in reachable:
-                for message in self.work(member):
+                for message in self.process_ready(member):
                     if message.target in reachable and not lose(message):
                         self.members[message.target].step(message)
 
-    def work(self, member: int) -> list[Message]:
+    def process_ready(self, member: int) -> list[Message]:
         raft = self.members[member]
         ready = raft.ready()
         for entry in ready.entries:
@@ -52,13 +52,13 @@ class Group:
             if entry.index == 2:
                 print(f"    {member} applies 2: {entry.data!r} of term {entry.term}")
             if first != entry:
-                self.kept = False
+                self.is_safe = False
                 print(f"    BROKEN: at {entry.index} somebody has applied {first.data!r} already")
         raft.advance(ready)
         return [*ready.messages, *ready.messages_after_persist]
 
     def would_store_term_3(self, message: Message) -> bool:
-        """An entry of the leader's own term would make x safe, if it got around."""
+        """An entry of the leader's own term would make x safe, if it were replicated."""
         newest = isinstance(message, Append) and any(entry.term == 3 for entry in message.entries)
         return newest and self.members[message.target].last_index == 2
 
@@ -67,7 +67,7 @@ class Group:
         raft = self.restart(member)
         while not raft.is_leader:
             raft.campaign()
-            self.talk(member, *voters, lose=lambda message: isinstance(message, Append))
+            self.deliver(member, *voters, lose=lambda message: isinstance(message, Append))
         print(f"  {member} restarts and leads term {raft.term}; log: {self.log(member)}")
         return raft
 
@@ -78,24 +78,24 @@ class Group:
 def figure_8() -> bool:
     group = Group()
     group.members[1].campaign()
-    group.talk(*MEMBERS)
+    group.deliver(*MEMBERS)
     print(f"  1 leads term 1; log of all: {group.log(5)}")
 
     group.members[1].propose(b"x")
-    group.talk(1, 2)
+    group.deliver(1, 2)
     print(f"  (a) 1 proposes x, only 2 gets it; log of 2: {group.log(2)}")
     group.elect(5, 3, 4)
     print(f"  (b) nobody got what 5 appended; log of 5: {group.log(5)}")
 
     leader = group.elect(1, 2, 3, 4)
     leader.tick()
-    group.talk(1, 3, 4, lose=group.would_store_term_3)
+    group.deliver(1, 3, 4, lose=group.would_store_term_3)
     print(f"  (c) x is at all but 5 now; log of 3: {group.log(3)}")
 
     group.elect(5, 2, 3, 4).tick()
-    group.talk(2, 3, 4, 5)
+    group.deliver(2, 3, 4, 5)
     print(f"  (d) 5 has brought its own log to the others; log of 3: {group.log(3)}")
-    return group.kept
+    return group.is_safe
 
 
 def commit_by_counting_alone(state: RaftState) -> None:
@@ -105,13 +105,13 @@ def commit_by_counting_alone(state: RaftState) -> None:
 
 def main() -> None:
     print("with the rule:")
-    print("the promise was", "kept" if figure_8() else "broken")
+    print("State Machine Safety", "holds" if figure_8() else "is violated")
     print("\nwithout the rule:")
-    right, replication.maybe_commit = replication.maybe_commit, commit_by_counting_alone
+    original, replication.maybe_commit = replication.maybe_commit, commit_by_counting_alone
     try:
-        print("the promise was", "kept" if figure_8() else "broken")
+        print("State Machine Safety", "holds" if figure_8() else "is violated")
     finally:
-        replication.maybe_commit = right
+        replication.maybe_commit = original
 
 
 if __name__ == "__main__":

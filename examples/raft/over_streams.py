@@ -1,7 +1,7 @@
 """Three Raft members as tasks that talk over anyio's streams; the loop may be asyncio or trio.
 
-The machine inside is the same as in ``three_members.py``. All that is added here is what Raft
-leaves to its caller: a clock that ticks, a way for messages, and somebody who waits for both.
+The Raft state machine is the same as in ``three_members.py``. This adds what Raft
+leaves to its caller: a clock, a transport, and a task that waits for both.
 """
 
 import sys
@@ -18,7 +18,7 @@ Streams = dict[int, ObjectSendStream[Message]]
 
 
 class Member:
-    """One member: its machine, what it applied, and a word to whoever waits for that."""
+    """One member: its Raft state, the applied entries, and an event that signals changes."""
 
     def __init__(self, number: int, streams: Streams) -> None:
         self.raft = Raft(RaftConfig(id=number), random=Random(number), members=MEMBERS)
@@ -37,7 +37,7 @@ class Member:
             self.settle()
 
     def settle(self) -> None:
-        """Do what the machine asks for; there is no disk, so nothing to wait for."""
+        """Process each ``Ready``. There is no disk, so nothing has to be awaited."""
         while self.raft.has_ready():
             ready = self.raft.ready()
             for message in [*ready.messages, *ready.messages_after_persist]:
@@ -55,7 +55,7 @@ class Member:
         self.settle()
 
 
-async def until_somebody_leads(members: dict[int, Member]) -> Member:
+async def wait_for_leader(members: dict[int, Member]) -> Member:
     while True:
         for member in members.values():
             if member.raft.is_leader:
@@ -72,7 +72,7 @@ async def main() -> None:
     async with anyio.create_task_group() as tasks:
         for number, member in members.items():
             tasks.start_soon(member.run, inboxes[number])
-        leader = await until_somebody_leads(members)
+        leader = await wait_for_leader(members)
         print(f"{leader.raft.id} leads term {leader.raft.term}")
         for word in (b"one", b"two", b"three"):
             leader.propose(word)

@@ -11,12 +11,12 @@ MEMBERS = (1, 2, 3)
 
 
 def settle(group: dict[int, Raft], applied: dict[int, list[bytes]]) -> None:
-    """Let every member do what it asks for, until nobody asks for anything."""
+    """Process every member's ``Ready`` until none has any work left."""
     while any(raft.has_ready() for raft in group.values()):
         for number, raft in group.items():
             ready = raft.ready()
             # A real caller writes and flushes ready.entries and ready.hard_state here, between
-            # the messages that may leave at once and those that promise what was written.
+            # the messages that may be sent at once and those that acknowledge the write.
             for message in [*ready.messages, *ready.messages_after_persist]:
                 if message.target in group:
                     group[message.target].step(message)
@@ -25,7 +25,7 @@ def settle(group: dict[int, Raft], applied: dict[int, list[bytes]]) -> None:
 
 
 def elect(group: dict[int, Raft], applied: dict[int, list[bytes]]) -> Raft:
-    """Let time pass until somebody leads."""
+    """Tick until a leader is elected."""
     for ticks in range(1, 100):
         for raft in group.values():
             raft.tick()

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,15 @@ def git(*args):
     return subprocess.run(["git", *args], cwd=ROOT, capture_output=True, check=True).stdout
 
 
+def unchanged_in_next_release(release):
+    successor = dict(pairwise(RELEASES)).get(release)
+    if successor is None:
+        return set()
+    files = git("ls-tree", "-r", "--name-only", release, "examples").decode().split()
+    changed = git("diff", "--name-only", "--no-renames", release, successor, "--", "examples")
+    return set(files) - set(changed.decode().split())
+
+
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
     try:
@@ -24,7 +34,10 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
     subprocess.run(["tar", "-x", "-C", str(tmp_path)], input=archive, check=True)
     programs = sorted((tmp_path / "examples").rglob("*.py"))
     assert programs
+    unchanged = unchanged_in_next_release(release)
     for path in programs:
+        if path.relative_to(tmp_path).as_posix() in unchanged:
+            continue  # that release's test runs it
         today = ROOT / path.relative_to(tmp_path)
         if today.exists() and today.read_bytes() == path.read_bytes():
             continue  # the tests of today's examples run it

@@ -8,7 +8,7 @@ import attrs
 import pytest
 from click.testing import CliRunner
 
-from kube_actors import Cluster, controllers, etcd, raft, scheduler
+from kube_actors import Cluster, api, controllers, etcd, raft, scheduler
 from kube_actors.actor import ActorSystem, Child, MemoryNetwork, State, Supervisor
 from kube_actors.cli import main
 from kube_actors.client import ApiRequest, Client, FailoverTransport, Watch
@@ -137,3 +137,13 @@ async def test_a_cluster_has_its_dashboard_and_disk_errors_under_both_names():
 @pytest.mark.parametrize("flag", ["--page", "--dashboard"])
 def test_up_takes_the_dashboard_flag_under_both_names(flag):
     assert main.commands["up"].make_context("up", [flag]).params["dashboard"] is True
+
+
+def test_readonly_still_makes_a_hashable_class_that_allows_assignment():
+    @api.readonly(kw_only=True)
+    class Point:
+        x: int
+
+    point = Point(x=1)
+    point.x = 2
+    assert point in {Point(x=2)}

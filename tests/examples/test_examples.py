@@ -42,7 +42,7 @@ def test_the_chaos_test_passes_on_both_loops() -> None:
 
 
 @pytest.mark.soak
-def test_the_operators_that_a_world_tests_are_told_apart() -> None:
+def test_an_outage_tells_two_operators_apart() -> None:
     said = run("-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "operator_test.py"))
     assert "2 passed" in said
 

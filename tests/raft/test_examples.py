@@ -30,9 +30,9 @@ def test_three_members_in_a_for_loop() -> None:
 def test_changed_rule_violates_an_invariant() -> None:
     said = run("examples/raft/break_a_rule.py")
     kept, broken = said.split("without the rule:")
-    assert "the promise was kept" in kept
+    assert "State Machine Safety holds" in kept
     assert "BROKEN: at 2 somebody has applied b'x' already" in broken
-    assert broken.strip().endswith("the promise was broken")
+    assert broken.strip().endswith("State Machine Safety is violated")
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
