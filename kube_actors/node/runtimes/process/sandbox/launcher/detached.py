@@ -7,7 +7,12 @@ import os
 import signal
 from typing import NoReturn
 
-from kube_actors.node.runtimes.process.sandbox.launcher.kernel import check, libc, set_process_name
+from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
+    check,
+    close_descriptors,
+    libc,
+    set_process_name,
+)
 
 # From linux/prctl.h.
 _PR_SET_CHILD_SUBREAPER = 36
@@ -27,7 +32,7 @@ def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn
     noted = f"{os.getpid()}.command"
     argv = [*argv[:-1], "--detach", "--pid-file", noted, argv[-1]]
     runtime = os.posix_spawn(program, argv, env, setsigmask=())
-    os.closerange(0, 1 << 20)
+    close_descriptors(0)
     if status := os.waitpid(runtime, 0)[1]:
         # Report a failed start by a signal, since any exit code could be the command's own.
         signal.signal(signal.SIGUSR1, signal.SIG_DFL)

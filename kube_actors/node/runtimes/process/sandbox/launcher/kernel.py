@@ -16,6 +16,8 @@ _NAMESPACES = {
 _CLONE_PARENT, _CAPABILITY_VERSION_3 = 0x8000, 0x20080522
 SYS_CLONE = {"x86_64": 56, "aarch64": 220, "riscv64": 220, "loongarch64": 220}
 _SYS_OPEN_TREE, _SYS_MOVE_MOUNT, _SYS_MOUNT_SETATTR = 428, 429, 442
+_SYS_CLOSE_RANGE = 436
+_DESCRIPTORS_MAX = 1 << 20
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_BIND, MS_MOVE = 1, 2, 4, 4096, 8192
 MS_REC, _MS_PRIVATE, MS_SLAVE, _MS_SHARED = 16384, 1 << 18, 1 << 19, 1 << 20
 _PROPAGATIONS = {"None": _MS_PRIVATE, "HostToContainer": MS_SLAVE, "Bidirectional": 0}
@@ -63,6 +65,13 @@ def map_user(uid: int, gid: int) -> None:
     write("/proc/self/setgroups", "deny")
     write("/proc/self/uid_map", f"{uid} {ours[0]} 1")
     write("/proc/self/gid_map", f"{gid} {ours[1]} 1")
+
+
+def close_descriptors(first: int) -> None:
+    """Close every file descriptor from this one on."""
+    # In builds for an old glibc, such as conda's, os.closerange makes a system call per number.
+    if libc.syscall(_SYS_CLOSE_RANGE, first, _DESCRIPTORS_MAX, 0) != 0:
+        os.closerange(first, _DESCRIPTORS_MAX)
 
 
 def set_process_name(name: str) -> None:

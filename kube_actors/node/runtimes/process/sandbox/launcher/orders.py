@@ -17,6 +17,7 @@ from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
     Refused,
     check,
     clone_tree,
+    close_descriptors,
     drop_capabilities,
     fork_sibling,
     join,
@@ -199,7 +200,7 @@ def _hold(empty: str, report: int) -> NoReturn:
     drop_capabilities()
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     os.write(report, b"+")
-    os.closerange(1, 1 << 20)
+    close_descriptors(1)
     while os.read(0, 64):
         pass
     os._exit(0)
