@@ -44,38 +44,42 @@ class Coverage(dict[str, int]):
 
     def __init__(self, points: CoveragePoints) -> None:
         super().__init__(dict.fromkeys(points, 0))
-        self._calls = {name: each for name, each in points.items() if not isinstance(each, str)}
+        self._function_points = {
+            name: point for name, point in points.items() if not isinstance(point, str)
+        }
 
     @contextmanager
     def counting(self) -> Iterator[None]:
         """Count the calls of the points' functions inside the block."""
         patch = Patch()
         try:
-            for name, point in self._calls.items():
+            for name, point in self._function_points.items():
                 module, _, path = point.where.partition(":")
                 owner = inside(f"kube_actors.{module}")
                 *classes, function = path.split(".")
-                for each in classes:
-                    owner = getattr(owner, each)
-                real = getattr(owner, function)
-                patch.setattr(owner, function, self._counted(name, point, real))
+                for class_name in classes:
+                    owner = getattr(owner, class_name)
+                original = getattr(owner, function)
+                patch.setattr(owner, function, self._wrap_with_counter(name, point, original))
             yield
         finally:
             patch.undo()
 
-    def _counted(self, name: str, point: CoveragePoint, real: Callable[..., Any]) -> Any:
-        asked, answered = point.asked, point.answered
+    def _wrap_with_counter(
+        self, name: str, point: CoveragePoint, original: Callable[..., Any]
+    ) -> Any:
+        matches_arguments, matches_result = point.asked, point.answered
 
-        @functools.wraps(real)
+        @functools.wraps(original)
         def counted(*args: Any, **kwargs: Any) -> Any:
-            if not asked(*args):
-                return real(*args, **kwargs)
+            if not matches_arguments(*args):
+                return original(*args, **kwargs)
             try:
-                answer = real(*args, **kwargs)
+                result = original(*args, **kwargs)
             except Exception as error:
-                self[name] += answered(error)
+                self[name] += matches_result(error)
                 raise
-            self[name] += answered(answer)
-            return answer
+            self[name] += matches_result(result)
+            return result
 
         return counted

@@ -117,19 +117,21 @@ def load_mutants(target: str | None = None) -> dict[str, Mutant]:
     """
     if target is not None and target not in CATALOGUES:
         raise UnknownMutant(f"there is no simulation {target!r}; there are {', '.join(CATALOGUES)}")
-    found: dict[str, Mutant] = {}
+    mutants: dict[str, Mutant] = {}
     for name, module in CATALOGUES.items():
-        for mutant in import_module(module).MUTANTS if target in (None, name) else ():
-            if found.setdefault(mutant.name, mutant) is not mutant:
+        if target not in (None, name):
+            continue
+        for mutant in import_module(module).MUTANTS:
+            if mutants.setdefault(mutant.name, mutant) is not mutant:
                 raise ValueError(f"two mutants are called {mutant.name!r}")
-    return found
+    return mutants
 
 
 @accepts_old_keywords
 def find_mutants(names: Collection[str] = (), target: str | None = None) -> list[Mutant]:
     """Return the named mutants, or all of a simulation's. Raises UnknownMutant."""
-    known = load_mutants(target)
+    mutants = load_mutants(target)
     for name in names:
-        if name not in known:
-            raise UnknownMutant(f"there is no mutant {name!r}; there are {', '.join(known)}")
-    return [known[name] for name in names] if names else list(known.values())
+        if name not in mutants:
+            raise UnknownMutant(f"there is no mutant {name!r}; there are {', '.join(mutants)}")
+    return [mutants[name] for name in names] if names else list(mutants.values())

@@ -29,24 +29,24 @@ class Patch:
     def setattr(self, owner: Any, name: str, value: Any) -> None:
         """Replace an attribute of a module or a class. Raises AttributeError if there is none."""
         inherited = isinstance(owner, type) and name not in vars(owner)
-        before = vars(owner)[name] if name in vars(owner) else getattr(owner, name)
+        original = vars(owner)[name] if name in vars(owner) else getattr(owner, name)
         self.changed.append(f"{_name_of(owner)}.{name}")
         if inherited:
             self._undo.append(lambda: delattr(owner, name))
         else:
-            self._undo.append(lambda: setattr(owner, name, before))
+            self._undo.append(lambda: setattr(owner, name, original))
         setattr(owner, name, value)
 
     def setitem(self, module: Any, name: str, key: Any, value: Any) -> None:
-        """Replace what a module's mapping holds. Raises KeyError if it holds nothing there."""
+        """Replace an item of a module's mapping. Raises KeyError if there is none."""
         mapping = getattr(module, name)
-        before = mapping[key]
+        original = mapping[key]
         self.changed.append(f"{_name_of(module)}.{name}[{getattr(key, '__name__', key)}]")
-        self._undo.append(lambda: mapping.__setitem__(key, before))
+        self._undo.append(lambda: mapping.__setitem__(key, original))
         mapping[key] = value
 
     def undo(self) -> None:
-        """Put everything back."""
+        """Restore all original values."""
         while self._undo:
             self._undo.pop()()
 

@@ -22,40 +22,38 @@ _STORE_SIMULATION_ONLY: Final = (
 )
 
 
-def _is_too_old(answer: Any) -> bool:
-    return isinstance(answer, StatusError) and answer.code == 410
+def _is_too_old(result: Any) -> bool:
+    return isinstance(result, StatusError) and result.code == 410
 
 
 COVERAGE_POINTS: Final[CoveragePoints] = {
     **{
-        name: one
-        for name, one in STORE_COVERAGE_POINTS.items()
+        name: point
+        for name, point in STORE_COVERAGE_POINTS.items()
         if name not in _STORE_SIMULATION_ONLY
     },
     "lease of a leader taken": CoveragePoint(
-        "controllers or a scheduler take the lead from another, or from nobody",
+        "a controller manager or scheduler acquires the leader lease",
         "client.election.leader_elector:LeaderElector._claim",
-        lambda elector, before: before.holder != elector.identity,
+        lambda elector, previous_record: previous_record.holder != elector.identity,
     ),
     "watch too old": CoveragePoint(
-        "a watch comes back after the server has forgotten what it missed: 410",
+        "a watch resumes from an expired resourceVersion and gets 410",
         "apiserver.cache.resource:ResourceCache.since",
         answered=_is_too_old,
     ),
     "node taken for dead": CoveragePoint(
-        "a node was not heard of for too long", "controllers.nodes.lifecycle:silent_conditions"
+        "a node's heartbeats time out", "controllers.nodes.lifecycle:silent_conditions"
     ),
-    "pod bound": CoveragePoint(
-        "the scheduler gives a pod to a node", "scheduler.pod_writer:PodWriter.bind"
-    ),
+    "pod bound": CoveragePoint("the scheduler binds a pod", "scheduler.pod_writer:PodWriter.bind"),
     "pod without a node": CoveragePoint(
-        "no node has room for a pod", "scheduler.pod_writer:PodWriter.say_why"
+        "a pod is unschedulable", "scheduler.pod_writer:PodWriter.say_why"
     ),
     "dependent deleted": CoveragePoint(
-        "the garbage collector deletes what an owner left", "controllers.garbage:_delete"
+        "the garbage collector deletes a dependent", "controllers.garbage:_delete"
     ),
     "acting on a stale object": CoveragePoint(
-        "a write is refused, for its object has changed",
+        "a write is rejected with 409 Conflict",
         "client.verbs:status_of",
         answered=lambda error: error.code == 409,
     ),

@@ -6,8 +6,8 @@ mutants, a crash monitor and the store's coverage points.
 
 from kube_actors.simulation.harness.disk import DiskOperation, SimulatedDisk
 from kube_actors.simulation.harness.disk_bugs import (
-    forgets_what_was_synced,
-    serves_what_is_damaged,
+    drops_synced_writes,
+    opens_corrupt_log,
 )
 from kube_actors.simulation.harness.injector import (
     DAMAGING,
@@ -45,7 +45,7 @@ __all__ = [
     "SimulatedDisk",
     "damage_disk",
     "describe_exception",
-    "forgets_what_was_synced",
+    "drops_synced_writes",
     "lane_of",
-    "serves_what_is_damaged",
+    "opens_corrupt_log",
 ]

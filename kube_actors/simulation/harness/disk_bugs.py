@@ -9,7 +9,7 @@ from kube_actors.simulation.patching import Patch
 from kube_actors.store import MemoryDisk
 
 
-def forgets_what_was_synced(patch: Patch) -> None:
+def drops_synced_writes(patch: Patch) -> None:
     """A disk acknowledges syncs without writing anything."""
 
     async def save(self: MemoryDisk, hard_state: Any, entries: Any) -> None:
@@ -18,15 +18,15 @@ def forgets_what_was_synced(patch: Patch) -> None:
     patch.setattr(MemoryDisk, "save", save)
 
 
-def serves_what_is_damaged(patch: Patch) -> None:
+def opens_corrupt_log(patch: Patch) -> None:
     """A damaged log is opened up to the damage, and its member goes on."""
-    real = MemoryDisk.open
+    original = MemoryDisk.open
 
-    async def open_what_is_left(self: MemoryDisk) -> Any:
+    async def open_truncated(self: MemoryDisk) -> Any:
         if self._corrupt:
             self._corrupt = False
             del self._entries[len(self._entries) // 2 :]
             self._hard_state = HardState(self._hard_state.term, self._hard_state.vote, 0)
-        return await real(self)
+        return await original(self)
 
-    patch.setattr(MemoryDisk, "open", open_what_is_left)
+    patch.setattr(MemoryDisk, "open", open_truncated)

@@ -7,37 +7,37 @@ from kube_actors.simulation.coverage import CoveragePoint, CoveragePoints
 from kube_actors.store import Compacted, DiskError, NoQuorum, NoSpace
 
 
-def _fails(*kinds: type[Exception]) -> Any:
-    return lambda answer: isinstance(answer, kinds)
+def _raised(*error_types: type[Exception]) -> Any:
+    return lambda result: isinstance(result, error_types)
 
 
-def _found(answer: Any) -> bool:
-    return not isinstance(answer, Exception) and bool(answer)
+def _returned_truthy(result: Any) -> bool:
+    return not isinstance(result, Exception) and bool(result)
 
 
-def _done(answer: Any) -> bool:
-    return not isinstance(answer, Exception)
+def _succeeded(result: Any) -> bool:
+    return not isinstance(result, Exception)
 
 
-_APPLYING = "store.member.apply_loop:Applier"
-_FILES = "store.disk.wal:WriteAheadLog"
-_KEEPER = "store.member.leases.lessor:Lessor"
+_APPLIER = "store.member.apply_loop:Applier"
+_WAL = "store.disk.wal:WriteAheadLog"
+_LESSOR = "store.member.leases.lessor:Lessor"
 _STATE = "store.state"
 
 STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
     "store: leader elected": CoveragePoint(
-        "a member begins to lead", f"{_APPLYING}.lead", lambda _, leads: leads
+        "a member begins to lead", f"{_APPLIER}.lead", lambda _, leads: leads
     ),
     "store: leader gone": CoveragePoint(
-        "a member that led does not any more",
-        f"{_APPLYING}.lead",
+        "a leader steps down",
+        f"{_APPLIER}.lead",
         lambda applier, leads: applier.leads and not leads,
     ),
     "store: member started": CoveragePoint(
         "a member starts from its disk", "store.member.member:recovered_state"
     ),
     "store: restart with a log": CoveragePoint(
-        "what was there before is read again",
+        "a member recovers existing state from its disk",
         "store.member.member:recovered_state",
         lambda _, recovered: recovered.promised,
     ),
@@ -49,62 +49,62 @@ STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
         "store.member.snapshot_transfers:SnapshotTransfers.begin",
     ),
     "store: snapshot installed": CoveragePoint(
-        "a member takes over the state of a snapshot", f"{_APPLYING}.restore"
+        "a member takes over the state of a snapshot", f"{_APPLIER}.restore"
     ),
     "store: history compacted": CoveragePoint(
-        "old revisions are let go", f"{_STATE}.keyspace:Keyspace.compact", answered=_done
+        "old revisions are discarded", f"{_STATE}.keyspace:Keyspace.compact", answered=_succeeded
     ),
     "store: asked for what is compacted": CoveragePoint(
         "a read fails because its revision is compacted",
         f"{_STATE}.keyspace:Keyspace.check_revision",
-        answered=_fails(Compacted),
+        answered=_raised(Compacted),
     ),
     "store: watch behind": CoveragePoint(
-        "a watch has more to be shown than fits", "store.watch.feeds:Feeds._mark_unsynced"
+        "a watcher becomes unsynced", "store.watch.feeds:Feeds._mark_unsynced"
     ),
     "store: watch overtaken": CoveragePoint(
         "a compaction overtakes a watch",
         "store.watch.feeds:Feeds.overtaken",
-        answered=_found,
+        answered=_returned_truthy,
     ),
     "store: lease granted": CoveragePoint(
-        "a lease begins", f"{_STATE}.leases:Leases.grant", answered=_done
+        "a lease begins", f"{_STATE}.leases:Leases.grant", answered=_succeeded
     ),
     "store: lease expired": CoveragePoint(
         "a leader proposes to revoke expired leases",
         "store.member.leases.deadlines:Expiry.over",
-        answered=_found,
+        answered=_returned_truthy,
     ),
     "store: lease checkpointed": CoveragePoint(
-        "what is left of leases is written down for the next leader",
+        "the remaining TTLs of leases are replicated",
         f"{_STATE}.leases:Leases.checkpoint",
-        answered=_done,
+        answered=_succeeded,
     ),
     "store: leases taken over": CoveragePoint(
-        "a new leader begins to measure leases that were there",
-        f"{_KEEPER}.begin",
+        "a new leader starts the timers of existing leases",
+        f"{_LESSOR}.begin",
         lambda lessor: not lessor._begun and any(True for _ in lessor._leases().all()),
     ),
     "store: alarm raised": CoveragePoint(
-        "an alarm is raised", f"{_STATE}.alarms:RaisedAlarms.activate", answered=_done
+        "an alarm is raised", f"{_STATE}.alarms:RaisedAlarms.activate", answered=_succeeded
     ),
     "store: alarm ended": CoveragePoint(
-        "an alarm is ended",
+        "an alarm is disarmed",
         f"{_STATE}.alarms:RaisedAlarms.disarm",
-        answered=lambda done: _done(done) and bool(done.alarms),
+        answered=lambda result: _succeeded(result) and bool(result.alarms),
     ),
     "store: no room": CoveragePoint(
-        "a write is refused for want of room",
+        "a write is rejected with NOSPACE",
         "store.member.maintenance:Maintenance.check_write",
-        answered=_fails(NoSpace),
+        answered=_raised(NoSpace),
     ),
     "store: no quorum": CoveragePoint(
-        "a member refuses at once, for it hears no majority",
+        "a member without a quorum rejects a request",
         "store.member.requests:Requests._check_quorum",
-        answered=_fails(NoQuorum),
+        answered=_raised(NoQuorum),
     ),
     "store: write passed on": CoveragePoint(
-        "a leader takes writes from another member", "store.member.proposer:Proposer.accept"
+        "a leader accepts forwarded proposals", "store.member.proposer:Proposer.accept"
     ),
     "store: request repeated": CoveragePoint(
         "a request is in the log again, and has no effect",
@@ -112,23 +112,23 @@ STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
         answered=lambda admitted: admitted is False,
     ),
     "store: too many requests": CoveragePoint(
-        "a member takes no more at a time",
+        "a member reaches its limit of pending proposals",
         "store.member.requests:Requests.write",
         lambda requests, *_: requests._proposals.full,
     ),
     "store: membership changed": CoveragePoint(
-        "a configuration is applied", f"{_STATE}.roster:Roster.apply", answered=_done
+        "a configuration is applied", f"{_STATE}.roster:Roster.apply", answered=_succeeded
     ),
     "store: change refused": CoveragePoint(
-        "a change of membership is refused, for it would endanger the group",
+        "an unsafe membership change is rejected",
         "store.group.membership:Membership._begin",
-        answered=_fails(ActorError),
+        answered=_raised(ActorError),
     ),
     "store: place rebuilt": CoveragePoint(
         "a member whose log is lost requests a new ID", "store.group.rebuild:_try_replace"
     ),
     "store: disk refused": CoveragePoint(
-        "a member ends, for its disk is not the one that its group knows",
+        "a member stops with a disk error",
         "store.member.member:Member.fail",
         lambda _, error: isinstance(error, DiskError),
     ),
@@ -136,24 +136,24 @@ STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
         "the leader compares the members' data", "store.group.corruption:CorruptionCheck._compare"
     ),
     "store: power cut in a write": CoveragePoint(
-        "a part of what was being written is there afterwards",
+        "a power failure tears a write",
         "simulation.harness.disk:SimulatedDisk._tear",
         lambda disk: bool(disk._in_flight),
     ),
     "store: segment begun": CoveragePoint(
-        "the log goes on in another file",
-        f"{_FILES}._roll",
+        "the WAL rolls over to a new segment",
+        f"{_WAL}._roll",
         lambda log, _: bool(log._segments),
     ),
     "store: segment removed": CoveragePoint(
-        "a snapshot makes a file of the log superfluous",
-        f"{_FILES}.mark_snapshot",
+        "a snapshot makes a WAL segment obsolete",
+        f"{_WAL}.mark_snapshot",
         lambda log, mark: len(log._segments) > 1 and log._segments[0].last_index < mark.index,
     ),
     "store: segments read": CoveragePoint(
-        "a log of several files is read again",
-        f"{_FILES}.recover",
-        answered=lambda contents: _found(contents) and len(contents.segments) > 1,
+        "a WAL of several segments is recovered",
+        f"{_WAL}.recover",
+        answered=lambda contents: _returned_truthy(contents) and len(contents.segments) > 1,
     ),
 }
 """The store's coverage points, by name."""

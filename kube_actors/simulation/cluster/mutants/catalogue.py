@@ -19,18 +19,24 @@ from kube_actors.simulation.cluster.scenarios import (
 )
 from kube_actors.simulation.cluster.simulator import Plan
 from kube_actors.simulation.cluster.workloads import write_and_delete_range
-from kube_actors.simulation.harness import forgets_what_was_synced, serves_what_is_damaged
+from kube_actors.simulation.harness import drops_synced_writes, opens_corrupt_log
 from kube_actors.simulation.mutant import Mutant, Patch
 
 SMALL = Plan(shape=Shape(nodes=3, faults_s=12.0), settle_s=40.0)
 BUSY = Plan(shape=Shape(nodes=3, faults_s=12.0, verbs=("pause",)), users=4, settle_s=20.0)
 LINKS = Plan(shape=Shape(nodes=1, faults_s=15.0, verbs=("partition", "isolate", "delay")), users=0)
-APPLYING = evolve(APPLY, shape=Shape(nodes=1, faults_s=5.0, verbs=("pause",)), settle_s=10.0)
-LONERS = evolve(APART, shape=Shape(nodes=2, faults_s=5.0, verbs=("pause",)), settle_s=5.0)
-HOARDING = evolve(QUOTA, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
-COMPETING = evolve(DEVICES, shape=Shape(nodes=2, faults_s=4.0, verbs=("pause",)), settle_s=10.0)
-JOINING = evolve(NODES, shape=Shape(nodes=1, faults_s=8.0, verbs=("delay",)), settle_s=10.0)
-CLAIMING = evolve(CLAIMS, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
+SERVER_SIDE_APPLY = evolve(
+    APPLY, shape=Shape(nodes=1, faults_s=5.0, verbs=("pause",)), settle_s=10.0
+)
+ANTI_AFFINITY = evolve(APART, shape=Shape(nodes=2, faults_s=5.0, verbs=("pause",)), settle_s=5.0)
+QUOTA_CONTENTION = evolve(
+    QUOTA, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0
+)
+DEVICE_CONTENTION = evolve(
+    DEVICES, shape=Shape(nodes=2, faults_s=4.0, verbs=("pause",)), settle_s=10.0
+)
+NODE_CHURN = evolve(NODES, shape=Shape(nodes=1, faults_s=8.0, verbs=("delay",)), settle_s=10.0)
+VOLUME_CLAIMS = evolve(CLAIMS, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
 BRIEF = evolve(BUSY, settle_s=6.0)
 CROWDED = evolve(BUSY, pods_fit=8)
 CRASHES = Plan(shape=Shape(nodes=1, faults_s=15.0, verbs=("crash",)), users=2, settle_s=40.0)
@@ -45,8 +51,8 @@ DISKS = Plan(
     settle_s=20.0,
 )
 ROT = evolve(DISKS, shape=evolve(DISKS.shape, verbs=("disk-rot",)))
-DARK = evolve(READ_ONLY, settle_s=5.0)
-LARGE = Plan(
+QUORUM_LOSS = evolve(READ_ONLY, settle_s=5.0)
+RANGE_DELETE = Plan(
     shape=Shape(nodes=1, faults_s=2.0, verbs=("delay",)),
     users=0,
     registers=False,
@@ -56,31 +62,31 @@ LARGE = Plan(
 KINDS = Plan(shape=Shape(nodes=1, faults_s=10.0), users=2, only="kinds", registers=False)
 ROLLOUT = Plan(shape=Shape(nodes=3, faults_s=10.0), only="rollouts", registers=False)
 
-_NAMES: Final = {
+_SCENARIO_NAMES: Final = {
     SMALL: "cluster-small",
     BUSY: "cluster-small-busy",
     LINKS: "cluster-small-links",
-    APPLYING: "cluster-small-applying",
-    LONERS: "cluster-small-loners",
-    HOARDING: "cluster-small-hoarding",
-    COMPETING: "cluster-small-competing",
-    JOINING: "cluster-small-joining",
-    CLAIMING: "cluster-small-claiming",
+    SERVER_SIDE_APPLY: "cluster-small-applying",
+    ANTI_AFFINITY: "cluster-small-loners",
+    QUOTA_CONTENTION: "cluster-small-hoarding",
+    DEVICE_CONTENTION: "cluster-small-competing",
+    NODE_CHURN: "cluster-small-joining",
+    VOLUME_CLAIMS: "cluster-small-claiming",
     BRIEF: "cluster-small-brief",
     CROWDED: "cluster-small-crowded",
     CRASHES: "cluster-small-crashes",
     CLOCKS: "cluster-small-clocks",
     DISKS: "cluster-small-disks",
     ROT: "cluster-small-rot",
-    DARK: "cluster-small-dark",
-    LARGE: "cluster-small-large",
+    QUORUM_LOSS: "cluster-small-dark",
+    RANGE_DELETE: "cluster-small-large",
     KINDS: "cluster-small-kinds",
     ROLLOUT: "cluster-small-rollout",
 }
 """The scenario name of each plan, by which ``sim replay`` finds it."""
 
 
-def _bug(
+def _mutant(
     name: str,
     apply: Callable[[Patch], None],
     source: str,
@@ -88,12 +94,12 @@ def _bug(
     seeds_max: int,
     plan: Plan,
 ) -> Mutant:
-    scenario = ClusterScenario(_NAMES[plan], "a small cluster", plan, until=invariants)
+    scenario = ClusterScenario(_SCENARIO_NAMES[plan], "a small cluster", plan, until=invariants)
     return Mutant(name, apply, source, scenario, seeds_max, invariants)
 
 
 MUTANTS: Final = (
-    _bug(
+    _mutant(
         "schedules without being elected, and binds what is bound",
         bugs.bind_twice,
         "binding a pod is refused when it is bound: Kubernetes API, pods/binding",
@@ -101,189 +107,189 @@ MUTANTS: Final = (
         3,
         SMALL,
     ),
-    _bug(
+    _mutant(
         "watches from one too far",
-        bugs.watch_too_late,
+        bugs.watch_skips_event_on_resume,
         "Kubernetes API concepts: a watch resumes after the resourceVersion that it names",
         ("watch-complete",),
         2,
         CRASHES,
     ),
-    _bug(
+    _mutant(
         "patches what it may update",
-        bugs.patch_what_may_be_updated,
+        bugs.patches_status_without_permission,
         "default policy: controllers update the status of what they look after",
         ("components-within-rights",),
         1,
         BRIEF,
     ),
-    _bug(
+    _mutant(
         "ignores maxUnavailable",
-        bugs.rollout_at_once,
+        bugs.ignores_max_unavailable,
         "Deployment: maxUnavailable",
         ("rollout-availability",),
         3,
         ROLLOUT,
     ),
-    _bug(
+    _mutant(
         "ignores maxSurge",
-        bugs.surge_without_end,
+        bugs.ignores_max_surge,
         "Deployment: maxSurge",
         ("rollout-surge",),
         2,
         ROLLOUT,
     ),
-    _bug(
+    _mutant(
         "counts what runs only",
-        bugs.count_what_runs,
+        bugs.job_ignores_pending_pods,
         "Job: parallelism",
         ("job-parallelism",),
         2,
         BUSY,
     ),
-    _bug(
+    _mutant(
         "forgets its decisions",
-        bugs.bind_where_it_is_full,
+        bugs.skips_assuming_pods,
         "scheduler: a pod is assumed on its node before it is bound",
         ("node-not-overcommitted",),
         3,
         CROWDED,
     ),
-    _bug(
+    _mutant(
         "lets pods meet that avoid each other",
-        bugs.meet_on_one_node,
+        bugs.ignores_anti_affinity,
         "scheduler: required anti-affinity",
         ("required-rules-kept",),
         1,
-        LONERS,
+        ANTI_AFFINITY,
     ),
-    _bug(
+    _mutant(
         "takes applied fields without asking",
-        bugs.take_without_asking,
+        bugs.ignores_apply_conflicts,
         "server-side apply: a field that another manager holds is a conflict",
         ("applied-field-kept",),
         1,
-        APPLYING,
+        SERVER_SIDE_APPLY,
     ),
-    _bug(
+    _mutant(
         "reserves no address",
-        bugs.address_unreserved,
+        bugs.skips_cluster_ip_reservation,
         "Service: a cluster IP is given once",
         ("service-address-unique",),
         2,
         BUSY,
     ),
-    _bug(
+    _mutant(
         "charges what it has seen",
-        bugs.charge_what_was_seen,
+        bugs.charges_quota_from_stale_cache,
         "ResourceQuota: of two who want the last place one gets it",
         ("quota-kept",),
         4,
-        HOARDING,
+        QUOTA_CONTENTION,
     ),
-    _bug(
+    _mutant(
         "looks beside itself only",
-        bugs.looks_beside_itself_only,
+        bugs.ignores_cluster_scoped_owners,
         "garbage collection: an owner may be cluster-scoped",
         ("dependents-stay",),
         1,
         BUSY,
     ),
-    _bug(
+    _mutant(
         "lets claims go at once",
-        bugs.claims_go_at_once,
+        bugs.skips_pvc_protection,
         "storage object in use protection: a claim outlives its pods",
         ("claims-stay",),
         1,
-        CLAIMING,
+        VOLUME_CLAIMS,
     ),
-    _bug(
+    _mutant(
         "promises no devices",
-        bugs.devices_unpromised,
+        bugs.skips_device_reservation,
         "dynamic resource allocation: an allocation counts from the decision on",
         ("devices-exclusive",),
         1,
-        COMPETING,
+        DEVICE_CONTENTION,
     ),
-    _bug(
+    _mutant(
         "forgets which blocks nodes have",
-        bugs.blocks_forgotten,
+        bugs.reuses_allocated_pod_cidrs,
         "node IPAM: every podCIDR that is there is occupied before another is given",
         ("blocks-exclusive",),
         1,
-        JOINING,
+        NODE_CHURN,
     ),
-    _bug(
+    _mutant(
         "lets dependents lie",
-        bugs.garbage_stays,
+        bugs.skips_garbage_collection,
         "garbage collection: background deletion",
         ("dependents-go",),
         2,
         BRIEF,
     ),
-    _bug(
+    _mutant(
         "deletes in one go",
-        bugs.deletes_in_one_go,
+        bugs.deletes_range_without_yielding,
         "the loop belongs to everybody: heartbeats and other requests wait for no deletion",
         ("steps-bounded",),
         1,
-        LARGE,
+        RANGE_DELETE,
     ),
-    _bug(
+    _mutant(
         "lets a kind go with its objects in it",
-        bugs.kind_goes_first,
+        bugs.deletes_crd_before_its_objects,
         "custom resources: a definition's finalizer waits for its objects",
         ("kinds-go-empty",),
         2,
         KINDS,
     ),
-    _bug(
+    _mutant(
         "acknowledges early",
         bugs.acknowledge_early,
         "an outcome that is unknown is no success: etcd's guarantees",
         ("acknowledged-write-kept",),
         2,
-        DARK,
+        QUORUM_LOSS,
     ),
-    _bug(
+    _mutant(
         "reads without asking",
-        bugs.read_without_asking,
+        bugs.skips_read_index,
         "etcd: a linearizable read asks a quorum; thesis 6.4",
         ("registers-linearizable",),
         5,
         LINKS,
     ),
-    _bug(
+    _mutant(
         "leads by another's clock",
-        bugs.lease_by_stamps,
+        bugs.expires_lease_by_remote_timestamp,
         "client-go leader election: only durations on the own clock are compared",
         ("lease-exclusive",),
         4,
         CLOCKS,
     ),
-    _bug(
+    _mutant(
         "serves what is damaged",
-        serves_what_is_damaged,
+        opens_corrupt_log,
         "Alagappan et al., Protocol-Aware Recovery, FAST 2018",
         ("acknowledged-write-kept", "store-history-whole", "store-members-equal", "crash"),
         3,
         ROT,
     ),
-    _bug(
+    _mutant(
         "is rebuilt under its old number",
-        bugs.rebuilt_under_its_number,
+        bugs.rebuilds_with_old_member_id,
         "thesis 4.2: a member that lost its log is another member",
         ("acknowledged-write-kept", "store-history-whole", "store-heals", "crash"),
         4,
         DISKS,
     ),
-    _bug(
+    _mutant(
         "forgets what was synced",
-        forgets_what_was_synced,
+        drops_synced_writes,
         "paper, figure 2: the log is persistent",
         ("acknowledged-write-kept", "store-history-whole", "crash"),
         3,
-        DARK,
+        QUORUM_LOSS,
     ),
 )
 """Every mutant of the control plane."""

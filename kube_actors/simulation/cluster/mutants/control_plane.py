@@ -20,7 +20,7 @@ apply_ownership = inside("kube_actors.api.apply.ownership")
 allocation = inside("kube_actors.apiserver.verbs.allocation")
 ipam = inside("kube_actors.controllers.nodes.ipam")
 binding = inside("kube_actors.apiserver.subresources.binding")
-charging = inside("kube_actors.apiserver.verbs.admission.resource_quota")
+resource_quota = inside("kube_actors.apiserver.verbs.admission.resource_quota")
 cleanup = inside("kube_actors.controllers.definitions.cleanup")
 counting = inside("kube_actors.controllers.workloads.job.counting")
 feed = inside("kube_actors.apiserver.cache.feed")
@@ -33,7 +33,7 @@ rebuild = inside("kube_actors.store.group.rebuild")
 registry = inside("kube_actors.controllers.registry")
 rollout = inside("kube_actors.controllers.workloads.deployment.rollout")
 snapshot = inside("kube_actors.scheduler.cache.snapshot")
-steps = inside("kube_actors.store.state.incremental")
+incremental = inside("kube_actors.store.state.incremental")
 txn = inside("kube_actors.store.state.txn")
 maintenance = inside("kube_actors.store.member.maintenance")
 view = inside("kube_actors.controllers.loop.informer_view")
@@ -42,145 +42,151 @@ view = inside("kube_actors.controllers.loop.informer_view")
 def bind_twice(patch: Patch) -> None:
     """Every scheduler binds, elected or not, and a pod that is bound is bound again."""
 
-    async def lead_at_once(self: LeaderElector, lead: Callable[[], Awaitable[None]]) -> None:
+    async def lead_without_election(
+        self: LeaderElector, lead: Callable[[], Awaitable[None]]
+    ) -> None:
         await lead()
 
-    patch.setattr(LeaderElector, "run", lead_at_once)
+    patch.setattr(LeaderElector, "run", lead_without_election)
     patch.setattr(binding, "check_bindable", lambda *_: None)
 
 
-def watch_too_late(patch: Patch) -> None:
+def watch_skips_event_on_resume(patch: Patch) -> None:
     """A resumed watch skips one event."""
 
-    def late(key: bytes, end: bytes, *, start_revision: int) -> Watch:
-        # Correct at first; one event late when the watch resumes.
-        return Watch(key, end, start_revision=start_revision + (start_revision > 60))
+    def skipping_watch(key: bytes, end: bytes, *, start_revision: int) -> Watch:
+        # The initial watches start below this revision, so only resumed ones skip an event.
+        if start_revision > 60:
+            start_revision += 1
+        return Watch(key, end, start_revision=start_revision)
 
-    patch.setattr(feed, "Watch", late)
+    patch.setattr(feed, "Watch", skipping_watch)
 
 
-def patch_what_may_be_updated(patch: Patch) -> None:
-    """A controller patches statuses, and its role lets it update them only."""
+def patches_status_without_permission(patch: Patch) -> None:
+    """A controller patches statuses, although its role only allows updates."""
     patch.setattr(view.InformerView, "updated", lambda self, kind: False)
 
 
-def rollout_at_once(patch: Patch) -> None:
+def ignores_max_unavailable(patch: Patch) -> None:
     """A rollout takes all old pods away at once."""
 
-    def all_at_once(strategy: Any, new: Any, old: Any) -> dict[str, int]:
+    def scale_all_to_zero(strategy: Any, new: Any, old: Any) -> dict[str, int]:
         return {size.name: 0 for size in old}
 
-    patch.setattr(rollout, "scale_down_old", all_at_once)
+    patch.setattr(rollout, "scale_down_old", scale_all_to_zero)
 
 
-def surge_without_end(patch: Patch) -> None:
+def ignores_max_surge(patch: Patch) -> None:
     """A rollout makes all new pods at once."""
     patch.setattr(rollout, "new_size", lambda strategy, new, old: strategy.replicas)
 
 
-def count_what_runs(patch: Patch) -> None:
-    """A Job's pods that have been made and do not run yet are made again."""
-    runs = property(lambda pod: not pod.deleting and pod.phase == "Running")
-    patch.setattr(counting.JobPod, "active", runs)
+def job_ignores_pending_pods(patch: Patch) -> None:
+    """A Job does not count its pending pods, and creates them again."""
+    is_running = property(lambda pod: not pod.deleting and pod.phase == "Running")
+    patch.setattr(counting.JobPod, "active", is_running)
 
 
-def bind_where_it_is_full(patch: Patch) -> None:
+def skips_assuming_pods(patch: Patch) -> None:
     """A decision is not counted until the API reports it."""
     patch.setattr(snapshot.Snapshot, "assume", lambda self, pod, node_name: None)
 
 
-def meet_on_one_node(patch: Patch) -> None:
+def ignores_anti_affinity(patch: Patch) -> None:
     """Assumed pods count with their requests, but their anti-affinity is forgotten."""
     patch.setattr(inter_pod_affinity, "rules", lambda pod, snapshot: [])
 
 
-def take_without_asking(patch: Patch) -> None:
+def ignores_apply_conflicts(patch: Patch) -> None:
     """An apply takes the fields that it changes from their managers without a conflict."""
     patch.setattr(apply_ownership, "paths", lambda fields: ())
 
 
-def address_unreserved(patch: Patch) -> None:
+def skips_cluster_ip_reservation(patch: Patch) -> None:
     """The first address that looks free is allocated without being reserved."""
-    real = allocation._place
+    original = allocation._place
 
-    def place(call: Any, new: Any, old: Any) -> Any:
-        real(call, new, old)
+    def skip_reservation(call: Any, new: Any, old: Any) -> Any:
+        original(call, new, old)
         return allocation.NOTHING
 
-    def first_free(call: Any, bounds: tuple[int, int], free: Any) -> int:
-        return next(number for number in range(*bounds) if free(number))
+    def first_free(call: Any, bounds: tuple[int, int], is_free: Any) -> int:
+        return next(number for number in range(*bounds) if is_free(number))
 
-    patch.setattr(allocation, "_place", place)
+    patch.setattr(allocation, "_place", skip_reservation)
     patch.setattr(allocation, "_first_free", first_free)
 
 
-def charge_what_was_seen(patch: Patch) -> None:
+def charges_quota_from_stale_cache(patch: Patch) -> None:
     """A quota is charged from the cache, ignoring concurrent charges."""
-    patch.setattr(charging, "unchanged", lambda key, revision: charging._same_terms("", 1 << 60))
+    patch.setattr(
+        resource_quota, "unchanged", lambda key, revision: resource_quota._same_terms("", 1 << 60)
+    )
 
 
-def looks_beside_itself_only(patch: Patch) -> None:
+def ignores_cluster_scoped_owners(patch: Patch) -> None:
     """An owner is looked for in the namespace of its dependent, where a Node never is."""
-    real = registry.GARBAGE_COLLECTOR
+    original = registry.GARBAGE_COLLECTOR
 
-    def reconcile(state: Any, round_: Any) -> Any:
+    def reconcile(state: Any, context: Any) -> Any:
         owners = tuple(
             evolve(owner, node=None, deleted=True) if owner.reference.kind == "Node" else owner
             for owner in state.owners
         )
-        return real.reconcile(evolve(state, owners=owners), round_)
+        return original.reconcile(evolve(state, owners=owners), context)
 
-    patch.setattr(registry, "GARBAGE_COLLECTOR", evolve(real, reconcile=reconcile))
+    patch.setattr(registry, "GARBAGE_COLLECTOR", evolve(original, reconcile=reconcile))
 
 
-def garbage_stays(patch: Patch) -> None:
+def skips_garbage_collection(patch: Patch) -> None:
     """The dependents of an owner that is gone are never collected."""
-    idle = evolve(registry.GARBAGE_COLLECTOR, reconcile=lambda state, round_: ())
-    patch.setattr(registry, "GARBAGE_COLLECTOR", idle)
+    idle_collector = evolve(registry.GARBAGE_COLLECTOR, reconcile=lambda state, context: ())
+    patch.setattr(registry, "GARBAGE_COLLECTOR", idle_collector)
 
 
-def claims_go_at_once(patch: Patch) -> None:
+def skips_pvc_protection(patch: Patch) -> None:
     """A claim is deleted without checking for pods that use it."""
-    real = registry.PVC_PROTECTION
+    original = registry.PVC_PROTECTION
 
-    def reconcile(state: Any, round_: Any) -> Any:
+    def reconcile(state: Any, context: Any) -> Any:
         if not state.record.deleting:
-            return real.reconcile(state, round_)
+            return original.reconcile(state, context)
         return (protection.finalized(state, ()),)
 
-    patch.setattr(registry, "PVC_PROTECTION", evolve(real, reconcile=reconcile))
+    patch.setattr(registry, "PVC_PROTECTION", evolve(original, reconcile=reconcile))
 
 
-def deletes_in_one_go(patch: Patch) -> None:
+def deletes_range_without_yielding(patch: Patch) -> None:
     """A range is deleted without yielding to other tasks."""
-    real = txn._delete_range
+    original = txn._delete_range
 
-    def deleting(*arguments: Any) -> Any:
+    def delete_range(*arguments: Any) -> Any:
         yield from ()
-        return steps.run(real(*arguments))
+        return incremental.run(original(*arguments))
 
-    patch.setattr(txn, "_delete_range", deleting)
+    patch.setattr(txn, "_delete_range", delete_range)
 
 
-def kind_goes_first(patch: Patch) -> None:
+def deletes_crd_before_its_objects(patch: Patch) -> None:
     """A deleted CustomResourceDefinition is treated as if it had never been served."""
     patch.setattr(cleanup, "is_true", lambda status, condition: False)
 
 
 def acknowledge_early(patch: Patch) -> None:
     """A write whose outcome is unknown is acknowledged."""
-    real = StoreClient.txn
+    original = StoreClient.txn
 
     async def txn(self: StoreClient, request: Any) -> TxnDone:
         try:
-            return await real(self, request)
+            return await original(self, request)
         except ActorError:
             return TxnDone(1, True, ())
 
     patch.setattr(StoreClient, "txn", txn)
 
 
-def read_without_asking(patch: Patch) -> None:
+def skips_read_index(patch: Patch) -> None:
     """A consistent read does not ask the store for its revision."""
 
     async def wait(self: Any) -> None:
@@ -189,7 +195,7 @@ def read_without_asking(patch: Patch) -> None:
     patch.setattr(read_index.ReadIndex, "wait", wait)
 
 
-def lease_by_stamps(patch: Patch) -> None:
+def expires_lease_by_remote_timestamp(patch: Patch) -> None:
     """A candidate compares its own clock with the stamp of another machine's."""
 
     def observe(self: LeaderElector, lease: Any) -> None:
@@ -203,22 +209,22 @@ def lease_by_stamps(patch: Patch) -> None:
     patch.setattr(LeaderElector, "_observe", observe)
 
 
-def rebuilt_under_its_number(patch: Patch) -> None:
+def rebuilds_with_old_member_id(patch: Patch) -> None:
     """A member whose log is lost silently restarts empty under its old identity."""
 
-    async def replace(actor: Any, config: MemberConfig, old: int) -> int:
+    async def replace(actor: Any, config: MemberConfig, old_id: int) -> int:
         await anyio.lowlevel.checkpoint()
-        return old
+        return old_id
 
     patch.setattr(rebuild, "_replace", replace)
     patch.setattr(maintenance.Maintenance, "_register_start", lambda self: None)
 
 
-def blocks_forgotten(patch: Patch) -> None:
-    """Nodes' blocks are kept apart only while they are being given."""
+def reuses_allocated_pod_cidrs(patch: Patch) -> None:
+    """The allocator ignores the pod CIDRs that existing nodes have."""
     patch.setattr(ipam, "_is_free", lambda *_: True)
 
 
-def devices_unpromised(patch: Patch) -> None:
+def skips_device_reservation(patch: Patch) -> None:
     """A device counts as taken only once that has been written."""
     patch.setattr(inventory.Inventory, "promise", lambda *_: None)

@@ -35,8 +35,8 @@ class ForgetsItsVote(SimulatedMember):
 
     def recover(self, frames: Sequence[Frame]) -> tuple[HardState, Snapshot, list[Entry]]:
         """Recover from the disk, but drop the vote."""
-        hard, snapshot, entries = super().recover(frames)
-        return HardState(hard.term, 0, hard.commit), snapshot, entries
+        hard_state, snapshot, entries = super().recover(frames)
+        return HardState(hard_state.term, 0, hard_state.commit), snapshot, entries
 
 
 class NeverWritesItsVote(SimulatedMember):
@@ -44,9 +44,9 @@ class NeverWritesItsVote(SimulatedMember):
 
     def frame(self, ready: Ready) -> Frame | None:
         """Write everything but the vote."""
-        hard = ready.hard_state
-        if hard is not None:
-            ready = evolve(ready, hard_state=HardState(hard.term, 0, hard.commit))
+        hard_state = ready.hard_state
+        if hard_state is not None:
+            ready = evolve(ready, hard_state=HardState(hard_state.term, 0, hard_state.commit))
         return super().frame(ready)
 
 
@@ -64,12 +64,12 @@ class LosesItsLastEntry(SimulatedMember):
 
     def recover(self, frames: Sequence[Frame]) -> tuple[HardState, Snapshot, list[Entry]]:
         """Recover from the disk, but drop the last log entry."""
-        hard, snapshot, entries = super().recover(frames)
-        return hard, snapshot, entries[:-1] if entries else entries
+        hard_state, snapshot, entries = super().recover(frames)
+        return hard_state, snapshot, entries[:-1] if entries else entries
 
 
 def truncates_at_damage(patch: Patch) -> None:
-    """A damaged frame is taken for a torn tail: what was acknowledged behind it is gone."""
+    """Recovery treats a corrupt frame as a torn tail, and drops acknowledged entries after it."""
 
     def recover(log: WriteAheadLog) -> tuple[Frame, ...]:
         if log.damage:
@@ -82,23 +82,25 @@ def truncates_at_damage(patch: Patch) -> None:
 
 
 def keeps_a_torn_tail(patch: Patch) -> None:
-    """Half of a torn write is believed, with whatever lay there before."""
+    """Recovery accepts the incomplete entry of a torn write."""
 
     def recover(log: WriteAheadLog) -> tuple[Frame, ...]:
-        torn = log.torn[1] if log.torn else ()
-        entries = [evolve(e, data=b"") for e in torn if e.index == log.view.last_index + 1]
+        torn_entries = log.torn[1] if log.torn else ()
+        next_index = log.view.last_index + 1
+        entries = [evolve(entry, data=b"") for entry in torn_entries if entry.index == next_index]
         return (*Disk.recover(log), (None, entries, None))
 
     patch.setattr(WriteAheadLog, "recover", recover)
 
 
 def retries_a_failed_fsync(patch: Patch) -> None:
-    """A flush that failed is tried again and then succeeds, without what it had lost."""
+    """A failed fsync is retried and reports success, although its data is lost."""
     fail_sync = SimulatedGroup.fail_sync
 
     def retry(group: SimulatedGroup, host: Host) -> None:
         if host.state.disk_error == "fsync-failure":
-            host.disk.pending[0], host.state.disk_error = (None, None), ""
+            host.disk.pending[0] = (None, None)
+            host.state.disk_error = ""
             group.finish_sync(host, 1)
         else:
             fail_sync(group, host)
@@ -111,8 +113,8 @@ class AppliesTwice(Registers):
 
     def apply(self, operation: Operation, index: int) -> tuple[bool, int]:
         """Apply a request even if it was applied before."""
-        last = self.last.get(operation.client)
-        if last is not None and last[0] >= operation.number:
+        last_request = self.last.get(operation.client)
+        if last_request is not None and last_request[0] >= operation.number:
             self.last.pop(operation.client)
         return super().apply(operation, index)
 
@@ -123,7 +125,7 @@ class WithoutSessions(SimulatedMember):
     registers_type = AppliesTwice
 
 
-class ComparesNothing(Registers):
+class SwapsWithoutComparing(Registers):
     """A swap writes, whatever it was to compare with."""
 
     def apply(self, operation: Operation, index: int) -> tuple[bool, int]:
@@ -142,7 +144,7 @@ class ReadsTooEarly(SimulatedMember):
         super().answer_reads()
 
 
-class AnswersWhatIsNotApplied(SimulatedMember):
+class ReadsWithoutReadIndex(SimulatedMember):
     """A read is served from the member's local state, without a read index."""
 
     def pump(self) -> bool:
@@ -164,8 +166,8 @@ class ForgetsSessionsInSnapshots(SimulatedMember):
         self.registers.last.clear()
 
 
-def comes_back_empty(patch: Patch) -> None:
-    """A member that lost its disk comes back at once, with nothing, under its old number."""
+def restarts_empty_with_old_id(patch: Patch) -> None:
+    """A member that lost its disk restarts with an empty log and its old ID."""
     retire = SimulatedGroup.retire
 
     def restart(group: SimulatedGroup, host: Host) -> None:

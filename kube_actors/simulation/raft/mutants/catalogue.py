@@ -8,7 +8,7 @@ from kube_actors.simulation.raft.mutants import callers, joints, reads, rules
 from kube_actors.simulation.raft.mutants.scenarios import SMALL
 from kube_actors.simulation.scenario import find_scenario
 
-PARTING: Final = (
+_WHY_TAIL_COMMIT_IS_HARMLESS: Final = (
     "with this leader, an append never stops short of where two logs part. It probes from its "
     "newest entry down to exactly the last one on which both agree, never below it, and each "
     "append before the first that is accepted carries the entry behind that place, so a follower "
@@ -17,287 +17,343 @@ PARTING: Final = (
 )
 
 
-def _bug(
+def _mutant(
     name: str,
-    scenario: str,
+    scenario_name: str,
     seeds_max: int,
     apply: Callable[[Patch], None],
     source: str,
     *,
     harmless: str = "",
 ) -> Mutant:
-    run_in = SMALL.get(scenario) or find_scenario(scenario)
-    return Mutant(name, apply, source, run_in, seeds_max, harmless=harmless)
+    scenario = SMALL.get(scenario_name) or find_scenario(scenario_name)
+    return Mutant(name, apply, source, scenario, seeds_max, harmless=harmless)
 
 
 MUTANTS: Final = (
-    _bug(
+    _mutant(
         "forgets its vote",
         "raft-5",
         60,
         callers.drives(callers.ForgetsItsVote),
         "paper, figure 2: votedFor is persistent",
     ),
-    _bug(
+    _mutant(
         "never writes its vote",
         "raft-5",
         60,
         callers.drives(callers.NeverWritesItsVote),
         "paper, figure 2: votedFor is persistent",
     ),
-    _bug(
+    _mutant(
         "acknowledges before the fsync",
         "raft-5",
         60,
         callers.drives(callers.AnswersBeforeTheDisk),
         "paper, figure 2: updated on stable storage before responding",
     ),
-    _bug(
+    _mutant(
         "loses its last entry",
         "raft-5",
         60,
         callers.drives(callers.LosesItsLastEntry),
         "paper, figure 2: the log is persistent",
     ),
-    _bug(
+    _mutant(
         "takes damage for a torn tail",
         "raft-storage",
         120,
         callers.truncates_at_damage,
         "Alagappan et al., Protocol-Aware Recovery, FAST 2018",
     ),
-    _bug(
+    _mutant(
         "believes a torn tail",
         "raft-storage",
         120,
         callers.keeps_a_torn_tail,
         "Alagappan et al., Protocol-Aware Recovery, FAST 2018",
     ),
-    _bug(
+    _mutant(
         "tries a failed flush again",
         "raft-storage",
         120,
         callers.retries_a_failed_fsync,
         "Rebello et al., Can Applications Recover from fsync Failures?, ATC 2020",
     ),
-    _bug(
+    _mutant(
         "applies a request twice",
         "raft-5",
         60,
         callers.drives(callers.WithoutSessions),
         "paper §8, thesis 6.3",
     ),
-    _bug(
+    _mutant(
         "forgets sessions in snapshots",
         "raft-membership",
         120,
         callers.drives(callers.ForgetsSessionsInSnapshots),
         "thesis 6.3",
     ),
-    _bug(
+    _mutant(
         "reads before applying",
         "raft-reads",
         120,
         callers.drives(callers.ReadsTooEarly),
         "thesis 6.4, step 4",
     ),
-    _bug(
+    _mutant(
         "reads what it happens to have",
         "raft-5",
         60,
-        callers.drives(callers.AnswersWhatIsNotApplied),
+        callers.drives(callers.ReadsWithoutReadIndex),
         "paper §8, thesis 6.4",
     ),
-    _bug(
+    _mutant(
         "commits older terms by count",
         "raft-elections",
         120,
         rules.commits_old_terms,
         "paper §5.4.2, figure 8",
     ),
-    _bug("a quorum is one less", "raft-5", 60, rules.counts_one_too_few, "paper §5.3"),
-    _bug("wins with half of the votes", "raft-5", 60, rules.wins_with_half, "paper §5.2"),
-    _bug(
+    _mutant("a quorum is one less", "raft-5", 60, rules.commits_without_majority, "paper §5.3"),
+    _mutant("wins with half of the votes", "raft-5", 60, rules.wins_with_half, "paper §5.2"),
+    _mutant(
         "reads without asking a quorum",
         "raft-5",
         60,
-        reads.reads_without_asking,
+        reads.reads_without_quorum,
         "thesis 6.4, step 3",
     ),
-    _bug(
+    _mutant(
         "reads before its first commit",
         "raft-reads",
         120,
         reads.reads_before_its_first_commit,
         "thesis 6.4, step 1",
     ),
-    _bug(
+    _mutant(
         "truncates on an old append",
         "raft-5",
         60,
         rules.truncates_on_an_old_append,
         "paper, figure 2: AppendEntries, step 3",
     ),
-    _bug("votes for any log", "raft-elections", 120, rules.votes_for_any_log, "paper §5.4.1"),
-    _bug("votes twice in a term", "raft-elections", 120, rules.votes_twice, "paper §5.2"),
-    _bug(
-        "counts its disk too early", "raft-5", 60, rules.counts_its_disk_too_early, "thesis 10.2.1"
+    _mutant("votes for any log", "raft-elections", 120, rules.votes_for_any_log, "paper §5.4.1"),
+    _mutant("votes twice in a term", "raft-elections", 120, rules.votes_twice, "paper §5.2"),
+    _mutant(
+        "counts its disk too early",
+        "raft-5",
+        60,
+        rules.counts_own_unsynced_entries,
+        "thesis 10.2.1",
     ),
-    _bug(
+    _mutant(
         "heartbeats commit too much",
         "raft-5",
         60,
         rules.heartbeats_commit_too_much,
         "paper, figure 2: AppendEntries, step 5",
     ),
-    _bug("appends without a match", "raft-5", 60, rules.appends_without_a_match, "paper §5.3"),
-    _bug("never retries an append", "raft-5", 60, rules.never_retries, "paper §5.3"),
-    _bug(
+    _mutant("appends without a match", "raft-5", 60, rules.appends_without_a_match, "paper §5.3"),
+    _mutant("never retries an append", "raft-5", 60, rules.never_retries, "paper §5.3"),
+    _mutant(
         "a dropped member sits down",
         "dropping",
         60,
-        rules.drops_itself_and_sits_down,
+        rules.removed_member_never_campaigns,
         "thesis 4.2.2",
     ),
-    _bug("changes several at once", "churn", 240, rules.changes_two_at_once, "paper §6, figure 10"),
-    _bug("counts learners", "raft-membership", 120, rules.counts_learners, "thesis 4.2.1"),
-    _bug("draws its timeout once", "same-timeouts", 60, rules.draws_its_timeout_once, "paper §5.2"),
-    _bug(
-        "takes appends of an older term", "raft-elections", 120, rules.keeps_its_term, "paper §5.1"
+    _mutant(
+        "changes several at once", "churn", 240, rules.skips_joint_consensus, "paper §6, figure 10"
     ),
-    _bug(
+    _mutant("counts learners", "raft-membership", 120, rules.counts_learners, "thesis 4.2.1"),
+    _mutant(
+        "draws its timeout once",
+        "same-timeouts",
+        60,
+        rules.uses_fixed_election_timeout,
+        "paper §5.2",
+    ),
+    _mutant(
+        "takes appends of an older term",
+        "raft-elections",
+        120,
+        rules.accepts_stale_term_appends,
+        "paper §5.1",
+    ),
+    _mutant(
         "reads by lease after a transfer",
         "handed-over",
         100,
         reads.reads_by_lease_after_a_transfer,
         "thesis 6.4.1",
     ),
-    _bug(
+    _mutant(
         "votes before the fsync",
         "raft-5",
         60,
-        rules.grants_without_waiting,
+        rules.votes_before_fsync,
         "paper, figure 2: updated on stable storage before responding",
     ),
-    _bug(
+    _mutant(
         "commits what the leader did",
         "raft-5",
         60,
-        rules.commits_what_the_leader_did,
+        rules.commits_past_last_new_entry,
         "paper, figure 2: AppendEntries, step 5",
     ),
-    _bug(
+    _mutant(
         "changes before a commit",
         "raft-crossing",
         300,
         rules.changes_before_its_first_commit,
         "Ongaro, raft-dev, July 2015",
     ),
-    _bug(
+    _mutant(
         "waits for its heir for ever",
         "dead-heir",
         60,
-        rules.never_gives_up_a_transfer,
+        rules.never_aborts_transfer,
         "thesis 3.10",
     ),
-    _bug(
+    _mutant(
         "forgets its vote too", "raft-3", 60, rules.forgets_its_vote_with_its_leader, "paper §5.2"
     ),
-    _bug("counts any answer", "late-answers", 60, reads.counts_any_answer, "thesis 6.4, step 3"),
-    _bug(
+    _mutant(
+        "counts any answer",
+        "late-answers",
+        60,
+        reads.confirms_read_with_stale_heartbeat,
+        "thesis 6.4, step 3",
+    ),
+    _mutant(
         "leases from the newest round",
         "late-answers",
         60,
         reads.leases_from_the_newest_round,
         "thesis 6.4.1",
     ),
-    _bug("trusts every clock", "silenced", 150, reads.trusts_every_clock, "thesis 6.4.1"),
-    _bug("forgets its promise", "forgotten", 60, reads.forgets_its_promise, "thesis 6.4.1, 4.2.3"),
-    _bug(
+    _mutant("trusts every clock", "silenced", 150, reads.ignores_clock_drift, "thesis 6.4.1"),
+    _mutant(
+        "forgets its promise", "forgotten", 60, reads.votes_during_lease, "thesis 6.4.1, 4.2.3"
+    ),
+    _mutant(
         "takes any answer for its own",
         "reboots",
         60,
-        reads.takes_any_answer_for_its_own,
+        reads.accepts_stale_read_index_reply,
         "thesis 6.4",
     ),
-    _bug(
-        "performs a duplicate again", "raft-5", 60, reads.performs_a_duplicate_again, "thesis 6.3"
+    _mutant(
+        "performs a duplicate again", "raft-5", 60, reads.reapplies_duplicate_request, "thesis 6.3"
     ),
-    _bug(
+    _mutant(
         "performs what was answered long ago",
         "repeating",
         60,
-        reads.performs_what_was_answered_long_ago,
+        reads.reapplies_acknowledged_request,
         "thesis 6.3",
     ),
-    _bug(
+    _mutant(
         "loses replies in snapshots", "raft-5", 60, reads.loses_replies_in_snapshots, "thesis 6.3"
     ),
-    _bug(
+    _mutant(
         "commits its own tail",
         "raft-elections",
         100,
         rules.commits_its_own_tail,
         "paper, figure 2: AppendEntries, step 5",
-        harmless=PARTING,
+        harmless=_WHY_TAIL_COMMIT_IS_HARMLESS,
     ),
-    _bug(
-        "leads by half of a joint", "raft-joint", 60, joints.leads_by_half, "paper §6; thesis 6.2"
+    _mutant(
+        "leads by half of a joint",
+        "raft-joint",
+        60,
+        joints.check_quorum_ignores_outgoing_voters,
+        "paper §6; thesis 6.2",
     ),
-    _bug(
-        "reads by half of a joint", "raft-joint", 120, joints.reads_by_half, "paper §6; thesis 6.4"
+    _mutant(
+        "reads by half of a joint",
+        "raft-joint",
+        120,
+        joints.read_index_ignores_outgoing_voters,
+        "paper §6; thesis 6.4",
     ),
-    _bug(
+    _mutant(
         "leases by half of a joint",
         "raft-joint",
         200,
-        joints.leases_by_half,
+        joints.lease_ignores_outgoing_voters,
         "paper §6; thesis 6.4.1",
     ),
-    _bug("elects by half of a joint", "raft-joint", 60, joints.elects_by_half, "paper §6"),
-    _bug("commits by half of a joint", "raft-joint", 60, joints.commits_by_half, "paper §6"),
-    _bug(
+    _mutant(
+        "elects by half of a joint",
+        "raft-joint",
+        60,
+        joints.election_ignores_outgoing_voters,
+        "paper §6",
+    ),
+    _mutant(
+        "commits by half of a joint",
+        "raft-joint",
+        60,
+        joints.commit_ignores_outgoing_voters,
+        "paper §6",
+    ),
+    _mutant(
         "names the newest configuration",
         "raft-membership",
         60,
-        joints.names_the_newest,
+        joints.snapshots_latest_config,
         "paper §7",
     ),
-    _bug(
+    _mutant(
         "promises nothing after a restart",
         "restarted",
         60,
-        reads.promises_nothing_after_a_restart,
+        reads.votes_during_lease_after_restart,
         "thesis 6.4.1",
     ),
-    _bug("trusts its lease again", "late-word", 200, reads.trusts_its_lease_again, "thesis 6.4.1"),
-    _bug(
+    _mutant(
+        "trusts its lease again",
+        "late-word",
+        200,
+        reads.reads_by_lease_after_aborted_transfer,
+        "thesis 6.4.1",
+    ),
+    _mutant(
         "obeys whoever told it to campaign",
         "late-handover",
         60,
-        rules.obeys_whoever_told,
+        rules.obeys_stale_timeout_now,
         "thesis 3.10; paper §5.1",
     ),
-    _bug("believes an old write", "overwritten", 60, rules.believes_an_old_write, "thesis 10.2.1"),
-    _bug(
+    _mutant(
+        "believes an old write",
+        "overwritten",
+        60,
+        rules.acknowledges_overwritten_entries,
+        "thesis 10.2.1",
+    ),
+    _mutant(
         "loses the order of sessions",
         "raft-5",
         120,
         reads.loses_the_order_of_sessions,
         "thesis 6.3",
     ),
-    _bug(
+    _mutant(
         "comes back empty",
         "raft-stories",
         120,
-        callers.comes_back_empty,
+        callers.restarts_empty_with_old_id,
         "paper, figure 2: the log is persistent",
     ),
-    _bug(
+    _mutant(
         "stays in what was undone",
         "raft-membership",
         300,
-        joints.stays_in_what_was_undone,
+        joints.keeps_truncated_config,
         "paper §6: the latest configuration in its log",
     ),
 )

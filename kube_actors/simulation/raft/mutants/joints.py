@@ -10,32 +10,32 @@ membership = inside("kube_actors.raft.rules.membership")
 reads = inside("kube_actors.raft.rules.reads")
 
 
-def leads_by_half(patch: Patch) -> None:
-    """A leader counts outgoing voters as heard: under check-quorum it never misses them."""
+def check_quorum_ignores_outgoing_voters(patch: Patch) -> None:
+    """Check-quorum counts the outgoing voters as active, even if they do not respond."""
     answering = RaftState.answering
 
-    def answering_or_going(self: RaftState) -> list[int]:
-        going = {*self.quorum.outgoing} - {*self.quorum.voters}
-        return sorted({*answering(self), *going})
+    def active_or_outgoing(self: RaftState) -> list[int]:
+        outgoing_only = {*self.quorum.outgoing} - {*self.quorum.voters}
+        return sorted({*answering(self), *outgoing_only})
 
-    patch.setattr(RaftState, "answering", answering_or_going)
+    patch.setattr(RaftState, "answering", active_or_outgoing)
 
 
-def reads_by_half(patch: Patch) -> None:
+def read_index_ignores_outgoing_voters(patch: Patch) -> None:
     """A read is confirmed by the incoming voters alone."""
 
     def finish_rounds(raft: Any) -> None:
         rounds, incoming = raft.reads.rounds, Quorum(raft.quorum.voters)
         while rounds and incoming.is_met(rounds[0].answered):
-            done = rounds.pop(0)
-            reads._release_reads(raft, done.requests, done.index)
+            confirmed_round = rounds.pop(0)
+            reads._release_reads(raft, confirmed_round.requests, confirmed_round.index)
         if raft.reads.waiting:
             raft.dirty = True
 
     patch.setattr(reads, "_finish_rounds", finish_rounds)
 
 
-def leases_by_half(patch: Patch) -> None:
+def lease_ignores_outgoing_voters(patch: Patch) -> None:
     """A lease is granted by the incoming voters alone."""
 
     def leads_by_lease(raft: Any) -> bool:
@@ -45,7 +45,7 @@ def leases_by_half(patch: Patch) -> None:
     patch.setattr(reads, "leads_by_lease", leads_by_lease)
 
 
-def elects_by_half(patch: Patch) -> None:
+def election_ignores_outgoing_voters(patch: Patch) -> None:
     """The incoming voters alone elect a leader."""
     vote_result = Quorum.vote_result
 
@@ -55,7 +55,7 @@ def elects_by_half(patch: Patch) -> None:
     patch.setattr(Quorum, "vote_result", vote_result_incoming)
 
 
-def commits_by_half(patch: Patch) -> None:
+def commit_ignores_outgoing_voters(patch: Patch) -> None:
     """The incoming voters alone commit an entry."""
     committed_index = Quorum.committed_index
 
@@ -65,12 +65,12 @@ def commits_by_half(patch: Patch) -> None:
     patch.setattr(Quorum, "committed_index", committed_incoming)
 
 
-def names_the_newest(patch: Patch) -> None:
+def snapshots_latest_config(patch: Patch) -> None:
     """A snapshot names the newest configuration in the log, though its index lies before it."""
     patch.setattr(membership, "config_as_of", lambda raft, index: raft.configs[-1][1])
 
 
-def stays_in_what_was_undone(patch: Patch) -> None:
+def keeps_truncated_config(patch: Patch) -> None:
     """A configuration whose entry was replaced by others stays in force."""
     follow_entries = membership.follow_entries
 

@@ -21,8 +21,8 @@ roles = inside("kube_actors.raft.rules.roles")
 state = inside("kube_actors.raft.state")
 
 
-def reads_without_asking(patch: Patch) -> None:
-    """A leader answers reads at once: it never asks whether it still leads."""
+def reads_without_quorum(patch: Patch) -> None:
+    """A leader serves reads without confirming its leadership with a quorum."""
 
     def begin_round(raft: Any) -> None:
         for request in raft.reads.waiting:
@@ -48,7 +48,7 @@ def reads_before_its_first_commit(patch: Patch) -> None:
 
 
 def reads_by_lease_after_a_transfer(patch: Patch) -> None:
-    """A leader that has told another one to campaign still trusts its lease."""
+    """A leader that has sent TimeoutNow still serves lease reads."""
     holders = lease.Lease.holders
 
     def holders_anyway(self: Any, tick: int, config: Any) -> Any:
@@ -58,21 +58,21 @@ def reads_by_lease_after_a_transfer(patch: Patch) -> None:
     patch.setattr(lease.Lease, "holders", holders_anyway)
 
 
-def counts_any_answer(patch: Patch) -> None:
-    """An answer to an older heartbeat confirms a read that came after it was sent."""
+def confirms_read_with_stale_heartbeat(patch: Patch) -> None:
+    """The reply to an older heartbeat confirms a read that arrived after it was sent."""
     answered_round = reads.answered_round
 
-    def answered_the_newest(raft: Any, member: int, number: int) -> None:
+    def acknowledge_latest_round(raft: Any, member: int, round_number: int) -> None:
         answered_round(raft, member, raft.reads.round)
 
-    patch.setattr(replication, "answered_round", answered_the_newest)
+    patch.setattr(replication, "answered_round", acknowledge_latest_round)
 
 
-def takes_any_answer_for_its_own(patch: Patch) -> None:
-    """A read is answered by what the incarnation before had asked."""
+def accepts_stale_read_index_reply(patch: Patch) -> None:
+    """A member accepts a ReadIndex reply that was meant for its previous incarnation."""
 
     def on_read_index_reply(raft: Any, message: Any) -> None:
-        raft.read_states.extend([ReadState(message.index, c) for c in message.contexts])
+        raft.read_states.extend([ReadState(message.index, context) for context in message.contexts])
 
     patch.setitem(raft_module, "_HANDLERS", ReadIndexReply, on_read_index_reply)
 
@@ -80,19 +80,19 @@ def takes_any_answer_for_its_own(patch: Patch) -> None:
 def leases_from_the_newest_round(patch: Patch) -> None:
     """A lease is counted from the newest heartbeat sent, not from the one that was answered."""
 
-    def answered(self: Any, member: int, number: int) -> None:
+    def answered(self: Any, member: int, round_number: int) -> None:
         if self.sent:
             self.held[member] = self.sent[-1][1]
 
     patch.setattr(lease.Lease, "answered", answered)
 
 
-def trusts_every_clock(patch: Patch) -> None:
-    """A lease is as long as if no clock were slower than another."""
+def ignores_clock_drift(patch: Patch) -> None:
+    """The length of a lease has no margin for clock drift."""
     patch.setattr(lease, "lease_ticks", lambda config: config.election_ticks - 2)
 
 
-def forgets_its_promise(patch: Patch) -> None:
+def votes_during_lease(patch: Patch) -> None:
     """A voter that forgets its leader votes at once, even under lease reads."""
 
     def forget_leader(raft: Any) -> bool:
@@ -105,8 +105,8 @@ def forgets_its_promise(patch: Patch) -> None:
     patch.setattr(election, "forget_leader", forget_leader)
 
 
-def performs_a_duplicate_again(patch: Patch) -> None:
-    """A session forgets what it answered as soon as it did."""
+def reapplies_duplicate_request(patch: Patch) -> None:
+    """A session does not cache its replies, so a duplicate request is applied again."""
     apply = Sessions.apply
 
     def apply_and_forget(
@@ -124,7 +124,7 @@ def performs_a_duplicate_again(patch: Patch) -> None:
     patch.setattr(Sessions, "apply", apply_and_forget)
 
 
-def performs_what_was_answered_long_ago(patch: Patch) -> None:
+def reapplies_acknowledged_request(patch: Patch) -> None:
     """A repeated request whose response the client has released is executed again."""
     apply = Sessions.apply
 
@@ -145,35 +145,35 @@ def performs_what_was_answered_long_ago(patch: Patch) -> None:
 
 
 def loses_replies_in_snapshots(patch: Patch) -> None:
-    """A snapshot holds sessions, and not what they were answered."""
+    """A snapshot holds the sessions, but not their cached replies."""
     restore = Sessions.restore
 
-    def restore_without(self: Sessions, data: bytes) -> None:
+    def restore_without_replies(self: Sessions, data: bytes) -> None:
         restore(self, data)
-        for held in self._sessions.values():
-            held.replies.clear()
+        for session in self._sessions.values():
+            session.replies.clear()
 
-    patch.setattr(Sessions, "restore", restore_without)
-
-
-def promises_nothing_after_a_restart(patch: Patch) -> None:
-    """A voter that restarts has forgotten what it promised the leader just before."""
-    promised = lease.Lease
-
-    def forgotten(promise_tick: int) -> Any:
-        return promised(state.NEVER)
-
-    patch.setattr(state, "Lease", forgotten)
+    patch.setattr(Sessions, "restore", restore_without_replies)
 
 
-def trusts_its_lease_again(patch: Patch) -> None:
+def votes_during_lease_after_restart(patch: Patch) -> None:
+    """A restarted voter votes at once, although the leader's lease may still be valid."""
+    lease_class = lease.Lease
+
+    def lease_without_promise(promise_tick: int) -> Any:
+        return lease_class(state.NEVER)
+
+    patch.setattr(state, "Lease", lease_without_promise)
+
+
+def reads_by_lease_after_aborted_transfer(patch: Patch) -> None:
     """A leader that aborted a transfer serves lease reads while its TimeoutNow is in flight."""
     tick_leader = replication.tick_leader
 
     def tick_and_repair(raft: Any) -> None:
-        waited = raft.transferee
+        previous_transferee = raft.transferee
         tick_leader(raft)
-        if waited and not raft.transferee and raft.is_leader:
+        if previous_transferee and not raft.transferee and raft.is_leader:
             raft.lease.broken = False
 
     patch.setattr(replication, "tick_leader", tick_and_repair)
@@ -183,8 +183,8 @@ def loses_the_order_of_sessions(patch: Patch) -> None:
     """A snapshot holds sessions, and not which of them was used least recently."""
     restore = Sessions.restore
 
-    def restore_by_name(self: Sessions, data: bytes) -> None:
+    def restore_sorted_by_id(self: Sessions, data: bytes) -> None:
         restore(self, data)
         self._sessions = dict(sorted(self._sessions.items()))
 
-    patch.setattr(Sessions, "restore", restore_by_name)
+    patch.setattr(Sessions, "restore", restore_sorted_by_id)

@@ -43,14 +43,19 @@ def commits_old_terms(patch: Patch) -> None:
     patch.setattr(replication, "maybe_commit", maybe_commit)
 
 
-def counts_one_too_few(patch: Patch) -> None:
+def commits_without_majority(patch: Patch) -> None:
     """An entry is committed on one member fewer than a majority."""
 
     def majority_index(voters: tuple[int, ...], progress: Any) -> int:
-        matches = sorted(progress[v].match_index if v in progress else 0 for v in voters)
+        matches = sorted(
+            progress[voter].match_index if voter in progress else 0 for voter in voters
+        )
         if not matches:
             return int(quorum.NO_LIMIT)
-        return int(matches[len(matches) // 2 + 1 if len(matches) > 2 else len(matches) // 2])
+        position = len(matches) // 2
+        if len(matches) > 2:
+            position += 1
+        return int(matches[position])
 
     patch.setattr(quorum, "majority_index", majority_index)
 
@@ -67,7 +72,7 @@ def wins_with_half(patch: Patch) -> None:
 
 
 def truncates_on_an_old_append(patch: Patch) -> None:
-    """A late append cuts off what came after it, also where nothing conflicts."""
+    """A delayed append truncates the entries after it, even if none conflicts."""
     patch.setattr(MemoryLog, "new_entries", lambda self, entries: entries)
 
 
@@ -88,7 +93,7 @@ def votes_twice(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", Vote, on_vote_forgetful)
 
 
-def counts_its_disk_too_early(patch: Patch) -> None:
+def counts_own_unsynced_entries(patch: Patch) -> None:
     """A leader counts its own copy before it is on disk."""
     flush = replication.flush
 
@@ -134,21 +139,21 @@ def never_retries(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", HeartbeatReply, on_heartbeat_reply)
 
 
-def drops_itself_and_sits_down(patch: Patch) -> None:
-    """A member that its newest configuration drops campaigns no more (thesis 4.2.2)."""
+def removed_member_never_campaigns(patch: Patch) -> None:
+    """A member stops campaigning before its removal is committed (thesis 4.2.2)."""
     patch.setattr(
         election, "may_campaign", lambda raft: raft.is_voter and raft.log.pending_snapshot is None
     )
 
 
-def changes_two_at_once(patch: Patch) -> None:
+def skips_joint_consensus(patch: Patch) -> None:
     """Several voters change without joint consensus: two majorities that do not overlap."""
     changed = membership.changed
 
-    def changed_at_once(config: ConfigState, change: ConfigChange) -> Any:
+    def skip_joint_config(config: ConfigState, change: ConfigChange) -> Any:
         return evolve(changed(config, change), voters_outgoing=(), auto_leave=False)
 
-    patch.setattr(membership, "changed", changed_at_once)
+    patch.setattr(membership, "changed", skip_joint_config)
 
 
 def counts_learners(patch: Patch) -> None:
@@ -160,8 +165,8 @@ def counts_learners(patch: Patch) -> None:
     patch.setattr(Quorum, "of", of)
 
 
-def draws_its_timeout_once(patch: Patch) -> None:
-    """Every member waits equally long, every time: elections split for ever."""
+def uses_fixed_election_timeout(patch: Patch) -> None:
+    """Election timeouts are not randomized, so split votes repeat forever."""
 
     def draw_timeout(raft: RaftState) -> None:
         raft.election_elapsed = 0
@@ -170,17 +175,17 @@ def draws_its_timeout_once(patch: Patch) -> None:
     patch.setattr(RaftState, "draw_timeout", draw_timeout)
 
 
-def keeps_its_term(patch: Patch) -> None:
+def accepts_stale_term_appends(patch: Patch) -> None:
     """A follower accepts appends of an older term."""
-    settle = raft_module.settle_term
+    original = raft_module.settle_term
 
     def settle_term(raft: RaftState, message: Any) -> Any:
-        return settle(raft, message) or isinstance(message, Append)
+        return original(raft, message) or isinstance(message, Append)
 
     patch.setattr(raft_module, "settle_term", settle_term)
 
 
-def grants_without_waiting(patch: Patch) -> None:
+def votes_before_fsync(patch: Patch) -> None:
     """A vote leaves before it is on disk."""
     on_vote = election.on_vote
 
@@ -191,13 +196,13 @@ def grants_without_waiting(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", Vote, on_vote_at_once)
 
 
-def commits_what_the_leader_did(patch: Patch) -> None:
-    """A follower commits as far as its leader, not only what the append showed to be the same."""
+def commits_past_last_new_entry(patch: Patch) -> None:
+    """A follower adopts the leader's commit index, even beyond the append's last entry."""
     _commits_too_far(patch, capped=False)
 
 
 def commits_its_own_tail(patch: Patch) -> None:
-    """The same, as far as the follower's own log goes."""
+    """A follower commits beyond the append's last entry, up to the end of its own log."""
     _commits_too_far(patch, capped=True)
 
 
@@ -218,46 +223,47 @@ def changes_before_its_first_commit(patch: Patch) -> None:
     """A leader changes who votes before it has committed anything in its own term."""
     config_entry_data = membership.config_entry_data
 
-    def at_once(raft: RaftState, data: bytes) -> Any:
-        before, raft.committed_in_term = raft.committed_in_term, True
+    def skip_commit_check(raft: RaftState, data: bytes) -> Any:
+        committed_in_term = raft.committed_in_term
+        raft.committed_in_term = True
         try:
             return config_entry_data(raft, data)
         finally:
-            raft.committed_in_term = before
+            raft.committed_in_term = committed_in_term
 
-    patch.setattr(proposals, "config_entry_data", at_once)
+    patch.setattr(proposals, "config_entry_data", skip_commit_check)
 
 
-def never_gives_up_a_transfer(patch: Patch) -> None:
+def never_aborts_transfer(patch: Patch) -> None:
     """A leader that waits for its successor waits for ever, and takes no proposals."""
     tick_leader = replication.tick_leader
 
-    def tick_patiently(raft: RaftState) -> None:
+    def tick_without_timeout(raft: RaftState) -> None:
         raft.election_elapsed = -1
         tick_leader(raft)
 
-    patch.setattr(replication, "tick_leader", tick_patiently)
+    patch.setattr(replication, "tick_leader", tick_without_timeout)
 
 
 def forgets_its_vote_with_its_leader(patch: Patch) -> None:
     """A member that forgets its leader also forgets its vote of that term."""
     forget_leader = election.forget_leader
 
-    def forget_all(raft: RaftState) -> Any:
+    def forget_leader_and_vote(raft: RaftState) -> Any:
         forgot = forget_leader(raft)
         if forgot:
             raft.vote = 0
         return forgot
 
-    patch.setattr(election, "forget_leader", forget_all)
+    patch.setattr(election, "forget_leader", forget_leader_and_vote)
 
 
-def obeys_whoever_told(patch: Patch) -> None:
+def obeys_stale_timeout_now(patch: Patch) -> None:
     """A member obeys a TimeoutNow from a deposed leader."""
-    settle = raft_module.settle_term
+    original = raft_module.settle_term
 
     def settle_term(raft: RaftState, message: Any) -> Any:
-        return settle(raft, message) or isinstance(message, TimeoutNow)
+        return original(raft, message) or isinstance(message, TimeoutNow)
 
     def on_timeout_now(raft: RaftState, message: Any) -> None:
         if raft.role is Role.FOLLOWER:
@@ -267,14 +273,14 @@ def obeys_whoever_told(patch: Patch) -> None:
     patch.setitem(raft_module, "_HANDLERS", TimeoutNow, on_timeout_now)
 
 
-def believes_an_old_write(patch: Patch) -> None:
-    """A write that ends acknowledges entries that have replaced what it wrote."""
+def acknowledges_overwritten_entries(patch: Patch) -> None:
+    """A completed write marks as durable the entries that have since replaced its own."""
     truncate = MemoryLog._truncate
 
-    def truncate_alone(self: MemoryLog, last_index: int) -> None:
-        promised = [write.last_index for write in self.in_flight]
+    def truncate_ignoring_writes(self: MemoryLog, last_index: int) -> None:
+        last_indexes = [write.last_index for write in self.in_flight]
         truncate(self, last_index)
-        for write, index in zip(self.in_flight, promised, strict=True):
+        for write, index in zip(self.in_flight, last_indexes, strict=True):
             write.last_index = index
 
-    patch.setattr(MemoryLog, "_truncate", truncate_alone)
+    patch.setattr(MemoryLog, "_truncate", truncate_ignoring_writes)

@@ -65,48 +65,48 @@ def _churn_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
         change = draw_fault(random, swarm, name)
         at_s = round(change.at_s + random.choice((0.0, 0.002, 0.01)), 3)
         until_s = min(at_s + 0.2, swarm.faults_s)
-        what = random.choice(("isolate-leader", "partition", "crash", ""))
+        next_fault_name = random.choice(("isolate-leader", "partition", "crash", ""))
         if isinstance(change.fault, kinds.JointChange):
             change = evolve(change, fault=evolve(change.fault, transition=0))
         faults.append(change)
-        if what:
-            faults.append(at(at_s, draw_fault(random, swarm, what).fault, until_s))
+        if next_fault_name:
+            faults.append(at(at_s, draw_fault(random, swarm, next_fault_name).fault, until_s))
     return FaultSchedule.of(faults)
 
 
-def _pair(random: Random) -> SwarmConfig:
+def _two_members(random: Random) -> SwarmConfig:
     return SwarmConfig(members=2, delay_us=(2_000, 20_000), operations=20, faults_s=1.0)
 
 
 def _remove_leader(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-    """A leader that drops itself is cut off or gone before the other one knows."""
+    """Remove a member, and isolate the leader before the other member learns of it."""
     faults = []
     for at_s in (0.4, 0.8):
-        number = random.choice((1, 2))
+        member_id = random.choice((1, 2))
         at_s += random.choice((0.0, 0.1))
         isolate_s = round(at_s + random.choice((0.0, 0.001, 0.002)), 3)
-        faults.append(at(at_s, kinds.RemoveMember(stores(number))))
+        faults.append(at(at_s, kinds.RemoveMember(stores(member_id))))
         faults.append(at(isolate_s, ISOLATE_LEADER, isolate_s + 0.1))
     return FaultSchedule.of(faults)
 
 
 def _transfer_to_crashed(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """A leader is asked to transfer leadership to a member that has just crashed."""
-    dead = stores(random.choice(swarm.ids))
+    crashed_member = stores(random.choice(swarm.ids))
     return FaultSchedule(
         (
-            at(0.7, kinds.Kill(dead), 1.0),
-            at(0.95, kinds.TransferLeader(dead)),
-            at(1.0, kinds.Destroy(dead)),
+            at(0.7, kinds.Kill(crashed_member), 1.0),
+            at(0.95, kinds.TransferLeader(crashed_member)),
+            at(1.0, kinds.Destroy(crashed_member)),
         )
     )
 
 
-def _quiet(random: Random) -> SwarmConfig:
+def _light_load(random: Random) -> SwarmConfig:
     return SwarmConfig(members=3, operations=20, faults_s=1.0)
 
 
-def _overwriting(random: Random) -> SwarmConfig:
+def _many_unsynced_writes(random: Random) -> SwarmConfig:
     """Five members with very many writes in flight, and few requests."""
     return SwarmConfig(
         members=5,
@@ -124,8 +124,8 @@ def _read_mostly(random: Random) -> SwarmConfig:
     return evolve(draw_reads(random), read_share=0.97)
 
 
-def _duplicating(random: Random) -> SwarmConfig:
-    """A network that repeats much and late, and clients that ask again soon."""
+def _duplicating_network(random: Random) -> SwarmConfig:
+    """A network that duplicates and delays many messages, and clients that retry early."""
     return SwarmConfig(
         members=3,
         duplicate=0.3,
@@ -146,11 +146,13 @@ _SEQUENCE: Final = "reads, and one fault sequence"
 SMALL: Final[Mapping[str, RaftScenario]] = {
     scenario.name: scenario
     for scenario in (
-        RaftScenario("repeating", "requests come again", _duplicating, lambda *_: FaultSchedule()),
-        RaftScenario("dropping", "a leader drops itself", _pair, _remove_leader),
+        RaftScenario(
+            "repeating", "requests come again", _duplicating_network, lambda *_: FaultSchedule()
+        ),
+        RaftScenario("dropping", "a leader drops itself", _two_members, _remove_leader),
         RaftScenario("same-timeouts", "the leader dies", _same_timeouts, _leader_dies),
         RaftScenario("churn", "members come and go all the time", _churn, _churn_faults),
-        RaftScenario("dead-heir", "a transfer to the dead", _quiet, _transfer_to_crashed),
+        RaftScenario("dead-heir", "a transfer to the dead", _light_load, _transfer_to_crashed),
         RaftScenario("handed-over", _SEQUENCE, draw_reads, only(transfer_and_isolate, 12)),
         RaftScenario("silenced", _SEQUENCE, draw_reads, only(isolate_slow_leader, 2)),
         RaftScenario("late-answers", _SEQUENCE, draw_reads, only(delayed_responses, 3)),
@@ -160,7 +162,10 @@ SMALL: Final[Mapping[str, RaftScenario]] = {
         RaftScenario("late-word", _SEQUENCE, _read_mostly, only(timeout_now_in_lease, 2)),
         RaftScenario("late-handover", _SEQUENCE, draw_reads, only(stale_timeout_now, 2)),
         RaftScenario(
-            "overwritten", "replaced while written", _overwriting, only(overwrite_unsynced, 2)
+            "overwritten",
+            "replaced while written",
+            _many_unsynced_writes,
+            only(overwrite_unsynced, 2),
         ),
     )
 }

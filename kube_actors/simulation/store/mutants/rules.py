@@ -12,32 +12,32 @@ feeds = inside("kube_actors.store.watch.feeds")
 lessor = inside("kube_actors.store.member.leases.lessor")
 deadlines = inside("kube_actors.store.member.leases.deadlines")
 keyspace = inside("kube_actors.store.state.keyspace")
-log_files = inside("kube_actors.store.disk.wal")
+wal = inside("kube_actors.store.disk.wal")
 proposals = inside("kube_actors.store.member.proposals")
 requests = inside("kube_actors.store.member.requests")
 sessions = inside("kube_actors.store.state.sessions")
 leases = inside("kube_actors.store.state.leases")
 
 
-def reads_at_home(patch: Patch) -> None:
+def serves_stale_local_reads(patch: Patch) -> None:
     """Every read is served from the member's own state, however stale that is."""
 
     def read(self: Any, delivery: Delivery, request: Any) -> None:
         if isinstance(request, requests.Range):
             self._applier.answer(delivery, request)
         else:
-            real(self, delivery, request)
+            original(self, delivery, request)
 
-    real = requests.Requests.read
+    original = requests.Requests.read
     patch.setattr(requests.Requests, "read", read)
 
 
-def applies_again(patch: Patch) -> None:
+def reapplies_retried_request(patch: Patch) -> None:
     """A request that was sent again is applied again."""
-    real = sessions.Sessions.admit
+    original = sessions.Sessions.admit
 
     def admit(self: Any, *request: int) -> bool:
-        real(self, *request)
+        original(self, *request)
         return True
 
     patch.setattr(sessions.Sessions, "admit", admit)
@@ -48,18 +48,18 @@ def snapshot_without_sessions(patch: Patch) -> None:
     patch.setattr(sessions.Sessions, "freeze", lambda self: ())
 
 
-def gives_up_too_surely(patch: Patch) -> None:
+def reports_timeout_as_not_applied(patch: Patch) -> None:
     """A write that was sent and is still undecided is reported as certainly not applied."""
-    real = proposals.Proposals.expire
+    original = proposals.Proposals.expire
 
     def expire(self: Any, taken_before: int) -> Any:
-        for pending, _ in real(self, taken_before):
+        for pending, _ in original(self, taken_before):
             yield pending, False
 
     patch.setattr(proposals.Proposals, "expire", expire)
 
 
-def watches_skip_what_was_missed(patch: Patch) -> None:
+def unsynced_watch_skips_events(patch: Patch) -> None:
     """A watch that fell behind skips to the newest events."""
 
     def fall_behind(self: Any, watcher: Any, next_revision: int) -> None:
@@ -80,19 +80,19 @@ def watches_past_a_compaction(patch: Patch) -> None:
     patch.setattr(feeds.Feeds, "overtaken", overtaken)
 
 
-def reads_what_is_compacted(patch: Patch) -> None:
+def reads_compacted_revision(patch: Patch) -> None:
     """A revision older than the compacted one is read as if it were there."""
     patch.setattr(keyspace.Keyspace, "check_revision", lambda self, revision: None)
 
 
-def leases_measured_from_the_past(patch: Patch) -> None:
+def new_leader_shortens_leases(patch: Patch) -> None:
     """A new leader shortens leases by its guess of the elapsed time."""
-    real = lessor.Lessor.begin
+    original = lessor.Lessor.begin
 
     def begin(self: Any) -> None:
-        begun = self._begun
-        real(self)
-        if not begun:
+        was_started = self._begun
+        original(self)
+        if not was_started:
             for lease in self._leases().all():
                 self._expiry.renew(lease.id, 0.3 * lease.ttl_s, self._now_s())
 
@@ -114,7 +114,7 @@ def renewal_forgets_the_checkpoint(patch: Patch) -> None:
     patch.setattr(lessor.Lessor, "keep_alive", keep_alive)
 
 
-def nobody_inherits_leases(patch: Patch) -> None:
+def new_leader_ignores_existing_leases(patch: Patch) -> None:
     """A new leader measures only the leases that are granted or renewed under it."""
 
     def begin(self: Any) -> None:
@@ -123,27 +123,27 @@ def nobody_inherits_leases(patch: Patch) -> None:
     patch.setattr(lessor.Lessor, "begin", begin)
 
 
-def lease_leaves_its_keys(patch: Patch) -> None:
+def restores_leases_without_keys(patch: Patch) -> None:
     """A lease that came with a snapshot does not know its keys."""
-    real = leases.Leases.restore.__func__
+    original = leases.Leases.restore.__func__
 
     def restore(cls: Any, frozen: Any, attached: Any) -> Any:
-        return real(cls, frozen, ())
+        return original(cls, frozen, ())
 
     patch.setattr(leases.Leases, "restore", classmethod(restore))
 
 
-def never_full(patch: Patch) -> None:
+def never_disarms_alarm(patch: Patch) -> None:
     """The store's NOSPACE alarm is raised and never cleared."""
     patch.setattr(alarms.RaisedAlarms, "disarm", lambda self, request: alarms.Alarms(()))
 
 
 def removes_segments_early(patch: Patch) -> None:
     """A snapshot removes every file of the log but the last, whichever entries they hold."""
-    real = log_files.WriteAheadLog.mark_snapshot
+    original = wal.WriteAheadLog.mark_snapshot
 
     def mark_snapshot(self: Any, mark: Any) -> None:
         self._segments = [evolve(segment, last_index=0) for segment in self._segments]
-        real(self, mark)
+        original(self, mark)
 
-    patch.setattr(log_files.WriteAheadLog, "mark_snapshot", mark_snapshot)
+    patch.setattr(wal.WriteAheadLog, "mark_snapshot", mark_snapshot)
