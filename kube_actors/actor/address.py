@@ -13,11 +13,11 @@ Address = NewType("Address", str)
 
 def covering(address: str) -> list[str]:
     """Return every path prefix of ``address``: ``a/b`` gives ``a/b``, ``a`` and ""."""
-    found = [address]
+    ancestors = [address]
     while address:
         address = address.rpartition("/")[0]
-        found.append(address)
-    return found
+        ancestors.append(address)
+    return ancestors
 
 
 def prefixes(group: str | Iterable[str]) -> tuple[str, ...]:

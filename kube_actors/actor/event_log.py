@@ -20,9 +20,9 @@ def log_event(
 ) -> None:
     """Log one event, such as ``member-lost``, if the logger is enabled and has a handler."""
     if logger.isEnabledFor(level) and logger.hasHandlers():
-        words = " ".join((component, event, *map(format_field, fields.items())))
-        # The words are no format: a field may hold anything.
-        logger.log(level, "%s", words, extra=event_of(component, event, **fields))
+        line = " ".join((component, event, *map(format_field, fields.items())))
+        # Do not use the line as the format string: a field may contain "%".
+        logger.log(level, "%s", line, extra=event_of(component, event, **fields))
 
 
 def event_of(component: str, event: str, **fields: Any) -> dict[str, Any]:

@@ -15,7 +15,7 @@ Group = tuple[str, ...]
 T = TypeVar("T")
 
 
-def _probability(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
+def _check_probability(_: object, attribute: "attrs.Attribute[float]", value: float) -> None:
     if not 0 <= value <= 1:
         raise ValueError(f"{attribute.name} must be a probability from 0 to 1, not {value}")
 
@@ -29,16 +29,16 @@ class Fault:
     ``corrupt`` flips a bit; the checksum detects that, so the envelope is lost.
     """
 
-    drop: float = attrs.field(default=0.0, validator=_probability)
+    drop: float = attrs.field(default=0.0, validator=_check_probability)
     delay_s: tuple[float, float] = (0.0, 0.0)
-    duplicate: float = attrs.field(default=0.0, validator=_probability)
-    reorder: float = attrs.field(default=0.0, validator=_probability)
-    corrupt: float = attrs.field(default=0.0, validator=_probability)
+    duplicate: float = attrs.field(default=0.0, validator=_check_probability)
+    reorder: float = attrs.field(default=0.0, validator=_check_probability)
+    corrupt: float = attrs.field(default=0.0, validator=_check_probability)
     reorder_s: float = 0.05
 
     def __attrs_post_init__(self) -> None:
-        least, most = self.delay_s
-        if not 0 <= least <= most:
+        min_s, max_s = self.delay_s
+        if not 0 <= min_s <= max_s:
             raise ValueError(f"delay_s must be (minimum, maximum) in seconds, not {self.delay_s}")
 
     def combined(self, other: "Fault") -> "Fault":
@@ -47,8 +47,8 @@ class Fault:
         Their probabilities are treated as independent, and their delays are added.
         """
 
-        def either(one: float, another: float) -> float:
-            return min(1.0, one + another - one * another)
+        def either(first: float, second: float) -> float:
+            return min(1.0, first + second - first * second)
 
         return Fault(
             either(self.drop, other.drop),
@@ -88,13 +88,13 @@ class Rules(Generic[T]):
         """Return the value of the latest matching rule, or the default."""
         if not self._rules:
             return self._default
-        above_source, above_target = covering(source), covering(target)
+        source_prefixes, target_prefixes = covering(source), covering(target)
         for (sources, targets), verdict in reversed(self._rules.items()):
-            outside = sources.isdisjoint(above_source)
+            source_is_outside = sources.isdisjoint(source_prefixes)
             if targets is None:
-                if outside != sources.isdisjoint(above_target):
+                if source_is_outside != sources.isdisjoint(target_prefixes):
                     return verdict
-            elif not outside and not targets.isdisjoint(above_target):
+            elif not source_is_outside and not targets.isdisjoint(target_prefixes):
                 return verdict
         return self._default
 

@@ -45,14 +45,23 @@ class NetworkStatistics:
 class _Link:
     """Current fault state of the one-way link between two addresses."""
 
-    __slots__ = ("cut", "fault", "free_s", "held", "in_flight", "is_healthy", "queue", "random")
+    __slots__ = (
+        "cut",
+        "fault",
+        "held",
+        "in_flight",
+        "is_healthy",
+        "last_arrival_s",
+        "queue",
+        "random",
+    )
 
     def __init__(self, rng: random.Random) -> None:
         self.random = rng
         self.cut = False
         self.held = False
         self.fault = NO_FAULT
-        self.free_s = 0.0
+        self.last_arrival_s = 0.0
         self.is_healthy = True
         self.in_flight: dict[int, tuple[float, Timer, Envelope]] = {}
         """The delayed envelopes by their numbers, each with its time of arrival."""
@@ -84,8 +93,8 @@ class MemoryNetwork:
         self._holds: Rules[bool] = Rules(False)
         self._faults: Rules[Fault] = Rules(NO_FAULT)
         self._policy: Callable[[str, str], tuple[bool, Fault]] | None = None
-        self._under_way = 0
-        self._numbers = count()
+        self._in_flight_count = 0
+        self._envelope_ids = count()
         self._has_fast_path = True
         self._counts = NetworkStatistics()
         self.on_change: dict[Callable[[], None], None] = {}
@@ -132,30 +141,30 @@ class MemoryNetwork:
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
         """Silently drop all traffic from ``a`` to ``b``, and back unless ``both`` is False."""
-        self._rule(self._cuts, a, b, True, both)
+        self._set_rule(self._cuts, a, b, True, both)
 
     def repair(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
         """Restore links that ``partition`` or ``isolate`` cut."""
-        self._rule(self._cuts, a, b, False, both)
+        self._set_rule(self._cuts, a, b, False, both)
 
     def isolate(self, group: str | Iterable[str]) -> None:
         """Cut a group off from all other addresses, both ways; links within it are unaffected."""
         self._cuts.put(prefixes(group), None, True)
-        self._changed()
+        self._on_rules_changed()
 
     def hold(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
         """Queue the traffic between two groups until ``release``."""
-        self._rule(self._holds, a, b, True, both)
+        self._set_rule(self._holds, a, b, True, both)
 
     def release(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
         """Undo ``hold``: deliver the queued messages in order and let traffic flow again."""
-        self._rule(self._holds, a, b, False, both)
+        self._set_rule(self._holds, a, b, False, both)
 
     def set_fault(
         self,
@@ -181,10 +190,10 @@ class MemoryNetwork:
             reorder: Probability that an envelope is delayed so that later ones can overtake it.
             corrupt: Probability that a bit is flipped, so that the envelope is discarded.
         """
-        span = delay_s if isinstance(delay_s, tuple) else (delay_s, delay_s)
-        fault = Fault(drop, span, duplicate, reorder, corrupt)
+        delay_range_s = delay_s if isinstance(delay_s, tuple) else (delay_s, delay_s)
+        fault = Fault(drop, delay_range_s, duplicate, reorder, corrupt)
         self._faults.put(prefixes(source), prefixes(target), fault)
-        self._changed()
+        self._on_rules_changed()
 
     def set_policy(self, policy: Callable[[str, str], tuple[bool, Fault]] | None) -> None:
         """Install a callback that decides which faults apply to each network link.
@@ -194,14 +203,14 @@ class MemoryNetwork:
         results are cached per link.
         """
         self._policy = policy
-        self._changed()
+        self._on_rules_changed()
 
     def heal(self) -> None:
         """Remove all injected faults. Messages that are queued or in flight are delivered."""
         self._cuts.clear()
         self._holds.clear()
         self._faults.clear()
-        self._changed()
+        self._on_rules_changed()
 
     def statistics(self) -> NetworkStatistics:
         """Return a snapshot of the fault counters."""
@@ -228,7 +237,8 @@ class MemoryNetwork:
         if self._has_fast_path:
             return 0.0
         link = self._link(source, target)
-        fault, draw = link.fault, link.random.random
+        fault = link.fault
+        draw = link.random.random
         if link.cut or link.held:
             self._count(source, target, "cut")
         elif fault.drop and draw() < fault.drop:
@@ -261,42 +271,43 @@ class MemoryNetwork:
             return False
         if self._has_fast_path:
             return True
-        links = [self._link(*ends) for ends in permutations(addresses, 2)]
+        links = [self._link(*endpoints) for endpoints in permutations(addresses, 2)]
         now_s = max(
             (self._ports[address][1].now() for address in addresses if address in self._ports),
             default=0,
         )
         return not any(
-            link.cut or link.held or link.fault != NO_FAULT or link.free_s > now_s for link in links
+            link.cut or link.held or link.fault != NO_FAULT or link.last_arrival_s > now_s
+            for link in links
         )
 
     # Internals.
 
-    def _rule(
+    def _set_rule(
         self,
         rules: Rules[bool],
         a: str | Iterable[str],
         b: str | Iterable[str],
-        verdict: bool,
+        value: bool,
         both: bool,
     ) -> None:
         left, right = prefixes(a), prefixes(b)
-        rules.put(left, right, verdict)
+        rules.put(left, right, value)
         if both:
-            rules.put(right, left, verdict)
-        self._changed()
+            rules.put(right, left, value)
+        self._on_rules_changed()
 
-    def _changed(self) -> None:
+    def _on_rules_changed(self) -> None:
         """Bring the known links up to date with the rules."""
-        ruled = bool(self._policy or len(self._cuts) or len(self._holds) or len(self._faults))
-        self.lossy = self.lossy or ruled
-        faster = []
-        for ends, link in list(self._links.items()):
-            longest_s = link.fault.delay_s[1]
-            self._apply(ends, link)
-            if link.in_flight and link.fault.delay_s[1] < longest_s:
-                faster.append(link)
-        for link in faster:
+        has_rules = bool(self._policy or len(self._cuts) or len(self._holds) or len(self._faults))
+        self.lossy = self.lossy or has_rules
+        faster_links = []
+        for endpoints, link in list(self._links.items()):
+            old_max_delay_s = link.fault.delay_s[1]
+            self._apply_rules(endpoints, link)
+            if link.in_flight and link.fault.delay_s[1] < old_max_delay_s:
+                faster_links.append(link)
+        for link in faster_links:
             self._expedite(link)
         for link in list(self._links.values()):
             while link.queue and not link.held:
@@ -308,40 +319,43 @@ class MemoryNetwork:
     def _expedite(self, link: _Link) -> None:
         """Cap the delay of what is in flight: later envelopes would have to wait behind it."""
         delay_s = link.fault.delay_s[1]
-        for number in sorted(link.in_flight, key=lambda number: link.in_flight[number][0]):
-            due_s, timer, envelope = link.in_flight[number]
+        for envelope_id in sorted(
+            link.in_flight, key=lambda envelope_id: link.in_flight[envelope_id][0]
+        ):
+            due_s, timer, envelope = link.in_flight[envelope_id]
             latest_s = timer.timers.now() + max(delay_s, _DRAIN_S)
             if due_s > latest_s:
                 timer.cancel()
-                arrive = partial(self._arrive_late, link, number)
+                arrive = partial(self._arrive_late, link, envelope_id)
                 timer = timer.timers.after(max(delay_s, _DRAIN_S), arrive)
-                link.in_flight[number], link.free_s = (latest_s, timer, envelope), latest_s
+                link.in_flight[envelope_id] = (latest_s, timer, envelope)
+                link.last_arrival_s = latest_s
 
     def _count(self, source: Address, target: Address, effect: str) -> None:
         setattr(self._counts, effect, getattr(self._counts, effect) + 1)
         self.on_effect(source, target, effect)
 
     def _update_fast_path(self) -> None:
-        ruled = self._policy or len(self._cuts) or len(self._holds) or len(self._faults)
-        self._has_fast_path = not ruled and not self._under_way
+        has_rules = self._policy or len(self._cuts) or len(self._holds) or len(self._faults)
+        self._has_fast_path = not has_rules and not self._in_flight_count
 
-    def _apply(self, ends: tuple[Address, Address], link: _Link) -> None:
-        link.cut = self._cuts.verdict(*ends)
-        link.held = self._holds.verdict(*ends)
-        link.fault = self._faults.verdict(*ends)
+    def _apply_rules(self, endpoints: tuple[Address, Address], link: _Link) -> None:
+        link.cut = self._cuts.verdict(*endpoints)
+        link.held = self._holds.verdict(*endpoints)
+        link.fault = self._faults.verdict(*endpoints)
         if self._policy is not None:
-            cut, fault = self._policy(*ends)
+            cut, fault = self._policy(*endpoints)
             link.cut = link.cut or cut
             link.fault = fault if link.fault is NO_FAULT else link.fault.combined(fault)
         link.is_healthy = not (link.cut or link.held) and link.fault == NO_FAULT
 
     def _link(self, source: Address, target: Address) -> _Link:
-        ends = (source, target)
-        link = self._links.get(ends)
+        endpoints = (source, target)
+        link = self._links.get(endpoints)
         if link is None:
             link = _Link(random.Random(f"{self.seed}/{source}/{target}"))
-            self._apply(ends, link)
-            self._links[ends] = link
+            self._apply_rules(endpoints, link)
+            self._links[endpoints] = link
         return link
 
     def _route(self, envelope: Envelope) -> None:
@@ -360,12 +374,17 @@ class MemoryNetwork:
 
     def _transmit(self, link: _Link, envelope: Envelope) -> None:
         """Send an envelope over a link that is not held, applying the link's faults."""
-        fault, draw = link.fault, link.random.random
+        fault = link.fault
+        draw = link.random.random
         if link.cut:
             self._count(envelope.source, envelope.target, "cut")
         elif fault.drop and draw() < fault.drop:
             self._count(envelope.source, envelope.target, "dropped")
-        elif fault.corrupt and draw() < fault.corrupt and self._damaged(link, envelope):
+        elif (
+            fault.corrupt
+            and draw() < fault.corrupt
+            and self._corruption_is_detected(link, envelope)
+        ):
             self._count(envelope.source, envelope.target, "corrupted")
         else:
             self._schedule(link, envelope)
@@ -379,7 +398,9 @@ class MemoryNetwork:
         if port is None:
             self._counts.unreachable += 1
             return
-        timers, fault, delay_s = port[1], link.fault, 0.0
+        _, timers = port
+        fault = link.fault
+        delay_s = 0.0
         now_s = timers.now()
         if fault.delay_s[1]:
             delay_s = link.random.uniform(*fault.delay_s)
@@ -387,21 +408,21 @@ class MemoryNetwork:
             delay_s += link.random.uniform(0, fault.reorder_s)
             self._count(envelope.source, envelope.target, "reordered")
         else:
-            delay_s = max(delay_s, link.free_s - now_s)
-            link.free_s = now_s + delay_s
+            delay_s = max(delay_s, link.last_arrival_s - now_s)
+            link.last_arrival_s = now_s + delay_s
         if delay_s <= 0:
             self._arrive(envelope)
             return
         self._count(envelope.source, envelope.target, "delayed")
-        self._under_way += 1
+        self._in_flight_count += 1
         self._has_fast_path = False
-        number = next(self._numbers)
-        timer = timers.after(delay_s, partial(self._arrive_late, link, number))
-        link.in_flight[number] = now_s + delay_s, timer, envelope
+        envelope_id = next(self._envelope_ids)
+        timer = timers.after(delay_s, partial(self._arrive_late, link, envelope_id))
+        link.in_flight[envelope_id] = now_s + delay_s, timer, envelope
 
-    def _arrive_late(self, link: _Link, number: int) -> None:
-        self._under_way -= 1
-        envelope = link.in_flight.pop(number)[2]
+    def _arrive_late(self, link: _Link, envelope_id: int) -> None:
+        self._in_flight_count -= 1
+        _, _, envelope = link.in_flight.pop(envelope_id)
         if link.cut:
             self._count(envelope.source, envelope.target, "cut")
         elif link.held:
@@ -416,15 +437,15 @@ class MemoryNetwork:
             port[0](envelope)
             return
         self._counts.unreachable += 1
-        answer = undeliverable(envelope)
-        if answer is not None:
-            self.send(answer)
+        bounce = undeliverable(envelope)
+        if bounce is not None:
+            self.send(bounce)
 
-    def _damaged(self, link: _Link, envelope: Envelope) -> bool:
+    def _corruption_is_detected(self, link: _Link, envelope: Envelope) -> bool:
         """Flip one bit of the serialized frame and return whether the checksum detects it."""
         data = bytearray(envelope.frame.to_bytes())
         bit = link.random.randrange(len(data) * 8)
-        data[bit // 8] ^= 1 << bit % 8
+        data[bit // 8] ^= 1 << (bit % 8)
         try:
             Frame.from_bytes(bytes(data))
         except MalformedMessage:

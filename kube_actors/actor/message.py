@@ -43,7 +43,7 @@ def message(tag: str) -> Callable[[type[T]], type[T]]:
         # A user's class is processed at once, so that a mistake is reported where it is made.
         freeze = frozen if cls.__module__.startswith("kube_actors.") else attrs.frozen
         defined: type[T] = freeze(
-            weakref_slot=issubclass(cls, BaseException), field_transformer=_without_bytes
+            weakref_slot=issubclass(cls, BaseException), field_transformer=_hide_payloads_in_repr
         )(cls)
         register(tag, defined)
         return defined
@@ -51,7 +51,9 @@ def message(tag: str) -> Callable[[type[T]], type[T]]:
     return define
 
 
-def _without_bytes(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[attrs.Attribute[Any]]":
+def _hide_payloads_in_repr(
+    cls: type, fields: "list[attrs.Attribute[Any]]"
+) -> "list[attrs.Attribute[Any]]":
     return [
         field.evolve(repr=False) if "Blob" in str(field.type) or field.name == "value" else field
         for field in fields
@@ -64,9 +66,11 @@ def register(tag: str, cls: type) -> None:
     Raises:
         ValueError: The tag is empty or already names another class.
     """
-    known = _classes.get(tag)
-    if not tag or (known is not None and _name(known) != _name(cls)):
-        raise ValueError(f"message tag {tag!r} of {_name(cls)} is empty or taken by {known}")
+    registered = _classes.get(tag)
+    if not tag or (registered is not None and _qualified_name(registered) != _qualified_name(cls)):
+        raise ValueError(
+            f"message tag {tag!r} of {_qualified_name(cls)} is empty or taken by {registered}"
+        )
     _classes[tag] = cls
     _tags[cls] = tag
 
@@ -86,5 +90,5 @@ def known_tags() -> tuple[str, ...]:
     return tuple(sorted(_tags.values()))
 
 
-def _name(cls: type) -> str:
+def _qualified_name(cls: type) -> str:
     return f"{cls.__module__}.{cls.__qualname__}"

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from math import inf
 
 from kube_actors.actor.message import Blob, message
-from kube_actors.actor.process_metrics import MEANINGS, process_numbers
+from kube_actors.actor.process_metrics import HELP_TEXTS, read_process_metrics
 
 SECONDS = (0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 Labels = tuple[tuple[str, str], ...]
@@ -48,10 +48,10 @@ class Histogram:
         total = 0
         for bound, count in zip((*self.bounds, inf), self.counts, strict=True):
             total += count
-            edge = "+Inf" if bound == inf else f"{bound:g}"
-            yield f"{name}_bucket{_braces((*labels, ('le', edge)))} {total}"
-        yield f"{name}_sum{_braces(labels)} {self.sum!r}"
-        yield f"{name}_count{_braces(labels)} {total}"
+            upper_bound = "+Inf" if bound == inf else f"{bound:g}"
+            yield f"{name}_bucket{_format_labels((*labels, ('le', upper_bound)))} {total}"
+        yield f"{name}_sum{_format_labels(labels)} {self.sum!r}"
+        yield f"{name}_count{_format_labels(labels)} {total}"
 
 
 class Metrics:
@@ -61,7 +61,7 @@ class Metrics:
     """
 
     def __init__(self, meanings: Mapping[str, str]) -> None:
-        self._meanings = meanings
+        self._help_texts = meanings
         self._counters: dict[str, dict[Labels, float]] = {}
         self._gauges: dict[str, dict[Labels, float]] = {}
         self._histograms: dict[str, dict[Labels, Histogram]] = {}
@@ -91,10 +91,10 @@ class Metrics:
     ) -> Histogram:
         """Return the histogram of one series; hot paths can keep the reference."""
         series = self._histograms.setdefault(name, {})
-        found = series.get(labels)
-        if found is None:
-            found = series[labels] = Histogram(bounds)
-        return found
+        histogram = series.get(labels)
+        if histogram is None:
+            histogram = series[labels] = Histogram(bounds)
+        return histogram
 
     def put(self, name: str, histogram: Histogram, labels: Labels = ()) -> None:
         """Expose a histogram that is maintained elsewhere."""
@@ -108,7 +108,7 @@ class Metrics:
         """Return every series in Prometheus' text format 0.0.4."""
         for collect in list(self.before.values()):
             collect()
-        for name, value in process_numbers():
+        for name, value in read_process_metrics():
             if name.endswith("_total"):
                 self.counted(name, value)
             else:
@@ -116,19 +116,20 @@ class Metrics:
         lines: list[str] = []
         for kind, families in (("counter", self._counters), ("gauge", self._gauges)):
             for name, series in sorted(families.items()):
-                lines += self._head(name, kind)
+                lines += self._header_lines(name, kind)
                 lines.extend(
-                    f"{name}{_braces(labels)} {value}" for labels, value in sorted(series.items())
+                    f"{name}{_format_labels(labels)} {value}"
+                    for labels, value in sorted(series.items())
                 )
         for name, histograms in sorted(self._histograms.items()):
-            lines += self._head(name, "histogram")
+            lines += self._header_lines(name, "histogram")
             for labels, histogram in sorted(histograms.items(), key=lambda item: item[0]):
                 lines.extend(histogram.lines(name, labels))
         return "\n".join(lines) + "\n"
 
-    def _head(self, name: str, kind: str) -> tuple[str, str]:
-        meaning = MEANINGS.get(name) or self._meanings[name]
-        return f"# HELP {name} {meaning}", f"# TYPE {name} {kind}"
+    def _header_lines(self, name: str, kind: str) -> tuple[str, str]:
+        help_text = HELP_TEXTS.get(name) or self._help_texts[name]
+        return f"# HELP {name} {help_text}", f"# TYPE {name} {kind}"
 
     def message(self) -> MetricsText:
         """Return the current metrics as an actor message, to answer a scrape request."""
@@ -137,10 +138,14 @@ class Metrics:
 
 def read_help_texts(table: str) -> dict[str, str]:
     """Parse a table of metric HELP texts; each line has a name, a space and the text."""
-    return {name: text.strip() for name, _, text in (x.partition(" ") for x in table.split("\n"))}
+    help_texts = {}
+    for line in table.split("\n"):
+        name, _, text = line.partition(" ")
+        help_texts[name] = text.strip()
+    return help_texts
 
 
-def _braces(labels: Labels) -> str:
+def _format_labels(labels: Labels) -> str:
     if not labels:
         return ""
     return "{" + ",".join(f'{name}="{_escape(value)}"' for name, value in labels) + "}"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from kube_actors.host import descriptors_max
 
-MEANINGS = {
+HELP_TEXTS = {
     "process_cpu_seconds_total": "Total user and system CPU time spent in seconds.",
     "process_max_fds": "Maximum number of open file descriptors.",
     "process_open_fds": "Number of open file descriptors.",
@@ -21,21 +21,27 @@ MEANINGS = {
 _USER, _SYSTEM, _STARTED, _VIRTUAL, _RESIDENT = 11, 12, 19, 20, 21
 
 
-def process_numbers() -> Iterator[tuple[str, float]]:
+def read_process_metrics() -> Iterator[tuple[str, float]]:
     """Yield the name and value of each process metric."""
-    if (most := descriptors_max()) is None or not hasattr(os, "sysconf"):
+    max_fds = descriptors_max()
+    if max_fds is None or not hasattr(os, "sysconf"):
         return
     try:
         stat = Path("/proc/self/stat").read_text(encoding="ascii", errors="replace")
         open_fds = len(os.listdir("/proc/self/fd"))
-        booted = Path("/proc/stat").read_text(encoding="ascii").partition("\nbtime ")[2].split()[0]
+        boot_time = (
+            Path("/proc/stat").read_text(encoding="ascii").partition("\nbtime ")[2].split()[0]
+        )
     except (OSError, IndexError):
         return
-    told = stat.rpartition(")")[2].split()
-    ticks = os.sysconf("SC_CLK_TCK")
-    yield "process_cpu_seconds_total", (int(told[_USER]) + int(told[_SYSTEM])) / ticks
-    yield "process_max_fds", most
+    stat_fields = stat.rpartition(")")[2].split()
+    ticks_per_s = os.sysconf("SC_CLK_TCK")
+    yield (
+        "process_cpu_seconds_total",
+        (int(stat_fields[_USER]) + int(stat_fields[_SYSTEM])) / ticks_per_s,
+    )
+    yield "process_max_fds", max_fds
     yield "process_open_fds", open_fds
-    yield "process_resident_memory_bytes", int(told[_RESIDENT]) * os.sysconf("SC_PAGE_SIZE")
-    yield "process_start_time_seconds", int(booted) + int(told[_STARTED]) / ticks
-    yield "process_virtual_memory_bytes", int(told[_VIRTUAL])
+    yield "process_resident_memory_bytes", int(stat_fields[_RESIDENT]) * os.sysconf("SC_PAGE_SIZE")
+    yield "process_start_time_seconds", int(boot_time) + int(stat_fields[_STARTED]) / ticks_per_s
+    yield "process_virtual_memory_bytes", int(stat_fields[_VIRTUAL])

@@ -13,7 +13,7 @@ from kube_actors._base.compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.raft.quorum_system import MAJORITY, QuorumSystem
 
 
-def _positive(_: object, attribute: "Attribute[Any]", value: int) -> None:
+def _check_positive(_: object, attribute: "Attribute[Any]", value: int) -> None:
     if value < 1:
         raise ValueError(f"{attribute.name} must be at least 1, not {value}")
 
@@ -70,23 +70,23 @@ class RaftConfig:
         ValueError: A setting is invalid; the message names it.
     """
 
-    id: int = field(validator=_positive)
-    election_ticks: int = field(default=10, validator=_positive)
+    id: int = field(validator=_check_positive)
+    election_ticks: int = field(default=10, validator=_check_positive)
     election_ticks_max: int = 0
-    heartbeat_ticks: int = field(default=1, validator=_positive)
+    heartbeat_ticks: int = field(default=1, validator=_check_positive)
     pre_vote: bool = True
     check_quorum: bool = True
     forward_proposals: bool = True
     step_down_on_removal: bool = True
     broadcast_commits: bool = True
     acknowledge_commits: bool = True
-    message_bytes_max: int = field(default=1 << 20, validator=_positive)
-    inflight_messages_max: int = field(default=256, validator=_positive)
-    inflight_bytes_max: int = field(default=64 << 20, validator=_positive)
-    uncommitted_bytes_max: int = field(default=256 << 20, validator=_positive)
-    committed_bytes_max: int = field(default=16 << 20, validator=_positive)
+    message_bytes_max: int = field(default=1 << 20, validator=_check_positive)
+    inflight_messages_max: int = field(default=256, validator=_check_positive)
+    inflight_bytes_max: int = field(default=64 << 20, validator=_check_positive)
+    uncommitted_bytes_max: int = field(default=256 << 20, validator=_check_positive)
+    committed_bytes_max: int = field(default=16 << 20, validator=_check_positive)
     snapshot_resend_ticks: int = 0
-    promote_lag_max: int = field(default=1000, validator=_positive)
+    promote_lag_max: int = field(default=1000, validator=_check_positive)
     read_only: ReadOnly = ReadOnly.SAFE
     lease_drift: int = 1
     quorum: QuorumSystem = MAJORITY
@@ -110,12 +110,12 @@ class RaftConfig:
         if self.lease_drift < 0:
             raise ValueError(f"lease_drift is negative: {self.lease_drift}")
         if self.read_only is ReadOnly.LEASE:
-            room = self.election_ticks - 2 - self.heartbeat_ticks
-            if self.lease_drift > room:
+            drift_max = self.election_ticks - 2 - self.heartbeat_ticks
+            if self.lease_drift > drift_max:
                 raise ValueError(
                     f"lease_drift ({self.lease_drift}) is so large that the lease would expire "
-                    f"between heartbeats: it must be at most {room} with these election_ticks and "
-                    "heartbeat_ticks"
+                    f"between heartbeats: it must be at most {drift_max} with these election_ticks "
+                    "and heartbeat_ticks"
                 )
 
     @property

@@ -17,7 +17,7 @@ from kube_actors.raft.state import RaftState
 def has_ready(state: RaftState) -> bool:
     """Check whether the next ``Ready`` would contain any work."""
     log = state.log
-    hard, soft = state.given_hard, state.given_soft
+    previous_hard, previous_soft = state.given_hard, state.given_soft
     return bool(
         state.dirty
         or state.messages
@@ -26,11 +26,11 @@ def has_ready(state: RaftState) -> bool:
         or log.written != log.last_index
         or log.pending_snapshot is not None
         or (log.delivered < log.committed and log.delivered < log.persisted)
-        or log.committed != hard.commit
-        or state.term != hard.term
-        or state.vote != hard.vote
-        or state.role is not soft.role
-        or state.leader != soft.leader
+        or log.committed != previous_hard.commit
+        or state.term != previous_hard.term
+        or state.vote != previous_hard.vote
+        or state.role is not previous_soft.role
+        or state.leader != previous_soft.leader
     )
 
 
@@ -48,29 +48,31 @@ def take_ready(state: RaftState, number: int) -> Ready:
     committed: Sequence[Entry] = ()
     if log.delivered < log.committed:
         committed = _take_committed(state)
-    given = state.given_hard
-    hard: HardState | None = None
+    previous_hard = state.given_hard
+    hard_state: HardState | None = None
     must_sync = bool(entries) or snapshot is not None
-    term, vote, commit = state.term, state.vote, log.committed
-    if commit != given.commit or term != given.term or vote != given.vote:
-        must_sync = must_sync or term != given.term or vote != given.vote
-        hard = state.given_hard = HardState(term, vote, commit)
-    soft: SoftState | None = None
-    given_soft = state.given_soft
-    if state.role is not given_soft.role or state.leader != given_soft.leader:
-        soft = state.given_soft = SoftState(state.leader, state.role)
-    if hard is not None or entries or committed or snapshot is not None:
+    term = state.term
+    vote = state.vote
+    commit = log.committed
+    if commit != previous_hard.commit or term != previous_hard.term or vote != previous_hard.vote:
+        must_sync = must_sync or term != previous_hard.term or vote != previous_hard.vote
+        hard_state = state.given_hard = HardState(term, vote, commit)
+    soft_state: SoftState | None = None
+    previous_soft = state.given_soft
+    if state.role is not previous_soft.role or state.leader != previous_soft.leader:
+        soft_state = state.given_soft = SoftState(state.leader, state.role)
+    if hard_state is not None or entries or committed or snapshot is not None:
         log.in_flight.append(Write(number, log.last_index, log.delivered, term, vote))
     ready = Ready(
         number,
-        hard,
+        hard_state,
         entries,
         snapshot,
         state.messages,
         state.after_persist,
         committed,
         state.read_states,
-        soft,
+        soft_state,
         must_sync,
     )
     state.messages = []
@@ -80,14 +82,15 @@ def take_ready(state: RaftState, number: int) -> Ready:
 
 
 def _flush(state: RaftState) -> None:
-    unsettled = not state.config_settled and state.committed_in_term
-    if unsettled:
+    """Generate the messages that were deferred so that one ``Ready`` can batch them."""
+    config_change_pending = not state.config_settled and state.committed_in_term
+    if config_change_pending:
         membership.leave_joint_if_due(state)
     state.dirty = False
     reads.flush_reads(state)
     if state.role is LEADER:
         replication.flush(state)
-        if unsettled:
+        if config_change_pending:
             membership.step_down_if_removed(state)
 
 

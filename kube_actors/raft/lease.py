@@ -53,16 +53,18 @@ class Lease:
 
     def answered(self, member: int, number: int) -> None:
         """Record that ``member`` replied to heartbeat ``number``, which extends the lease."""
-        for sent, tick in self.sent:
-            if sent == number:
-                self.held[member] = max(tick, self.held.get(member, tick))
+        for round_number, sent_tick in self.sent:
+            if round_number == number:
+                self.held[member] = max(sent_tick, self.held.get(member, sent_tick))
 
     def holders(self, tick: int, config: RaftConfig) -> list[int]:
         """List the members whose promise not to vote for another leader is still valid."""
         if self.broken or config.read_only is not ReadOnly.LEASE or not config.check_quorum:
             return []
-        ticks = lease_ticks(config)
-        return [member for member, sent in self.held.items() if tick - sent <= ticks]
+        duration_ticks = lease_ticks(config)
+        return [
+            member for member, sent_tick in self.held.items() if tick - sent_tick <= duration_ticks
+        ]
 
     def promises(self, tick: int, config: RaftConfig) -> bool:
         """Check whether this member must still refrain from voting and campaigning.

@@ -96,7 +96,7 @@ class MemoryLog:
         self.snapshot = snapshot
         self.offset: int = metadata.index
         self.offset_term: int = metadata.term
-        self.entries: list[Entry] = [e for e in entries if e.index > metadata.index]
+        self.entries: list[Entry] = [entry for entry in entries if entry.index > metadata.index]
         _check_recovered(metadata.index, metadata.term, self.entries, commit)
         self.last_index: int = metadata.index + len(self.entries)
         self.committed: int = max(commit, metadata.index)
@@ -137,8 +137,10 @@ class MemoryLog:
 
     def is_up_to_date(self, last_index: int, last_term: int) -> bool:
         """Check whether a candidate's log is at least as up to date as this one (paper §5.4.1)."""
-        mine = self.last_term
-        return last_term > mine or (last_term == mine and last_index >= self.last_index)
+        own_last_term = self.last_term
+        return last_term > own_last_term or (
+            last_term == own_last_term and last_index >= self.last_index
+        )
 
     def last_agreeing(self, index: int, term: int) -> tuple[int, int]:
         """Find the last entry at which this log may still match another, after a rejected append.
@@ -151,10 +153,10 @@ class MemoryLog:
         position = bisect_right(
             self.entries, term, hi=max(index - self.offset, 0), key=lambda entry: entry.term
         )
-        found = self.offset + position
+        agreeing_index = self.offset + position
         if position:
-            return found, self.entries[position - 1].term
-        return found, self.offset_term if self.offset_term <= term else 0
+            return agreeing_index, self.entries[position - 1].term
+        return agreeing_index, self.offset_term if self.offset_term <= term else 0
 
     def slice(self, first: int, bytes_max: int) -> tuple[tuple[Entry, ...], int]:
         """Return entries from ``first`` on (at least one, up to ``bytes_max``) and their size."""
@@ -239,11 +241,11 @@ class MemoryLog:
         end = min(self.committed, self.persisted)
         if end <= self.delivered:
             return (), 0
-        found, size = bounded(
+        entries, size = bounded(
             self.entries, self.delivered - self.offset, end - self.offset, bytes_max
         )
-        self.delivered += len(found)
-        return found, size
+        self.delivered += len(entries)
+        return entries, size
 
     def acknowledge(self, write: Write) -> None:
         """Advance the persisted and applied indexes after the caller has completed a disk write."""
@@ -273,6 +275,7 @@ def bounded(
 
 
 def _check_recovered(index: int, term: int, entries: Sequence[Entry], commit: int) -> None:
+    """Raise CorruptState unless the entries follow the snapshot and reach the commit index."""
     for entry in entries:
         index += 1
         if entry.index != index or entry.term < term:

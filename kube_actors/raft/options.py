@@ -9,7 +9,7 @@ from attrs import fields, fields_dict, frozen
 from kube_actors.raft.config import RaftConfig
 from kube_actors.raft.quorum_system import QuorumSystem
 
-_KINDS: Mapping[object, str] = {
+_TYPE_DESCRIPTIONS: Mapping[object, str] = {
     bool: "true or false",
     int: "an integer",
     float: "a number",
@@ -49,19 +49,22 @@ class RaftOptions:
     def __attrs_post_init__(self) -> None:
         for option in fields(RaftOptions):
             value = getattr(self, option.name)
-            if type(value) is not option.type and (type(value), option.type) != (int, float):
-                raise ValueError(f"{option.name} must be {_KINDS[option.type]}, not {value!r}")
+            is_int_for_float = type(value) is int and option.type is float
+            if type(value) is not option.type and not is_int_for_float:
+                raise ValueError(
+                    f"{option.name} must be {_TYPE_DESCRIPTIONS[option.type]}, not {value!r}"
+                )
         if not 0 < self.tick_s < math.inf:
             raise ValueError(f"tick_s must be above 0, not {self.tick_s}")
-        self.config(1)
+        self.config(1)  # ``RaftConfig`` validates the remaining options.
 
     @classmethod
     def from_mapping(cls, options: Mapping[str, Any]) -> "RaftOptions":
         """Build the options from names and values. Raises ValueError, also for an unknown name."""
         for name in options:
             if name not in fields_dict(cls):
-                known = ", ".join(fields_dict(cls))
-                raise ValueError(f"unknown Raft option {name!r}; the options are {known}")
+                option_names = ", ".join(fields_dict(cls))
+                raise ValueError(f"unknown Raft option {name!r}; the options are {option_names}")
         return cls(**options)
 
     @property

@@ -31,7 +31,7 @@ class VoteResult(Enum):
     LOST = "lost"
 
 
-def _in_order(members: Iterable[int]) -> tuple[int, ...]:
+def _sorted_tuple(members: Iterable[int]) -> tuple[int, ...]:
     return tuple(sorted(members))
 
 
@@ -43,8 +43,8 @@ class Quorum:
     sorted.
     """
 
-    voters: tuple[int, ...] = field(converter=_in_order)
-    outgoing: tuple[int, ...] = field(default=(), converter=_in_order)
+    voters: tuple[int, ...] = field(converter=_sorted_tuple)
+    outgoing: tuple[int, ...] = field(default=(), converter=_sorted_tuple)
     members: tuple[int, ...] = field(init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -88,22 +88,24 @@ class WeightedQuorum(Quorum):
 
     def committed_index(self, progress: Mapping[int, HasMatch]) -> int:
         """Return the highest index that a commit quorum has stored."""
-        missing = self.system.thresholds(self.voters)[1]
+        _, missing_weight = self.system.thresholds(self.voters)
         matches = [
             (progress[voter].match_index, voter) for voter in self.voters if voter in progress
         ]
         for index, voter in sorted(matches, reverse=True):
-            missing -= self.system.weight(voter)
-            if missing <= 0:
+            missing_weight -= self.system.weight(voter)
+            if missing_weight <= 0:
                 return index
         return 0
 
     def vote_result(self, votes: Mapping[int, bool]) -> VoteResult:
         """Tally the votes of an election against the election quorum."""
-        needed = self.system.thresholds(self.voters)[0]
-        if self._total_weight(voter for voter in self.voters if votes.get(voter, False)) >= needed:
+        election_weight, _ = self.system.thresholds(self.voters)
+        granted = (voter for voter in self.voters if votes.get(voter, False))
+        if self._total_weight(granted) >= election_weight:
             return VoteResult.WON
-        if self._total_weight(voter for voter in self.voters if votes.get(voter, True)) < needed:
+        granted_or_pending = (voter for voter in self.voters if votes.get(voter, True))
+        if self._total_weight(granted_or_pending) < election_weight:
             return VoteResult.LOST
         return VoteResult.PENDING
 
@@ -112,8 +114,9 @@ class WeightedQuorum(Quorum):
 
         If they do, no other leader can be elected without the vote of one of them.
         """
-        needed = self.system.thresholds(self.voters)[1]
-        return self._total_weight(voter for voter in self.voters if voter in agreeing) >= needed
+        _, commit_weight = self.system.thresholds(self.voters)
+        agreeing_voters = (voter for voter in self.voters if voter in agreeing)
+        return self._total_weight(agreeing_voters) >= commit_weight
 
     def _total_weight(self, voters: Iterable[int]) -> int:
         return sum(map(self.system.weight, voters))
@@ -141,11 +144,11 @@ def majority_index(voters: tuple[int, ...], progress: Mapping[int, HasMatch]) ->
 def _has_majority(voters: tuple[int, ...], agreeing: Collection[int]) -> bool:
     if not voters:
         return True
-    missing = (len(voters) + 1) // 2
+    absences_to_lose = (len(voters) + 1) // 2
     for voter in voters:
         if voter not in agreeing:
-            missing -= 1
-            if not missing:
+            absences_to_lose -= 1
+            if not absences_to_lose:
                 return False
     return True
 
@@ -154,10 +157,10 @@ def _majority_vote(voters: tuple[int, ...], votes: Mapping[int, bool]) -> VoteRe
     if not voters:
         return VoteResult.WON
     granted = sum([votes.get(voter, False) for voter in voters])
-    refused = sum([not votes.get(voter, True) for voter in voters])
+    rejected = sum([not votes.get(voter, True) for voter in voters])
     majority = len(voters) // 2 + 1
     if granted >= majority:
         return VoteResult.WON
-    if len(voters) - refused < majority:
+    if len(voters) - rejected < majority:
         return VoteResult.LOST
     return VoteResult.PENDING

@@ -55,17 +55,17 @@ class QuorumSystem:
         compact = text.replace(" ", "")
         if compact == "majority":
             return cls(allow_unsafe=allow_unsafe)
-        found = _FLEXIBLE.fullmatch(compact) or _WEIGHTED.fullmatch(compact)
-        if found is None:
+        match = _FLEXIBLE.fullmatch(compact) or _WEIGHTED.fullmatch(compact)
+        if match is None:
             raise ValueError(
                 f"quorum {text!r} is not majority, flexible:ELECTION/COMMIT (such as flexible:4/2) "
                 "or weighted:WEIGHTS (such as weighted:3,1,1,1,1)"
             )
-        sizes = [int(found[name]) for name in ("election", "commit") if found[name]]
+        sizes = [int(match[name]) for name in ("election", "commit") if match[name]]
         if 0 in sizes:
             raise ValueError(f"quorum {text!r}: a quorum has at least one member")
         election, commit = sizes or (0, 0)
-        weights = found.groupdict().get("weights")
+        weights = match.groupdict().get("weights")
         return cls(election, commit, map(int, weights.split(",")) if weights else (), allow_unsafe)
 
     def __str__(self) -> str:
@@ -100,19 +100,26 @@ class QuorumSystem:
         total = sum(map(self.weight, voters))
         election, commit = self.thresholds(voters)
         if max(election, commit) > total:
-            have = f"the weights add up to {total}" if self.weights else f"there are {total} voters"
-            raise ValueError(f"quorum {self} needs {max(election, commit)}, but {have}")
-        sums = {0}
+            available = (
+                f"the weights add up to {total}" if self.weights else f"there are {total} voters"
+            )
+            raise ValueError(f"quorum {self} needs {max(election, commit)}, but {available}")
+        subset_weights = {0}
         for voter in voters:
-            sums |= {subtotal + self.weight(voter) for subtotal in sums}
-        for other, what in ((commit, "a commit quorum"), (election, "another election quorum")):
-            if not self.allow_unsafe and any(
-                election <= subtotal <= total - other for subtotal in sums
-            ):
+            subset_weights |= {subtotal + self.weight(voter) for subtotal in subset_weights}
+        for other_weight, other_name in (
+            (commit, "a commit quorum"),
+            (election, "another election quorum"),
+        ):
+            # Two quorums are disjoint if the voters outside one suffice for the other.
+            can_be_disjoint = any(
+                election <= subtotal <= total - other_weight for subtotal in subset_weights
+            )
+            if can_be_disjoint and not self.allow_unsafe:
                 raise ValueError(
                     f"quorum {self} is unsafe with {len(voters)} voters: an election quorum need "
-                    f"not intersect {what}; choose larger quorums, or set allow_unsafe_quorum "
-                    "to see it fail"
+                    f"not intersect {other_name}; choose larger quorums, or set "
+                    "allow_unsafe_quorum to see it fail"
                 )
 
 

@@ -109,25 +109,25 @@ class Raft:
             CorruptState: The recovered state is inconsistent.
             ValueError: The quorum system is impossible or unsafe with these voters.
         """
-        hard = on_disk = hard_state or HardState()
+        current_state = stored_state = hard_state or HardState()
         if snapshot is None:
             snapshot = Snapshot(SnapshotMetadata(config=ConfigState(tuple(sorted(members)))))
-        log = MemoryLog(snapshot, entries, hard.commit)
-        if log.last_term > hard.term:
+        log = MemoryLog(snapshot, entries, current_state.commit)
+        if log.last_term > current_state.term:
             # The member crashed between writing a Ready's entries and its hard state, so no
             # message that depends on the newer term was sent.
-            hard = HardState(log.last_term, 0, hard.commit)
-        self._state = RaftState(config, random, log, hard, snapshot.metadata.config)
-        if hard is not on_disk:
+            current_state = HardState(log.last_term, 0, current_state.commit)
+        self._state = RaftState(config, random, log, current_state, snapshot.metadata.config)
+        if current_state is not stored_state:
             # The newer term is in the log only, which a snapshot may replace: persist it
             # before sending messages that depend on it.
-            self._state.given_hard = on_disk
-            self._state.durable_term = on_disk.term
-            self._state.durable_vote = on_disk.vote
+            self._state.given_hard = stored_state
+            self._state.durable_term = stored_state.term
+            self._state.durable_vote = stored_state.vote
         self._number = 0
         if log.entries:
             membership.follow_entries(self._state, log.entries)
-        become_follower(self._state, hard.term, 0)
+        become_follower(self._state, current_state.term, 0)
 
     # -- input ---------------------------------------------------------------------------
 
@@ -145,9 +145,10 @@ class Raft:
             raise UnknownMessage(
                 f"member {state.id} received an invalid or misaddressed message: {message!r}"
             )
-        heard, source = state.heard, message.source
-        if source in heard or source in state.quorum.members:
-            heard[source] = state.ticks
+        last_heard_ticks = state.heard
+        source = message.source
+        if source in last_heard_ticks or source in state.quorum.members:
+            last_heard_ticks[source] = state.ticks
         if source not in state.quorum.members:
             departing.note_non_member(state, message)
         if message.term != state.term and not settle_term(state, message):
@@ -334,10 +335,10 @@ class Raft:
         state = self._state
         index = state.log.applied
         term = state.log.term(index)
-        who = membership.config_as_of(state, index)
-        if not who.voters:
+        config_state = membership.config_as_of(state, index)
+        if not config_state.voters:
             raise LogCompacted(index, state.log.first_index)
-        return SnapshotMetadata(index, term, who)
+        return SnapshotMetadata(index, term, config_state)
 
     def config_as_of(self, index: int) -> ConfigState:
         """Return the group's membership as of the applied log entry ``index``.

@@ -16,13 +16,13 @@ from attrs import define, field, frozen
 from kube_actors.raft.errors import AlreadyAnswered, BadSessions, SessionFull, SessionUnknown
 
 _REQUEST: Final = struct.Struct(">QQQ")
-_HEAD: Final = struct.Struct(">Q")
+_HEADER: Final = struct.Struct(">Q")
 _SESSION: Final = struct.Struct(">QQQQQ")
 _REPLY: Final = struct.Struct(">QQ")
 NUMBER_MAX: Final = (1 << 64) - 1
 
 
-def _number(_: object, attribute: object, value: int) -> None:
+def _check_uint64(_: object, attribute: object, value: int) -> None:
     if not 0 <= value <= NUMBER_MAX:
         raise ValueError(f"{getattr(attribute, 'name', '')} does not fit in 64 bits: {value}")
 
@@ -36,10 +36,10 @@ class ClientRequest:
     ValueError if a number does not fit in 64 unsigned bits.
     """
 
-    session: int = field(validator=_number)
-    sequence: int = field(validator=_number)
+    session: int = field(validator=_check_uint64)
+    sequence: int = field(validator=_check_uint64)
     command: bytes
-    answered_below: int = field(default=0, validator=_number)
+    answered_below: int = field(default=0, validator=_check_uint64)
 
     def to_bytes(self) -> bytes:
         """Encode as the data of an entry."""
@@ -121,7 +121,10 @@ class Sessions:
         session.time = max(session.time, time)
         if request.answered_below > session.answered_below:
             session.answered_below = request.answered_below
-            for sequence in [s for s in session.replies if s < request.answered_below]:
+            acknowledged = [
+                sequence for sequence in session.replies if sequence < request.answered_below
+            ]
+            for sequence in acknowledged:
                 del session.replies[sequence]
         if request.sequence in session.replies:
             return session.replies[request.sequence]
@@ -138,10 +141,14 @@ class Sessions:
         The time must come from the log (a timestamp in a leader's entry), never from the local
         clock.
         """
-        gone = tuple(name for name, held in self._sessions.items() if held.time < before_time)
-        for name in gone:
-            del self._sessions[name]
-        return gone
+        expired_ids = tuple(
+            session_id
+            for session_id, session in self._sessions.items()
+            if session.time < before_time
+        )
+        for session_id in expired_ids:
+            del self._sessions[session_id]
+        return expired_ids
 
     def close(self, session: int) -> bool:
         """Close a session at its client's request; return True if it existed."""
@@ -149,14 +156,18 @@ class Sessions:
 
     def to_bytes(self) -> bytes:
         """Encode for the snapshot of the state machine; equal states give equal bytes."""
-        parts = [_HEAD.pack(len(self._sessions))]
-        for name, held in self._sessions.items():
+        parts = [_HEADER.pack(len(self._sessions))]
+        for session_id, session in self._sessions.items():
             parts.append(
                 _SESSION.pack(
-                    name, held.last_index, held.time, held.answered_below, len(held.replies)
+                    session_id,
+                    session.last_index,
+                    session.time,
+                    session.answered_below,
+                    len(session.replies),
                 )
             )
-            for sequence, reply in held.replies.items():
+            for sequence, reply in session.replies.items():
                 parts += (_REPLY.pack(sequence, len(reply)), reply)
         return b"".join(parts)
 
@@ -164,22 +175,24 @@ class Sessions:
         """Load the state encoded by ``to_bytes``. Raises BadSessions, changing nothing."""
         sessions: dict[int, _Session] = {}
         try:
-            (count,) = _HEAD.unpack_from(data)
-            at = _HEAD.size
+            (count,) = _HEADER.unpack_from(data)
+            offset = _HEADER.size
             for _ in range(count):
-                name, last_index, time, answered_below, replies = _SESSION.unpack_from(data, at)
-                at += _SESSION.size
-                held = sessions[name] = _Session(last_index, time, answered_below, {})
-                for _ in range(replies):
-                    sequence, size = _REPLY.unpack_from(data, at)
-                    at += _REPLY.size + size
-                    held.replies[sequence] = data[at - size : at]
-                if len(held.replies) != replies:
-                    raise BadSessions(f"session {name} has two replies to one request")
+                session_id, last_index, time, answered_below, reply_count = _SESSION.unpack_from(
+                    data, offset
+                )
+                offset += _SESSION.size
+                session = sessions[session_id] = _Session(last_index, time, answered_below, {})
+                for _ in range(reply_count):
+                    sequence, size = _REPLY.unpack_from(data, offset)
+                    offset += _REPLY.size + size
+                    session.replies[sequence] = data[offset - size : offset]
+                if len(session.replies) != reply_count:
+                    raise BadSessions(f"session {session_id} has two replies to one request")
         except struct.error as error:
             raise BadSessions(
                 f"session data is truncated after {len(data)} bytes: {error}"
             ) from error
-        if at != len(data) or len(sessions) != count:
-            raise BadSessions(f"{len(data)} bytes of sessions where {at} were announced")
+        if offset != len(data) or len(sessions) != count:
+            raise BadSessions(f"{len(data)} bytes of sessions where {offset} were announced")
         self._sessions = sessions

@@ -174,8 +174,8 @@ class RaftState:
 
     def members(self) -> tuple[int, ...]:
         """Return all members of the newest configuration, including learners."""
-        who = self.config_state
-        return (*self.quorum.members, *who.learners, *who.learners_next)
+        config = self.config_state
+        return (*self.quorum.members, *config.learners, *config.learners_next)
 
     def other_voters(self) -> list[int]:
         """List all incoming and outgoing voters except this member, in order."""
@@ -183,9 +183,14 @@ class RaftState:
 
     def answering(self) -> list[int]:
         """List voters heard from within the last election timeout, this one included."""
-        heard, me = self.heard, self.id
+        last_heard_ticks = self.heard
+        own_id = self.id
         since_tick = self.ticks - self.config.election_ticks
-        return [m for m in self.quorum.members if m == me or heard.get(m, NEVER) >= since_tick]
+        return [
+            member
+            for member in self.quorum.members
+            if member == own_id or last_heard_ticks.get(member, NEVER) >= since_tick
+        ]
 
     def heard_lately(self, member: int) -> bool:
         """Check whether a message came from ``member`` within the last election timeout.

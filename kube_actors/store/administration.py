@@ -39,9 +39,9 @@ class Administration:
 
     async def members(self: _Caller, *, serializable: bool = False) -> tuple[MemberInfo, ...]:
         """List all members, including learners; ``serializable`` reads one member's local state."""
-        answer = await self._read(ListMembers(serializable))
-        assert isinstance(answer, Members)
-        return answer.members
+        response = await self._read(ListMembers(serializable))
+        assert isinstance(response, Members)
+        return response.members
 
     async def add_member(
         self: _Caller,
@@ -64,24 +64,24 @@ class Administration:
         Raises:
             MembershipRefused: The group rejected the change.
         """
-        answer = await self._write(AddMember(name, peer_urls, client_urls, learner, address))
-        assert isinstance(answer, Members)
-        return answer.members[-1]
+        response = await self._write(AddMember(name, peer_urls, client_urls, learner, address))
+        assert isinstance(response, Members)
+        return response.members[-1]
 
     async def remove_member(self: _Caller, member: int) -> tuple[MemberInfo, ...]:
         """Remove a member by ID and return the rest. Raises MemberNotFound, MembershipRefused."""
-        answer = await self._write(RemoveMember(member))
-        assert isinstance(answer, Members)
-        return answer.members
+        response = await self._write(RemoveMember(member))
+        assert isinstance(response, Members)
+        return response.members
 
     async def promote_member(self: _Caller, member: int) -> tuple[MemberInfo, ...]:
         """Promote a learner to a voter and return all members.
 
         Raises LearnerNotReady, MemberNotFound, MembershipRefused.
         """
-        answer = await self._write(PromoteMember(member))
-        assert isinstance(answer, Members)
-        return answer.members
+        response = await self._write(PromoteMember(member))
+        assert isinstance(response, Members)
+        return response.members
 
     async def update_member(
         self: _Caller,
@@ -95,15 +95,15 @@ class Administration:
 
         Raises MemberNotFound.
         """
-        answer = await self._write(UpdateMember(member, peer_urls, client_urls, name))
-        assert isinstance(answer, Members)
-        return answer.members
+        response = await self._write(UpdateMember(member, peer_urls, client_urls, name))
+        assert isinstance(response, Members)
+        return response.members
 
     async def move_leader(self: _Caller, target: int) -> MemberStatus:
         """Transfer leadership to member ``target``. Raises MemberNotFound, MembershipRefused."""
-        answer = await self._write(MoveLeader(target))
-        assert isinstance(answer, MemberStatus)
-        return answer
+        response = await self._write(MoveLeader(target))
+        assert isinstance(response, MemberStatus)
+        return response
 
     async def member_started(self: _Caller, member: int, incarnation: int) -> None:
         """Tell the group which disk a member runs on, so that a later loss of that disk is noticed.
@@ -115,30 +115,30 @@ class Administration:
 
     async def alarms(self: _Caller) -> tuple[Alarm, ...]:
         """Return the active alarms (a linearizable read)."""
-        answer = await self._read(ListAlarms())
-        assert isinstance(answer, Alarms)
-        return answer.alarms
+        response = await self._read(ListAlarms())
+        assert isinstance(response, Alarms)
+        return response.alarms
 
     async def activate_alarm(self: _Caller, member: int, kind: AlarmKind) -> tuple[Alarm, ...]:
         """Activate an alarm for a member and return it, or the existing one if already active."""
-        answer = await self._write(ActivateAlarm(member, kind))
-        assert isinstance(answer, Alarms)
-        return answer.alarms
+        response = await self._write(ActivateAlarm(member, kind))
+        assert isinstance(response, Alarms)
+        return response.alarms
 
     async def disarm_alarm(self: _Caller, member: int, kind: AlarmKind) -> tuple[Alarm, ...]:
         """Disarm an alarm and return those cleared; ``member`` 0 means all members."""
-        answer = await self._write(DisarmAlarm(member, kind))
-        assert isinstance(answer, Alarms)
-        return answer.alarms
+        response = await self._write(DisarmAlarm(member, kind))
+        assert isinstance(response, Alarms)
+        return response.alarms
 
     async def leases(self: _Caller) -> tuple[int, ...]:
         """Return the IDs of all leases in the order they were granted (a linearizable read)."""
-        answer = await self._read(ListLeases())
-        assert isinstance(answer, Leases)
-        return answer.ids
+        response = await self._read(ListLeases())
+        assert isinstance(response, Leases)
+        return response.ids
 
     async def defragment(self: _Caller) -> MemberStatus:
         """Defragment the first member that responds and return its status afterwards."""
-        answer = await self._read(Defragment())
-        assert isinstance(answer, MemberStatus)
-        return answer
+        response = await self._read(Defragment())
+        assert isinstance(response, MemberStatus)
+        return response

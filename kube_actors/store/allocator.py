@@ -13,7 +13,7 @@ IDLE_BYTES = 32 << 20
 """Free memory below this amount is kept: the next writes reuse it."""
 
 
-class _Counts(ctypes.Structure):
+class _MallocInfo(ctypes.Structure):
     """``struct mallinfo2`` of <malloc.h>; ``fordblks`` is the number of free bytes."""
 
     _fields_ = (
@@ -24,24 +24,24 @@ class _Counts(ctypes.Structure):
 
 
 @cache
-def _library() -> tuple[Callable[[], _Counts], Callable[[int], int]] | None:
+def _load_glibc_functions() -> tuple[Callable[[], _MallocInfo], Callable[[int], int]] | None:
     try:
         library = ctypes.CDLL(None)
-        count, trim = library.mallinfo2, library.malloc_trim
+        mallinfo, malloc_trim = library.mallinfo2, library.malloc_trim
     except (OSError, AttributeError, TypeError):  # Windows rejects None with a TypeError.
         return None
-    count.restype = _Counts
-    trim.argtypes = (ctypes.c_size_t,)
-    return count, trim
+    mallinfo.restype = _MallocInfo
+    malloc_trim.argtypes = (ctypes.c_size_t,)
+    return mallinfo, malloc_trim
 
 
-def give_back() -> bool:
+def trim_heap() -> bool:
     """Call ``malloc_trim`` if at least ``IDLE_BYTES`` are free; return whether it was called."""
-    found = _library()
-    if found is None:
+    functions = _load_glibc_functions()
+    if functions is None:
         return False
-    count, trim = found
-    if count().fordblks < IDLE_BYTES:
+    mallinfo, malloc_trim = functions
+    if mallinfo().fordblks < IDLE_BYTES:
         return False
-    trim(0)
+    malloc_trim(0)
     return True

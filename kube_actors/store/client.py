@@ -57,7 +57,7 @@ from kube_actors.store.messages import (
     Watch,
     Watched,
 )
-from kube_actors.store.state import following, joined
+from kube_actors.store.state import merge_pages, next_page_request
 from kube_actors.store.watch_client import WatchSessionClient, WholeRevisions, open_session
 
 T = TypeVar("T")
@@ -68,7 +68,7 @@ AVOID_S = 1.0
 LEARN_S = 10.0
 """Interval at which a client with ``learn=True`` refreshes its member list."""
 
-_UNKNOWN = (ActorCrashed, DeadlineExceeded)
+_OUTCOME_UNKNOWN = (ActorCrashed, DeadlineExceeded)
 _NOT_RECEIVED = (Unreachable, Overloaded)
 
 
@@ -100,7 +100,7 @@ class StoreClient(Administration):
         self._members = tuple(members)
         self._timeout_s = timeout_s
         self._avoided_until_s: dict[Address, float] = {}
-        self._learn_at_s = actor.clock.monotonic() + LEARN_S if learn else inf
+        self._refresh_at_s = actor.clock.monotonic() + LEARN_S if learn else inf
 
     @property
     def known(self) -> tuple[Address, ...]:
@@ -112,58 +112,59 @@ class StoreClient(Administration):
         return await self._read_pages(request, self._read)
 
     async def _read_pages(self, request: Range, read: Callable[[Range], Awaitable[Any]]) -> Ranged:
-        answer: Ranged = await read(request)
-        while answer.next_key:
-            pages = [answer]
+        """Read all pages of a range at one revision, starting over if it becomes unavailable."""
+        response: Ranged = await read(request)
+        while response.next_key:
+            pages = [response]
             try:
                 while pages[-1].next_key:
-                    pages.append(await read(following(request, pages)))
-                return joined(request, pages)
+                    pages.append(await read(next_page_request(request, pages)))
+                return merge_pages(request, pages)
             except (Compacted, FutureRevision):
                 # The revision was compacted, or the member now serving has not reached it.
                 if request.revision > 0:
                     raise
-            answer = await read(request)
-        return answer
+            response = await read(request)
+        return response
 
     async def txn(self, request: Txn) -> TxnDone:
         """Apply a transaction, failing over only if it was not received. Raises OutcomeUnknown."""
-        answer = await self._write(request)
-        assert isinstance(answer, TxnDone)
-        return answer
+        response = await self._write(request)
+        assert isinstance(response, TxnDone)
+        return response
 
     async def current_revision(self) -> int:
         """Return the current revision, confirmed by the leader (ReadIndex)."""
-        answer = await self._read(CurrentRevision())
-        assert isinstance(answer, AtRevision)
-        return answer.revision
+        response = await self._read(CurrentRevision())
+        assert isinstance(response, AtRevision)
+        return response.revision
 
     async def compact(self, revision: int) -> int:
         """Compact history before ``revision``. Raises Compacted, FutureRevision, OutcomeUnknown."""
-        answer = await self._write(Compact(revision))
-        assert isinstance(answer, AtRevision)
-        return answer.revision
+        response = await self._write(Compact(revision))
+        assert isinstance(response, AtRevision)
+        return response.revision
 
     async def lease(
         self, request: LeaseGrant | LeaseRevoke | LeaseKeepAlive | LeaseTimeToLive
     ) -> LeaseState:
         """Send a lease request. Keep-alive and time-to-live requests are retried like reads."""
-        repeatable = isinstance(request, LeaseKeepAlive | LeaseTimeToLive)
-        answer = await (self._read(request) if repeatable else self._write(request))
-        assert isinstance(answer, LeaseState)
-        return answer
+        is_idempotent = isinstance(request, LeaseKeepAlive | LeaseTimeToLive)
+        response = await (self._read(request) if is_idempotent else self._write(request))
+        assert isinstance(response, LeaseState)
+        return response
 
     async def status(self) -> MemberStatus:
         """Return the status of the first member that responds."""
-        answer = await self._read(GetStatus())
-        assert isinstance(answer, MemberStatus)
-        return answer
+        response = await self._read(GetStatus())
+        assert isinstance(response, MemberStatus)
+        return response
 
     async def hash(self, revision: int = 0) -> Hashed:
         """Return a hash of the keyspace up to a revision, from the first member that responds."""
-        answer = await self._read(GetHash(revision))
-        assert isinstance(answer, Hashed)
-        return answer
+        response = await self._read(GetHash(revision))
+        assert isinstance(response, Hashed)
+        return response
 
     async def on_behalf(self, request: OnBehalf) -> Any:
         """Run a request with an etcd user's permissions, and return that request's response.
@@ -175,14 +176,14 @@ class StoreClient(Administration):
             return await self._read_pages(
                 request.request, lambda page: self._read(OnBehalf(page, token, certified))
             )
-        changes = isinstance(request.request, Request)
-        return await (self._write(request) if changes else self._read(request))
+        is_write = isinstance(request.request, Request)
+        return await (self._write(request) if is_write else self._read(request))
 
     async def auth_status(self) -> AuthStatus:
         """Return whether authentication is enabled for the etcd endpoint."""
-        answer = await self._read(GetAuthStatus())
-        assert isinstance(answer, AuthStatus)
-        return answer
+        response = await self._read(GetAuthStatus())
+        assert isinstance(response, AuthStatus)
+        return response
 
     async def enable_auth(self, token_key: bytes) -> None:
         """Enable authentication, with ``token_key`` as the key that signs auth tokens.
@@ -193,15 +194,15 @@ class StoreClient(Administration):
 
     async def password_of(self, name: str) -> User:
         """Return a user including the password hash. Raises AccessRefused."""
-        answer = await self._read(GetPassword(name))
-        assert isinstance(answer, User)
-        return answer
+        response = await self._read(GetPassword(name))
+        assert isinstance(response, User)
+        return response
 
     async def issue_token(self, user: User) -> str:
         """Issue a token after a password check. Raises AccessRefused if the password changed."""
-        answer = await self._read(IssueToken(user.name, user.since))
-        assert isinstance(answer, Token)
-        return answer.token
+        response = await self._read(IssueToken(user.name, user.since))
+        assert isinstance(response, Token)
+        return response.token
 
     def watch(self, request: Watch) -> AbstractAsyncContextManager[AsyncIterator[Watched]]:
         """Open a watch on the first member that responds. A later failure ends the watch."""
@@ -215,8 +216,8 @@ class StoreClient(Administration):
         """
 
         def session(member: Address) -> AbstractAsyncContextManager[WatchSessionClient]:
-            number = self._actor.random.getrandbits(62)
-            return open_session(self._actor, member, number, timeout_s=self._timeout_s)
+            session_id = self._actor.random.getrandbits(62)
+            return open_session(self._actor, member, session_id, timeout_s=self._timeout_s)
 
         return self._stream_from_any(session)
 
@@ -235,28 +236,28 @@ class StoreClient(Administration):
 
     @asynccontextmanager
     async def _stream_from_any(
-        self, opening: Callable[[Address], AbstractAsyncContextManager[T]]
+        self, open_stream: Callable[[Address], AbstractAsyncContextManager[T]]
     ) -> AsyncGenerator[T, None]:
         """Open a stream on the first member that responds; do not fail over once it is open."""
-        order = self._order()
-        for member in order:
+        members = self._failover_order()
+        for member in members:
             opened = False
             try:
-                async with opening(member) as found:
+                async with open_stream(member) as stream:
                     opened = True
-                    yield found
+                    yield stream
                     return
-            except (*_NOT_RECEIVED, *_UNKNOWN) as error:
+            except (*_NOT_RECEIVED, *_OUTCOME_UNKNOWN) as error:
                 self._avoid(member, error)
-                if opened or member == order[-1]:
+                if opened or member == members[-1]:
                     raise
 
     async def _read(self, request: Any) -> Any:
         failure: ActorError | None = None
-        for member in self._order():
+        for member in self._failover_order():
             try:
                 return await self._call(member, request)
-            except (*_NOT_RECEIVED, *_UNKNOWN) as error:
+            except (*_NOT_RECEIVED, *_OUTCOME_UNKNOWN) as error:
                 self._avoid(member, error)
                 failure = error
         assert failure is not None
@@ -264,19 +265,19 @@ class StoreClient(Administration):
 
     async def _write(self, request: Any) -> Any:
         failure: ActorError | None = None
-        for member in self._order():
+        for member in self._failover_order():
             try:
                 return await self._call(member, request)
             except _NOT_RECEIVED as error:
                 self._avoid(member, error)
                 failure = error
-            except _UNKNOWN as error:
+            except _OUTCOME_UNKNOWN as error:
                 self._avoid(member, error)
                 raise OutcomeUnknown(f"{member}: {error}") from error
         assert failure is not None
         raise failure
 
-    def _order(self) -> Sequence[Address]:
+    def _failover_order(self) -> Sequence[Address]:
         """Return all members, with those that failed recently last."""
         if not self._avoided_until_s:
             return self._members
@@ -289,6 +290,7 @@ class StoreClient(Administration):
         return sorted(self._members, key=self._avoided_until_s.__contains__)
 
     def _avoid(self, member: Address, error: ActorError) -> None:
+        """Move a failed member to the end of the failover order for ``AVOID_S``."""
         if member == self._members[0] and isinstance(error, Unreachable | ActorCrashed):
             # A dead home member fails at once, so trying it first costs nothing. If this client
             # is partitioned off with its home member, it would wait for the others in vain.
@@ -296,27 +298,29 @@ class StoreClient(Administration):
         self._avoided_until_s[member] = self._actor.clock.monotonic() + AVOID_S
 
     async def _call(self, member: Address, request: Any) -> Any:
-        answer = await self._actor.call(member, request, timeout_s=self._timeout_s)
-        if self._learn_at_s < inf and self._actor.clock.monotonic() >= self._learn_at_s:
+        response = await self._actor.call(member, request, timeout_s=self._timeout_s)
+        if self._refresh_at_s < inf and self._actor.clock.monotonic() >= self._refresh_at_s:
             await self._refresh_members(member)
-        return answer
+        return response
 
     async def _refresh_members(self, member: Address) -> None:
         """Refresh the member list from a member that just responded; keep the preferred member."""
-        self._learn_at_s = self._actor.clock.monotonic() + LEARN_S
+        self._refresh_at_s = self._actor.clock.monotonic() + LEARN_S
         try:
-            found = await self._actor.call(
+            response = await self._actor.call(
                 member, ListMembers(serializable=True), timeout_s=AVOID_S
             )
         except ActorError:
             return
-        assert isinstance(found, Members)
-        if found.members:
-            belong = [Address(info.address) or member_address(info.id) for info in found.members]
+        assert isinstance(response, Members)
+        if response.members:
+            addresses = [
+                Address(info.address) or member_address(info.id) for info in response.members
+            ]
             home = self._members[0]
-            self._members = (home, *(address for address in belong if address != home))
+            self._members = (home, *(address for address in addresses if address != home))
             self._avoided_until_s = {
                 address: until_s
                 for address, until_s in self._avoided_until_s.items()
-                if address in belong
+                if address in addresses
             }

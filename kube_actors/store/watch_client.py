@@ -45,8 +45,10 @@ class WholeRevisions:
             first, self._first = self._first, None
             return first
         events: list[Event] = []
-        while isinstance(item := await anext(self._items), WatchedPart):
+        item = await anext(self._items)
+        while isinstance(item, WatchedPart):
             events += item.events
+            item = await anext(self._items)
         return Watched(item.revision, (*events, *item.events)) if events else item
 
 
@@ -67,22 +69,22 @@ class WatchSessionClient:
     ) -> None:
         self.member = member
         self._actor = actor
-        self._number = number
+        self._session_id = number
         self._items = items
-        self._shared: deque[SessionItem] = deque()
+        self._expanded_items: deque[SessionItem] = deque()
         self._timeout_s = timeout_s
 
     def __aiter__(self) -> "WatchSessionClient":
         return self
 
     async def __anext__(self) -> SessionItem:
-        if self._shared:
-            return self._shared.popleft()
+        if self._expanded_items:
+            return self._expanded_items.popleft()
         item = await anext(self._items)
         if isinstance(item, SessionItem):
             return item
-        self._shared.extend(item.items())
-        return self._shared.popleft()
+        self._expanded_items.extend(item.items())
+        return self._expanded_items.popleft()
 
     async def open(
         self, watch: Watch, *, watch_id: int = SESSION_WATCH, fragment: bool = False
@@ -91,21 +93,21 @@ class WatchSessionClient:
 
         Raises the errors listed at ``SessionOpen``, or a transport error if the member is gone.
         """
-        opened = await self._call(SessionOpen(self._number, watch_id, watch, fragment))
+        opened = await self._call(SessionOpen(self._session_id, watch_id, watch, fragment))
         return opened.watch_id
 
     async def cancel(self, watch_id: int) -> None:
         """Cancel a watch. Its CANCELED item arrives on the session's stream."""
-        await self._call(SessionCancel(self._number, watch_id))
+        await self._call(SessionCancel(self._session_id, watch_id))
 
     async def progress(self) -> None:
         """Request a progress notification: the revision up to which all watches are synced."""
-        await self._call(SessionProgress(self._number))
+        await self._call(SessionProgress(self._session_id))
 
     async def _call(self, request: SessionOpen | SessionCancel | SessionProgress) -> SessionOpened:
-        answer = await self._actor.call(self.member, request, timeout_s=self._timeout_s)
-        assert isinstance(answer, SessionOpened)
-        return answer
+        response = await self._actor.call(self.member, request, timeout_s=self._timeout_s)
+        assert isinstance(response, SessionOpened)
+        return response
 
 
 @asynccontextmanager

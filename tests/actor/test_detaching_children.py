@@ -1,4 +1,4 @@
-"""What a supervisor does when it cuts a child off that is paused, or cannot be cut off."""
+"""Disconnecting a child that is paused, or whose port fails to close."""
 
 import math
 
@@ -26,7 +26,7 @@ async def test_killing_a_paused_actor_fails_its_callers_at_once() -> None:
     ):
         supervisor.start(Child("a", run_late))
 
-        async def ask() -> None:
+        async def call() -> None:
             with pytest.raises(ActorCrashed):
                 await actor.call("a", Ask(), timeout_s=math.inf)
 
@@ -37,22 +37,22 @@ async def test_killing_a_paused_actor_fails_its_callers_at_once() -> None:
 
         with anyio.fail_after(3):
             async with anyio.create_task_group() as tasks:
-                tasks.start_soon(ask)
+                tasks.start_soon(call)
                 await anyio.wait_all_tasks_blocked()
                 supervisor.pause("a")
-                tasks.start_soon(ask)
+                tasks.start_soon(call)
                 tasks.start_soon(read)
                 await anyio.sleep(2)  # the first is answered, and its answer held
                 supervisor.kill("a")
 
 
-async def test_a_child_that_cannot_be_cut_off_hangs_neither_its_supervisor_nor_its_system(
+async def test_failing_port_close_does_not_hang_shutdown(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def break_down(_: Port) -> None:
+    def failing_close(_: Port) -> None:
         raise RuntimeError("no way to close")
 
-    async def live() -> None:
+    async def run_system() -> None:
         async with (
             ActorSystem() as system,
             Supervisor(system, name="root") as supervisor,
@@ -60,7 +60,7 @@ async def test_a_child_that_cannot_be_cut_off_hangs_neither_its_supervisor_nor_i
             supervisor.start(Child("a", run_echo))
             supervisor.start(Child("b", run_echo))
             await anyio.wait_all_tasks_blocked()
-            monkeypatch.setattr(Port, "close", break_down)
+            monkeypatch.setattr(Port, "close", failing_close)
 
     with anyio.fail_after(5), pytest.raises((RuntimeError, ExceptionGroup)):
-        await live()
+        await run_system()

@@ -54,14 +54,14 @@ async def world(seed: int = 0) -> AsyncIterator[World]:
         yield World(system, network, supervisor, actor)
 
 
-async def test_a_partition_is_silence_until_it_is_repaired() -> None:
-    async with world() as one:
-        one.network.partition("client", "store/1")
-        assert not await one.answers("store/1")
-        assert await one.answers("store/10")
-        one.network.repair("client", "store/1")
-        assert await one.answers("store/1")
-        assert one.network.statistics().cut > 0
+async def test_partition_drops_messages_until_repaired() -> None:
+    async with world() as env:
+        env.network.partition("client", "store/1")
+        assert not await env.answers("store/1")
+        assert await env.answers("store/10")
+        env.network.repair("client", "store/1")
+        assert await env.answers("store/1")
+        assert env.network.statistics().cut > 0
 
 
 async def test_a_partition_in_one_direction_lets_the_other_through() -> None:
@@ -73,86 +73,86 @@ async def test_a_partition_in_one_direction_lets_the_other_through() -> None:
             received.append(delivery.message.number)
             delivery.reply(Ask())
 
-    async with world() as one:
-        one.supervisor.start(Child("counter", run_counting))
-        one.network.partition("counter", "client/1", both=False)
-        assert not await one.answers("counter")
+    async with world() as env:
+        env.supervisor.start(Child("counter", run_counting))
+        env.network.partition("counter", "client/1", both=False)
+        assert not await env.answers("counter")
         assert received == [0]
-        one.network.heal()
-        one.network.partition("client/1", "counter", both=False)
-        assert not await one.answers("counter")
+        env.network.heal()
+        env.network.partition("client/1", "counter", both=False)
+        assert not await env.answers("counter")
         assert received == [0]
 
 
-async def test_the_latest_rule_for_a_link_decides() -> None:
-    async with world() as one:
-        one.network.partition("client/1", ["store/1", "store/2"])
-        one.network.repair("client/1", "store/2")
-        assert not await one.answers("store/1")
-        assert await one.answers("store/2")
-        one.network.partition("client/1", "store")
-        assert not await one.answers("store/2")
+async def test_latest_partition_rule_for_a_link_wins() -> None:
+    async with world() as env:
+        env.network.partition("client/1", ["store/1", "store/2"])
+        env.network.repair("client/1", "store/2")
+        assert not await env.answers("store/1")
+        assert await env.answers("store/2")
+        env.network.partition("client/1", "store")
+        assert not await env.answers("store/2")
 
 
-async def test_an_isolated_group_still_talks_inside() -> None:
-    async with world() as one:
-        one.network.isolate(["client/1", "store/2"])
-        assert await one.answers("store/2")
-        assert not await one.answers("store/1")
-        one.network.isolate(["store/10"])
-        assert not await one.answers("store/10")
-        one.network.heal()
+async def test_isolated_group_can_still_communicate_internally() -> None:
+    async with world() as env:
+        env.network.isolate(["client/1", "store/2"])
+        assert await env.answers("store/2")
+        assert not await env.answers("store/1")
+        env.network.isolate(["store/10"])
+        assert not await env.answers("store/10")
+        env.network.heal()
         for address in ("store/1", "store/2", "store/10"):
-            assert await one.answers(address)
+            assert await env.answers(address)
 
 
 async def test_held_messages_arrive_in_order_when_released() -> None:
-    async with world() as one, one.system.client("client/2") as other:
-        one.network.hold("client/1", "client/2")
+    async with world() as env, env.system.client("client/2") as other:
+        env.network.hold("client/1", "client/2")
         for number in range(3):
-            one.actor.tell("client/2", Ask(number))
+            env.actor.tell("client/2", Ask(number))
         with pytest.raises(anyio.WouldBlock):
             other.receive_nowait()
-        one.network.release("client/1", "client/2")
+        env.network.release("client/1", "client/2")
         assert [other.receive_nowait().message.number for _ in range(3)] == [0, 1, 2]
 
 
-async def test_delays_keep_the_order_and_take_their_time() -> None:
-    async with world() as one, one.system.client("client/2") as other:
-        one.network.set_fault("client/1", "client/2", delay_s=(0.1, 0.9))
-        began = anyio.current_time()
+async def test_delayed_messages_arrive_in_order_within_the_delay_range() -> None:
+    async with world() as env, env.system.client("client/2") as other:
+        env.network.set_fault("client/1", "client/2", delay_s=(0.1, 0.9))
+        start_s = anyio.current_time()
         for number in range(50):
-            one.actor.tell("client/2", Ask(number))
+            env.actor.tell("client/2", Ask(number))
         numbers = [(await other.receive()).message.number for _ in range(50)]
         assert numbers == list(range(50))
-        assert 0.1 <= anyio.current_time() - began <= 0.9
+        assert 0.1 <= anyio.current_time() - start_s <= 0.9
 
 
 async def test_healing_does_not_reorder_messages_in_flight() -> None:
-    async with world() as one, one.system.client("client/2") as other:
-        one.network.set_fault("client/1", "client/2", delay_s=1)
-        one.actor.tell("client/2", Ask(1))
-        one.network.heal()
-        one.actor.tell("client/2", Ask(2))
+    async with world() as env, env.system.client("client/2") as other:
+        env.network.set_fault("client/1", "client/2", delay_s=1)
+        env.actor.tell("client/2", Ask(1))
+        env.network.heal()
+        env.actor.tell("client/2", Ask(2))
         assert [(await other.receive()).message.number for _ in range(2)] == [1, 2]
 
 
 async def test_cutting_a_link_drops_messages_in_flight() -> None:
-    async with world() as one, one.system.client("client/2") as other:
-        one.network.set_fault("client/1", "client/2", delay_s=1)
-        one.actor.tell("client/2", Ask(1))
-        one.network.partition("client/1", "client/2")
+    async with world() as env, env.system.client("client/2") as other:
+        env.network.set_fault("client/1", "client/2", delay_s=1)
+        env.actor.tell("client/2", Ask(1))
+        env.network.partition("client/1", "client/2")
         await anyio.sleep(2)
-        one.network.heal()
+        env.network.heal()
         with pytest.raises(anyio.WouldBlock):
             other.receive_nowait()
 
 
 async def faulty_run(seed: int, **faults: float) -> list[int]:
-    async with world(seed) as one, one.system.client("client/2") as other:
-        one.network.set_fault("client/1", "client/2", **faults)
+    async with world(seed) as env, env.system.client("client/2") as other:
+        env.network.set_fault("client/1", "client/2", **faults)
         for number in range(200):
-            one.actor.tell("client/2", Ask(number))
+            env.actor.tell("client/2", Ask(number))
         await anyio.sleep(10)
         arrived: list[int] = []
         while True:
@@ -162,7 +162,7 @@ async def faulty_run(seed: int, **faults: float) -> list[int]:
                 return arrived
 
 
-async def test_faults_do_what_they_say() -> None:
+async def test_drop_duplicate_reorder_and_corrupt_faults_take_effect() -> None:
     everything = list(range(200))
     dropped = await faulty_run(1, drop=0.3)
     assert 100 < len(dropped) < 180
@@ -187,10 +187,10 @@ async def test_a_repeated_call_is_received_once() -> None:
             await anyio.sleep(1)
             delivery.reply(delivery.message)
 
-    async with world() as one:
-        one.supervisor.start(Child("counter", run_counting))
-        one.network.set_fault("client/1", "counter", duplicate=1.0)
-        assert await one.actor.call("counter", Ask(3)) == Ask(3)
+    async with world() as env:
+        env.supervisor.start(Child("counter", run_counting))
+        env.network.set_fault("client/1", "counter", duplicate=1.0)
+        assert await env.actor.call("counter", Ask(3)) == Ask(3)
         await anyio.sleep(5)
     assert received == [3]
 
@@ -204,22 +204,22 @@ async def test_a_call_repeated_after_its_answer_is_not_received_again() -> None:
             received.append(delivery.message.number)
             delivery.reply(delivery.message)
 
-    async with world() as one:
-        one.supervisor.start(Child("counter", run_counting))
-        one.network.set_fault("client/1", "counter", duplicate=1.0, reorder=0.5)
+    async with world() as env:
+        env.supervisor.start(Child("counter", run_counting))
+        env.network.set_fault("client/1", "counter", duplicate=1.0, reorder=0.5)
         for number in range(50):
-            assert await one.actor.call("counter", Ask(number)) == Ask(number)
+            assert await env.actor.call("counter", Ask(number)) == Ask(number)
         await anyio.sleep(5)
     assert received == list(range(50))
 
 
-async def test_the_seed_decides_the_faults() -> None:
+async def test_network_faults_are_deterministic_per_seed() -> None:
     faults = {"drop": 0.2, "duplicate": 0.2, "reorder": 0.2, "delay_s": 0.1}
     assert await faulty_run(7, **faults) == await faulty_run(7, **faults)
     assert await faulty_run(7, **faults) != await faulty_run(8, **faults)
 
 
-async def test_impossible_faults_are_refused() -> None:
+async def test_invalid_fault_parameters_are_rejected() -> None:
     network = MemoryNetwork()
     with pytest.raises(ValueError, match="probability"):
         network.set_fault("a", "b", drop=1.5)
@@ -230,8 +230,8 @@ async def test_impossible_faults_are_refused() -> None:
 async def run_numbers(actor: Actor) -> None:
     """Feed every stream with numbers, ten a second."""
 
-    async def feed(writer_of: object, count: int) -> None:
-        writer = writer_of.open()  # type: ignore[attr-defined]
+    async def feed(delivery: object, count: int) -> None:
+        writer = delivery.open()  # type: ignore[attr-defined]
         try:
             for number in range(count):
                 await writer.send(Item(number))
@@ -247,15 +247,15 @@ async def run_numbers(actor: Actor) -> None:
 
 @pytest.mark.sample(5)
 @pytest.mark.parametrize("seed", range(5))
-async def test_a_stream_over_a_faulty_link_is_exact(seed: int) -> None:
-    async with world(seed) as one:
-        one.supervisor.start(Child("numbers", run_numbers))
-        one.network.set_fault("numbers", duplicate=0.2, reorder=0.2, delay_s=(0.0, 0.3))
-        async with one.actor.stream("numbers", Items(100), credit=8) as items:
+async def test_stream_over_a_faulty_link_delivers_once_and_in_order(seed: int) -> None:
+    async with world(seed) as env:
+        env.supervisor.start(Child("numbers", run_numbers))
+        env.network.set_fault("numbers", duplicate=0.2, reorder=0.2, delay_s=(0.0, 0.3))
+        async with env.actor.stream("numbers", Items(100), credit=8) as items:
             assert [item.number async for item in items] == list(range(100))
-        one.network.set_fault("numbers", drop=0.05, reorder=0.1)
+        env.network.set_fault("numbers", drop=0.05, reorder=0.1)
         read: list[int] = []
-        await read_into(read, one.actor)
+        await read_into(read, env.actor)
         assert read == list(range(1000))
 
 
@@ -270,49 +270,49 @@ async def read_all(items: AsyncIterator[Item]) -> list[Item]:
 
 
 async def test_a_stream_across_a_partition_breaks_on_both_sides() -> None:
-    async with world() as one:
-        one.supervisor.start(Child("numbers", run_numbers))
+    async with world() as env:
+        env.supervisor.start(Child("numbers", run_numbers))
         read: list[int] = []
         async with anyio.create_task_group() as tasks:
 
             async def cut_soon() -> None:
                 await anyio.sleep(1)
-                one.network.partition("numbers", "client/1")
+                env.network.partition("numbers", "client/1")
 
             tasks.start_soon(cut_soon)
-            began = anyio.current_time()
+            start_s = anyio.current_time()
             with pytest.raises(ActorCrashed, match="numbers"):
-                await read_into(read, one.actor)
-            assert 10 <= anyio.current_time() - began <= 30
+                await read_into(read, env.actor)
+            assert 10 <= anyio.current_time() - start_s <= 30
         assert read == list(range(len(read)))
         await anyio.sleep(30)
-        children = one.supervisor.statistics().children
+        children = env.supervisor.statistics().children
         assert all(child.open_requests == 0 for child in children)
 
 
 async def test_a_stream_survives_a_short_partition() -> None:
-    async with world() as one:
-        one.supervisor.start(Child("numbers", run_numbers))
+    async with world() as env:
+        env.supervisor.start(Child("numbers", run_numbers))
         read: list[int] = []
         async with anyio.create_task_group() as tasks:
 
             async def cut_for_a_while() -> None:
                 await anyio.sleep(1)
-                one.network.partition("numbers", "client/1")
+                env.network.partition("numbers", "client/1")
                 await anyio.sleep(1)
-                one.network.heal()
+                env.network.heal()
 
             tasks.start_soon(cut_for_a_while)
-            await read_into(read, one.actor)
+            await read_into(read, env.actor)
         assert read == list(range(1000))
 
 
 async def test_quiet_streams_on_a_lossy_network_stay_open() -> None:
-    async with world() as one:
-        one.supervisor.start(Child("numbers", run_numbers))
-        async with one.actor.stream("numbers", Items(1)) as items:
+    async with world() as env:
+        env.supervisor.start(Child("numbers", run_numbers))
+        async with env.actor.stream("numbers", Items(1)) as items:
             assert (await anext(items)).number == 0
-        one.network.set_fault("store/1", "store/2", drop=0.1)
+        env.network.set_fault("store/1", "store/2", drop=0.1)
 
         async def run_quiet(actor: Actor) -> None:
             writer = (await actor.receive()).open()
@@ -320,20 +320,20 @@ async def test_quiet_streams_on_a_lossy_network_stay_open() -> None:
             await writer.send(Item(5))
             await anyio.sleep_forever()
 
-        one.supervisor.start(Child("quiet", run_quiet))
-        async with one.actor.stream("quiet", Items(1)) as items:
+        env.supervisor.start(Child("quiet", run_quiet))
+        async with env.actor.stream("quiet", Items(1)) as items:
             assert (await anext(items)).number == 5
 
 
 async def test_stream_reader_detects_a_silent_restart_of_its_source() -> None:
-    async with world() as one:
-        one.supervisor.start(Child("numbers", run_numbers))
-        async with one.actor.stream("numbers", Items(1000)) as items:
+    async with world() as env:
+        env.supervisor.start(Child("numbers", run_numbers))
+        async with env.actor.stream("numbers", Items(1000)) as items:
             assert (await anext(items)).number == 0
-            one.network.partition("numbers", "client/1")
-            one.supervisor.crash("numbers")
+            env.network.partition("numbers", "client/1")
+            env.supervisor.crash("numbers")
             await anyio.sleep(1)
-            one.network.heal()
+            env.network.heal()
             healed_s = anyio.current_time()
             with pytest.raises(ActorCrashed):
                 await read_all(items)

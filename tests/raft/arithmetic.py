@@ -1,4 +1,4 @@
-"""The part of the stories' language that needs no members: counting, and changing who is counted.
+"""Golden scenario commands that need no members: quorum arithmetic and configuration changes.
 
 ``committed 1 2 3 | 3 4 : 1=5 2=7`` is asked of the voters before ``:``, joint with those after
 ``|``; members without a number have stored nothing. ``vote 1 2 3 : 1=yes 2=no`` likewise.
@@ -20,16 +20,18 @@ class Stored:
 
 
 def _quorum(words: list[str]) -> tuple[Quorum, dict[int, str]]:
-    asked, _, given = " ".join(words).partition(":")
-    voters, _, outgoing = asked.partition("|")
-    answers = dict(word.split("=") for word in given.split())
+    config_text, _, values_text = " ".join(words).partition(":")
+    voters, _, outgoing = config_text.partition("|")
+    values = dict(word.split("=") for word in values_text.split())
     quorum = Quorum(tuple(map(int, voters.split())), tuple(map(int, outgoing.split())))
-    return quorum, {int(member): answer for member, answer in answers.items()}
+    return quorum, {int(member): value for member, value in values.items()}
 
 
 def committed(words: list[str]) -> str:
     quorum, stored = _quorum(words)
-    index = quorum.committed_index({m: Stored(int(i)) for m, i in stored.items()})
+    index = quorum.committed_index(
+        {member: Stored(int(match_index)) for member, match_index in stored.items()}
+    )
     return "any" if index == NO_LIMIT else str(index)
 
 
@@ -40,11 +42,11 @@ def vote(words: list[str]) -> str:
 
 def change(words: list[str]) -> ConfigChange:
     """Read ``+4 -2 ?5 explicit`` or ``leave``."""
-    named = {transition.name.lower(): transition for transition in Transition}
+    transitions = {transition.name.lower(): transition for transition in Transition}
     changes = [
         MemberChange(CHANGES[word[0]], int(word[1:])) for word in words if word[0] in CHANGES
     ]
-    modes = [named[word] for word in words if word in named]
+    modes = [transitions[word] for word in words if word in transitions]
     return ConfigChange(tuple(changes), modes[0] if modes else Transition.AUTO)
 
 
@@ -53,7 +55,7 @@ def configuration(words: list[str]) -> ConfigState:
     return ConfigState(voters, learners=tuple(int(word[1:]) for word in words if word[0] == "?"))
 
 
-def who(config: ConfigState) -> str:
+def format_config(config: ConfigState) -> str:
     """Print a configuration: ``voters 1 2 3 | 1 2 (joint, left by itself), learners 4``."""
     text = "voters " + " ".join(map(str, config.voters))
     if config.voters_outgoing:

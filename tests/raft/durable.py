@@ -1,4 +1,4 @@
-"""What one member's disk would give back after a power cut, as the driving loop owes it."""
+"""The durable state of one member: what its disk holds after a power cut."""
 
 from collections.abc import Iterable
 
@@ -14,7 +14,7 @@ class Durable:
     entries: list[Entry] = Factory(list)
 
     def write_entries(self, entries: Iterable[Entry]) -> None:
-        """Put entries in their places, dropping what followed the first one."""
+        """Write entries, overwriting the log from the first one's index on."""
         for entry in entries:
             position = entry.index - self.snapshot.metadata.index - 1
             if position >= 0:

@@ -70,7 +70,7 @@ class Group:
         self.lose = lambda message: False
 
     def deliver(self) -> None:
-        """Run until nobody has anything to do."""
+        """Process Readys and deliver messages until no member has work left."""
         busy = True
         while busy:
             busy = False
@@ -112,7 +112,7 @@ class Group:
                 self.deliver()
 
     def elect(self, member: int) -> Raft:
-        """Make a member lead, with everybody's leases run out."""
+        """Expire all leader leases, and make a member the leader."""
         for raft in self.members.values():
             raft._state.election_elapsed = raft._state.config.election_ticks
         self.members[member].campaign()
@@ -124,7 +124,7 @@ class Group:
         return [member for member, raft in self.members.items() if raft.is_leader]
 
     def data(self, member: int) -> list[bytes]:
-        """What a member applied, without the marks of new terms."""
+        """Return the data that a member applied, without no-op and configuration entries."""
         return [
             entry.data
             for entry in self.applied[member]
@@ -142,7 +142,9 @@ class Group:
 
 def entries(*terms: int, first: int = 1) -> list[Entry]:
     """Make entries with these terms, as the paper draws logs."""
-    return [Entry(first + at, term, b"%d" % (first + at)) for at, term in enumerate(terms)]
+    return [
+        Entry(first + offset, term, b"%d" % (first + offset)) for offset, term in enumerate(terms)
+    ]
 
 
 def member(
@@ -167,8 +169,8 @@ def member(
     )
 
 
-def out(raft: Raft) -> list[Message]:
-    """Do all that a member asks for and return what it sends."""
+def drain_messages(raft: Raft) -> list[Message]:
+    """Process all of a member's Readys and return the messages that it sends."""
     messages: list[Message] = []
     while raft.has_ready():
         ready = raft.ready()

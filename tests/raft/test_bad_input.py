@@ -1,4 +1,4 @@
-"""Whatever is stepped into a member: a typed error or nothing, never a loop or a broken promise."""
+"""Invalid input causes at most a typed error, never an endless loop or a violated invariant."""
 
 from random import Random
 from typing import Any, get_args, get_origin, get_type_hints
@@ -46,12 +46,12 @@ NUMBERS = st.one_of(
 MEMBERS = st.one_of(st.integers(1, 5), NUMBERS)
 CONFIGS = st.builds(ConfigState, *[st.lists(MEMBERS, max_size=3).map(tuple)] * 4, st.booleans())
 CONFIG_DATA = CONFIGS.filter(
-    lambda who: all(
-        0 <= m < 1 << 64
-        for group in (who.voters, who.voters_outgoing, who.learners, who.learners_next)
-        for m in group
+    lambda config: all(
+        0 <= member < 1 << 64
+        for group in (config.voters, config.voters_outgoing, config.learners, config.learners_next)
+        for member in group
     )
-).map(lambda who: encode_config(who, b""))
+).map(lambda config: encode_config(config, b""))
 ENTRIES = st.builds(
     Entry,
     NUMBERS,
@@ -61,7 +61,7 @@ ENTRIES = st.builds(
 )
 RUNS = st.builds(
     lambda first, terms, data: tuple(
-        Entry(first + at, term, data) for at, term in enumerate(sorted(terms))
+        Entry(first + offset, term, data) for offset, term in enumerate(sorted(terms))
     ),
     st.integers(0, 8), st.lists(st.integers(0, 9), max_size=4), st.binary(max_size=5),
 )  # fmt: skip
@@ -89,13 +89,13 @@ def messages() -> st.SearchStrategy[Message]:
 
 
 def drain(raft: Raft, limit: int = 50) -> list[Ready]:
-    """Do all that it asks for; it must come to an end."""
-    done: list[Ready] = []
+    """Process all Readys, and assert that their number is bounded."""
+    readies: list[Ready] = []
     while raft.has_ready():
-        done.append(raft.ready())
-        raft.advance(done[-1])
-        assert len(done) <= limit, "it never comes to rest"
-    return done
+        readies.append(raft.ready())
+        raft.advance(readies[-1])
+        assert len(readies) <= limit, "it never comes to rest"
+    return readies
 
 
 def check_log(raft: Raft) -> None:
@@ -109,8 +109,8 @@ def check_log(raft: Raft) -> None:
     assert raft.term < 1 << 63
 
 
-def check(raft: Raft, before: HardState) -> HardState:
-    """What a member keeps to, whatever it is told."""
+def check_invariants(raft: Raft, before: HardState) -> HardState:
+    """Assert the invariants that hold for any input, and return the hard state."""
     status = raft.status()
     assert status.term >= before.term
     assert status.commit_index >= before.commit
@@ -211,10 +211,10 @@ def test_empty_proposal_is_rejected_locally(member: int) -> None:
     with pytest.raises(ValueError, match="at least one"):
         group[member].propose_many([])
     group.deliver()
-    assert not [each for each in group.sent if isinstance(each, Propose)]
+    assert not [message for message in group.sent if isinstance(message, Propose)]
 
 
-def test_a_refused_compaction_forgets_nothing() -> None:
+def test_rejected_compaction_keeps_past_configurations() -> None:
     group = Group(3)
     leader = group.elect(1)
     leader.propose_change(ConfigChange((MemberChange(ChangeType.ADD_LEARNER, 4),)))
@@ -232,25 +232,25 @@ def test_a_refused_compaction_forgets_nothing() -> None:
 def test_messages_from_non_members_leave_no_state() -> None:
     group = Group(3)
     group.elect(1)
-    for stranger in range(10, 1000):
-        group[1].step(HeartbeatReply(stranger, 1, 1, 0))
+    for non_member in range(10, 1000):
+        group[1].step(HeartbeatReply(non_member, 1, 1, 0))
         group[2].step(Heartbeat(1, 2, 1, 0, 0))
-        group[2].step(PreVote(stranger, 2, 2, 9, 9))
+        group[2].step(PreVote(non_member, 2, 2, 9, 9))
     group.deliver()
     assert len(group[1]._state.heard) + len(group[2]._state.heard) <= 6
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
 @settings(max_examples=150)
-@given(soup=st.lists(messages(), min_size=1, max_size=12))
-def test_random_messages_do_not_crash_a_member(role: str, soup: list[Message]) -> None:
+@given(random_messages=st.lists(messages(), min_size=1, max_size=12))
+def test_random_messages_do_not_crash_a_member(role: str, random_messages: list[Message]) -> None:
     group = Group(3, forward_proposals=False)
     if role == "leader":
         group.elect(1).propose_many([b"a", b"b"])
         group.deliver()
     raft = group[1]
-    held = check(raft, HardState())
-    for message in soup:
+    hard_state = check_invariants(raft, HardState())
+    for message in random_messages:
         try:
             raft.step(message)
             drain(raft)
@@ -260,30 +260,34 @@ def test_random_messages_do_not_crash_a_member(role: str, soup: list[Message]) -
             return  # The member is to be stopped.
         except RaftError:
             drain(raft)  # Refused, and it goes on.
-        held = check(raft, held)
+        hard_state = check_invariants(raft, hard_state)
 
 
 @settings(max_examples=100)
 @given(data=st.data(), seed=st.integers(0, 1 << 20))
-def test_a_flipped_field_breaks_nothing_but_the_member_it_reaches(
+def test_corrupted_message_field_raises_a_raft_error_or_keeps_invariants(
     data: st.DataObject, seed: int
 ) -> None:
     """One field of one message in a running group is changed; the receiver may stop, not loop."""
     group = Group(3, seed=seed, check_quorum=False)
     group.elect(1).propose_many([b"a", b"b", b"c"])
     group.deliver()
-    message = data.draw(st.sampled_from([m for m in group.sent if m.target != 1 or m.source != 1]))
-    names = [f.name for f in fields(type(message)) if f.name not in ("source", "target")]
+    message = data.draw(
+        st.sampled_from([sent for sent in group.sent if sent.target != 1 or sent.source != 1])
+    )
+    names = [
+        field.name for field in fields(type(message)) if field.name not in ("source", "target")
+    ]
     name = data.draw(st.sampled_from(names))
-    wrong = evolve(message, **{name: data.draw(BY_TYPE[get_type_hints(type(message))[name]])})
-    raft = group[wrong.target]
-    held = check(raft, HardState())
+    corrupted = evolve(message, **{name: data.draw(BY_TYPE[get_type_hints(type(message))[name]])})
+    raft = group[corrupted.target]
+    hard_state = check_invariants(raft, HardState())
     try:
-        raft.step(wrong)
+        raft.step(corrupted)
         drain(raft)
     except RaftError:
         return
-    check(raft, held)
+    check_invariants(raft, hard_state)
 
 
 @settings(max_examples=60)
@@ -302,18 +306,22 @@ def test_replayed_messages_violate_no_invariant(seed: int, picks: list[int]) -> 
     applied = {member: list(group.applied[member]) for member in group.members}
     history = list(group.sent)
     for pick in picks:
-        old = history[pick % len(history)]
-        held = check(group[old.target], HardState())
-        group[old.target].step(old)
+        replayed = history[pick % len(history)]
+        hard_state = check_invariants(group[replayed.target], HardState())
+        group[replayed.target].step(replayed)
         group.deliver()
-        check(group[old.target], held)
+        check_invariants(group[replayed.target], hard_state)
     group.tick(40)
     logs = [group.applied[member] for member in (1, 2, 3)]
     longest = max(logs, key=len)
     for member, log in enumerate(logs, 1):
         assert log == longest[: len(log)]
         assert log[: len(applied[member])] == applied[member]
-    leaders = {(m.term, m.source) for m in group.sent if type(m).__name__ == "Append"}
+    leaders = {
+        (message.term, message.source)
+        for message in group.sent
+        if type(message).__name__ == "Append"
+    }
     assert len({term for term, _ in leaders}) == len(leaders), "one leader per term"
 
 
@@ -321,16 +329,16 @@ def test_replayed_messages_violate_no_invariant(seed: int, picks: list[int]) -> 
 
 
 @given(st.binary(max_size=80))
-def test_any_bytes_are_a_configuration_or_a_typed_error(data: bytes) -> None:
+def test_decode_config_round_trips_or_raises_invalid_change(data: bytes) -> None:
     try:
-        who, context = decode_config(data)
+        config, context = decode_config(data)
     except InvalidChange:
         return
-    assert encode_config(who, context) == data
+    assert encode_config(config, context) == data
 
 
 @given(st.binary(max_size=80))
-def test_any_bytes_are_a_change_or_a_typed_error(data: bytes) -> None:
+def test_config_change_decoding_round_trips_or_raises_invalid_change(data: bytes) -> None:
     try:
         change = ConfigChange.from_bytes(data)
     except InvalidChange:
@@ -342,7 +350,7 @@ def test_any_bytes_are_a_change_or_a_typed_error(data: bytes) -> None:
     st.lists(st.tuples(st.sampled_from(ChangeType), NUMBERS), max_size=6),
     st.sampled_from(Transition),
 )
-def test_any_change_is_taken_or_refused_with_a_typed_error(
+def test_random_config_change_is_accepted_or_raises_a_raft_error(
     changes: list[tuple[ChangeType, int]], transition: Transition
 ) -> None:
     group = Group(3)
@@ -370,7 +378,7 @@ def test_any_change_is_taken_or_refused_with_a_typed_error(
     ],
     ids=str,
 )
-def test_a_config_names_what_is_wrong(wrong: dict[str, int]) -> None:
+def test_config_error_names_the_invalid_setting(wrong: dict[str, int]) -> None:
     (name,) = wrong
     with pytest.raises(ValueError, match=name):
         RaftConfig(**{"id": 1, **wrong})

@@ -1,4 +1,4 @@
-"""A leader that does not tell every commit at once: what carries it, and who asks for it."""
+"""Without ``broadcast_commits``, the commit index is piggybacked or sent on request."""
 
 from kube_actors.raft import Append, AppendReply, Raft
 from tests.raft.raft_group import Group
@@ -12,7 +12,7 @@ def quiet_group() -> tuple[Group, Raft]:
     return group, leader
 
 
-def test_a_commit_costs_no_message_of_its_own() -> None:
+def test_commit_sends_no_extra_append_without_broadcast_commits() -> None:
     group, leader = quiet_group()
     leader.propose(b"x")
     group.deliver()
@@ -101,7 +101,7 @@ def test_a_commit_index_alone_need_not_be_acknowledged() -> None:
     assert (len(group.of(Append)), len(group.of(AppendReply))) == (4, 2)
 
 
-def test_the_leader_still_learns_what_a_lost_acknowledgement_would_have_told() -> None:
+def test_heartbeat_recovers_the_match_index_after_a_lost_append_reply() -> None:
     group = Group(3, acknowledge_commits=False)
     leader = group.elect(1)
     group.tick(2)

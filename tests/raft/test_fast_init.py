@@ -46,28 +46,28 @@ def test_signature_equality_and_copies_are_those_of_attrs() -> None:
 def test_every_message_is_frozen() -> None:
     for kind in (*MESSAGE_TYPES, Ready):
         fields = attrs.fields(kind)
-        made = kind(*range(len(fields)))
-        assert type(made) is kind
-        assert attrs.astuple(made) == tuple(range(len(fields)))
+        instance = kind(*range(len(fields)))
+        assert type(instance) is kind
+        assert attrs.astuple(instance) == tuple(range(len(fields)))
         with pytest.raises(attrs.exceptions.FrozenInstanceError):
-            made.term = 1
+            instance.term = 1
     assert Append.__weakref__ is not None
     assert Heartbeat(1, 2, 3, 4, 5) == Heartbeat(1, 2, 3, 4, round=5)
 
 
 def test_classes_with_converters_factories_or_bases_are_rejected() -> None:
     @attrs.frozen
-    class Converts:
+    class WithConverter:
         number: int = attrs.field(converter=int)
 
     @attrs.frozen
-    class MakesAnew:
+    class WithFactory:
         items: list[int] = attrs.Factory(list)
 
     @attrs.frozen
-    class Heir(Plain):
+    class Subclass(Plain):
         more: int = 0
 
-    for kind in (Converts, MakesAnew, Heir):
+    for kind in (WithConverter, WithFactory, Subclass):
         with pytest.raises(TypeError, match=kind.__name__):
             with_fast_init(kind)

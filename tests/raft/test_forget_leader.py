@@ -3,10 +3,10 @@
 import pytest
 
 from kube_actors.raft import DropReason, PreVote, ProposalDropped, Role
-from tests.raft.raft_group import Group, out
+from tests.raft.raft_group import Group, drain_messages
 
 
-def test_a_follower_forgets_and_stays_in_its_term() -> None:
+def test_forget_leader_clears_the_leader_and_keeps_the_term() -> None:
     group = Group(3)
     group.elect(1)
     assert group[2].forget_leader()
@@ -25,7 +25,7 @@ def test_next_heartbeat_restores_the_forgotten_leader() -> None:
     assert (group[2].leader, group[2].term) == (1, 1)
 
 
-def test_leaders_and_candidates_forget_nothing() -> None:
+def test_forget_leader_is_a_no_op_on_leaders_and_candidates() -> None:
     group = Group(3)
     group.elect(1)
     assert not group[1].forget_leader()
@@ -36,15 +36,15 @@ def test_leaders_and_candidates_forget_nothing() -> None:
     assert group[2].role is Role.PRE_CANDIDATE
 
 
-def test_the_election_timeout_goes_on() -> None:
+def test_forget_leader_does_not_reset_the_election_timer() -> None:
     group = Group(3)
     group.elect(1)
     group.isolate(2)
     state = group[2]._state
-    left = state.timeout_ticks - state.election_elapsed
-    for tick in range(left):
+    remaining_ticks = state.timeout_ticks - state.election_elapsed
+    for tick in range(remaining_ticks):
         assert group[2].role is Role.FOLLOWER
-        if tick == left - 1:
+        if tick == remaining_ticks - 1:
             group[2].forget_leader()
         group[2].tick()
     assert group[2].role is Role.PRE_CANDIDATE
@@ -53,12 +53,12 @@ def test_the_election_timeout_goes_on() -> None:
 def test_follower_grants_a_pre_vote_after_forgetting_the_leader() -> None:
     group = Group(3)
     group.elect(1)
-    ask = PreVote(3, 2, 2, 1, 1)
-    group[2].step(ask)
-    assert out(group[2]) == []
+    pre_vote = PreVote(3, 2, 2, 1, 1)
+    group[2].step(pre_vote)
+    assert drain_messages(group[2]) == []
     group[2].forget_leader()
-    group[2].step(ask)
-    (reply,) = out(group[2])
+    group[2].step(pre_vote)
+    (reply,) = drain_messages(group[2])
     assert getattr(reply, "granted", False)
 
 
@@ -68,5 +68,5 @@ def test_forgetting_the_leader_keeps_the_election_restriction() -> None:
     group.deliver()
     group[2].forget_leader()
     group[2].step(PreVote(3, 2, 2, 1, 1))
-    (reply,) = out(group[2])
+    (reply,) = drain_messages(group[2])
     assert not getattr(reply, "granted", True)

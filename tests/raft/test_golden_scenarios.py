@@ -1,6 +1,6 @@
-"""Stories of groups, told in the language of story.py and compared with what is really seen.
+"""Golden tests: scenarios in the language of scenario.py, compared with their actual output.
 
-After a deliberate change, ``RAFT_STORIES=rewrite`` writes what is seen; read the difference.
+After a deliberate change, ``RAFT_STORIES=rewrite`` updates the golden files; review the diff.
 """
 
 import os
@@ -9,46 +9,48 @@ from pathlib import Path
 
 import pytest
 
-from tests.raft.story import Story
+from tests.raft.scenario import Scenario
 
 SCRIPTS = Path(__file__).parent / "scripts"
-STORIES = sorted(SCRIPTS.rglob("*.txt"))
+SCENARIOS = sorted(SCRIPTS.rglob("*.txt"))
 
 
 @pytest.mark.parametrize(
-    "path", STORIES, ids=lambda path: path.relative_to(SCRIPTS).with_suffix("").as_posix()
+    "path", SCENARIOS, ids=lambda path: path.relative_to(SCRIPTS).with_suffix("").as_posix()
 )
 def test_scenario_matches_its_golden_output(path: Path) -> None:
-    told = path.read_text()
-    seen = Story().play(told)
+    golden = path.read_text()
+    actual = Scenario().play(golden)
     if os.environ.get("RAFT_STORIES") == "rewrite":
-        path.write_text(seen)
-    assert seen == path.read_text()
+        path.write_text(actual)
+    assert actual == path.read_text()
 
 
-def test_every_listed_situation_has_a_scenario() -> None:
+def test_every_scenario_listed_in_the_readme_exists() -> None:
     rows = re.findall(
         r"^\| (\S+) \| (\S+\.txt) \|", (SCRIPTS / "README.md").read_text(), re.MULTILINE
     )
     assert len(rows) == len({situation for situation, _ in rows}) == 42
-    assert [story for _, story in rows if not (SCRIPTS / story).is_file()] == []
+    assert [scenario for _, scenario in rows if not (SCRIPTS / scenario).is_file()] == []
 
 
 def test_every_scenario_block_has_an_expectation() -> None:
-    silent = [
-        path.name for path in STORIES if not re.search(r"^----\n\S", path.read_text(), re.MULTILINE)
+    without_output = [
+        path.name
+        for path in SCENARIOS
+        if not re.search(r"^----\n\S", path.read_text(), re.MULTILINE)
     ]
-    assert silent == []
+    assert without_output == []
 
 
 def test_wrong_golden_output_is_detected() -> None:
-    told = (SCRIPTS / "election.txt").read_text()
-    assert Story().play(told) == told
+    golden = (SCRIPTS / "election.txt").read_text()
+    assert Scenario().play(golden) == golden
     for right, wrong in (("leader of 1", "leader of 2"), ("granted=True", "granted=False")):
-        changed = told.replace(right, wrong, 1)
-        assert Story().play(changed) != changed
+        changed = golden.replace(right, wrong, 1)
+        assert Scenario().play(changed) != changed
 
 
-def test_a_command_that_does_not_exist_is_an_error() -> None:
+def test_unknown_scenario_command_is_an_error() -> None:
     with pytest.raises(ValueError, match="'campain'"):
-        Story().play("group 3\ncampain 1\n----\n")
+        Scenario().play("group 3\ncampain 1\n----\n")

@@ -12,15 +12,15 @@ print(*sorted(set(sys.modules) - before))
 
 
 def loaded() -> set[str]:
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", PROBE], capture_output=True, text=True, check=True, timeout=60
     )
-    return set(done.stdout.split())
+    return set(process.stdout.split())
 
 
-def test_importing_raft_loads_nothing_else_of_ours_and_no_event_loop() -> None:
+def test_importing_raft_loads_no_other_subpackage_and_no_event_loop() -> None:
     modules = loaded()
-    ours = {name for name in modules if name.startswith("kube_actors")}
+    own_modules = {name for name in modules if name.startswith("kube_actors")}
     hooks = {
         "kube_actors",
         "kube_actors._base",
@@ -28,13 +28,13 @@ def test_importing_raft_loads_nothing_else_of_ours_and_no_event_loop() -> None:
         "kube_actors._base.compat_hooks",
         "kube_actors._base.frozen",
     }
-    assert {name for name in ours if not name.startswith("kube_actors.raft")} == hooks
-    assert "kube_actors.raft.sessions" in ours
+    assert {name for name in own_modules if not name.startswith("kube_actors.raft")} == hooks
+    assert "kube_actors.raft.sessions" in own_modules
     roots = {name.partition(".")[0] for name in modules}
     assert roots & {"asyncio", "anyio", "trio", "msgpack", "selectors", "socket", "ssl"} == set()
 
 
 def test_attrs_is_the_only_third_party_import() -> None:
     roots = {name.partition(".")[0] for name in loaded()}
-    foreign = {name for name in roots if name not in sys.stdlib_module_names}
-    assert foreign <= {"kube_actors", "attr", "attrs", "__mp_main__"}
+    third_party = {name for name in roots if name not in sys.stdlib_module_names}
+    assert third_party <= {"kube_actors", "attr", "attrs", "__mp_main__"}

@@ -23,31 +23,44 @@ from kube_actors.raft import (
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_validation_and_counting_agree_with_enumeration(seed: int) -> None:
+def test_quorum_validation_and_counting_match_brute_force(seed: int) -> None:
     random = Random(seed)
     for _ in range(30):
         voters = tuple(range(1, random.randint(2, 6)))
         weights = [random.randint(1, 4), *(random.randint(0, 3) for _ in voters[1:])]
         sizes = random.randint(1, sum(weights)), random.randint(1, sum(weights))
-        subsets = [set(s) for n in range(len(voters) + 1) for s in combinations(voters, n)]
-        elect, commit = (
-            [s for s in subsets if sum(weights[v - 1] for v in s) >= size] for size in sizes
+        subsets = [
+            set(members)
+            for count in range(len(voters) + 1)
+            for members in combinations(voters, count)
+        ]
+        election_quorums, commit_quorums = (
+            [members for members in subsets if sum(weights[voter - 1] for voter in members) >= size]
+            for size in sizes
         )
         system = QuorumSystem(*sizes, weights)
         assert QuorumSystem.parse(str(system)) == system
-        if all(a & b for a, b in product(elect, elect + commit)):
+        if all(
+            first & second
+            for first, second in product(election_quorums, election_quorums + commit_quorums)
+        ):
             system.validate(voters)
         else:
             with pytest.raises(ValueError, match="allow_unsafe_quorum"):
                 system.validate(voters)
         quorum = quorum_of(ConfigState(voters), QuorumSystem(*sizes, weights, allow_unsafe=True))
         for subset in subsets:
-            assert quorum.is_met(subset) == (subset in commit)
+            assert quorum.is_met(subset) == (subset in commit_quorums)
             won = quorum.vote_result(dict.fromkeys(subset, True)) is VoteResult.WON
             lost = quorum.vote_result(dict.fromkeys(subset, False)) is VoteResult.LOST
-            assert (won, lost) == (subset in elect, set(voters) - subset not in elect)
-        progress = {v: SimpleNamespace(match_index=random.randint(0, 5)) for v in voters}
-        expected = max(min(progress[v].match_index for v in s) for s in commit)
+            assert (won, lost) == (
+                subset in election_quorums,
+                set(voters) - subset not in election_quorums,
+            )
+        progress = {voter: SimpleNamespace(match_index=random.randint(0, 5)) for voter in voters}
+        expected = max(
+            min(progress[voter].match_index for voter in members) for members in commit_quorums
+        )
         assert quorum.committed_index(progress) == expected
 
 
@@ -76,15 +89,16 @@ def test_invalid_options_are_rejected(options: dict[str, Any], message: str) -> 
 
 @pytest.mark.parametrize(("upper", "expected"), [(0, range(10, 20)), (13, range(10, 13))])
 def test_election_timeouts_cover_exactly_their_range(upper: int, expected: range) -> None:
-    seen = set()
+    timeouts = set()
     for seed in range(200):
         config = RaftOptions(election_ticks_max=upper).config(1)
-        raft, ticks = Raft(config, random=Random(seed), members=(1, 2, 3)), 0
+        raft = Raft(config, random=Random(seed), members=(1, 2, 3))
+        ticks = 0
         while raft.role is Role.FOLLOWER:
             raft.tick()
             ticks += 1
-        seen.add(ticks)
-    assert seen == set(expected)
+        timeouts.add(ticks)
+    assert timeouts == set(expected)
 
 
 def test_voters_are_fixed_under_weighted_quorums() -> None:

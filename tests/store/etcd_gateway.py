@@ -1,4 +1,4 @@
-"""A real etcd that speaks our messages, to ask it what is right.
+"""Adapter that sends the store's requests to a real etcd, as an oracle.
 
 Talks to etcd's own JSON gateway on loopback, so that nothing of ours stands between the test and
 the answer. https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
@@ -60,22 +60,22 @@ _TARGETS = {
 
 
 class EtcdGateway:
-    """Requests of ours in, answers and errors of ours out."""
+    """Translates the store's requests to etcd's, and etcd's responses and errors back."""
 
     def __init__(self, url: str) -> None:
         host = url.removeprefix("http://")
         self._connection = http.client.HTTPConnection(host, timeout=60)
-        self._wait_until_it_answers()
+        self._wait_until_ready()
 
     def close(self) -> None:
         self._connection.close()
 
-    def _wait_until_it_answers(self) -> None:
+    def _wait_until_ready(self) -> None:
         """The gateway is a client of its own etcd, and may come to it a little later than we."""
         deadline_s = time.monotonic() + START_S
         while True:
             try:
-                self.call("/v3/kv/range", {"key": _text(b"a")})
+                self.call("/v3/kv/range", {"key": _base64(b"a")})
             except (OSError, http.client.HTTPException):
                 self._connection.close()
                 assert time.monotonic() < deadline_s, "the gateway does not answer"
@@ -86,24 +86,24 @@ class EtcdGateway:
         """Post one request; raises one of our errors for one of etcd's."""
         self._connection.request("POST", path, json.dumps(body))
         response = self._connection.getresponse()
-        answer = json.loads(response.read())
+        result = json.loads(response.read())
         if response.status != 200:
-            raise _error(answer["error"])
-        return answer
+            raise _error(result["error"])
+        return result
 
     def begin(self) -> int:
         """Forget every key and lease and all history; return the revision that is left."""
         for lease in self.call("/v3/lease/leases", {}).get("leases", ()):
             self.call("/v3/lease/revoke", {"ID": lease["ID"]})
-        everything = {"key": _text(b"\0"), "range_end": _text(b"\0")}
-        self.call("/v3/kv/put", {"key": _text(b"x")})
-        done = self.call("/v3/kv/deleterange", everything)
-        revision = int(done["header"]["revision"])
+        everything = {"key": _base64(b"\0"), "range_end": _base64(b"\0")}
+        self.call("/v3/kv/put", {"key": _base64(b"x")})
+        response = self.call("/v3/kv/deleterange", everything)
+        revision = int(response["header"]["revision"])
         self.call("/v3/kv/compaction", {"revision": revision, "physical": True})
         return revision
 
     def apply(self, request: Any) -> Any:
-        """Do what a request of ours says; return the answer or the error, as our state does."""
+        """Execute a request; return the response or the error, as ``State.apply`` does."""
         try:
             return self._apply(request)
         except ActorError as error:
@@ -122,8 +122,8 @@ class EtcdGateway:
             self.call("/v3/lease/revoke", {"ID": request.id})
         else:
             assert isinstance(request, LeaseTimeToLive)
-            found = self.call("/v3/lease/timetolive", {"ID": request.id, "keys": True})
-            return tuple(sorted(map(b64decode, found.get("keys", ()))))
+            document = self.call("/v3/lease/timetolive", {"ID": request.id, "keys": True})
+            return tuple(sorted(map(b64decode, document.get("keys", ()))))
         return None
 
 
@@ -137,14 +137,14 @@ def _error(text: str) -> ActorError:
     return InvalidRequest(text.removeprefix("etcdserver: "))
 
 
-def _text(data: bytes) -> str:
+def _base64(data: bytes) -> str:
     return b64encode(data).decode()
 
 
 def _range(request: Range) -> dict[str, Any]:
     return {
-        "key": _text(request.key),
-        "range_end": _text(request.range_end),
+        "key": _base64(request.key),
+        "range_end": _base64(request.range_end),
         "revision": request.revision,
         "limit": request.limit,
         "sort_order": _ORDERS[request.sort_order],
@@ -160,24 +160,24 @@ def _range(request: Range) -> dict[str, Any]:
 
 def _txn(request: Txn) -> dict[str, Any]:
     return {
-        "compare": [_compare(one) for one in request.compare],
-        "success": [_operation(one) for one in request.success],
-        "failure": [_operation(one) for one in request.failure],
+        "compare": [_compare(item) for item in request.compare],
+        "success": [_operation(item) for item in request.success],
+        "failure": [_operation(item) for item in request.failure],
     }
 
 
 def _compare(compare: Compare) -> dict[str, Any]:
-    found: dict[str, Any] = {
-        "key": _text(compare.key),
-        "range_end": _text(compare.range_end),
+    document: dict[str, Any] = {
+        "key": _base64(compare.key),
+        "range_end": _base64(compare.range_end),
         "target": compare.target.name,
         "result": _RESULTS[compare.result],
     }
     if compare.target is CompareTarget.VALUE:
-        found["value"] = _text(compare.value)
+        document["value"] = _base64(compare.value)
     else:
-        found[_NUMBERS[compare.target]] = compare.number
-    return found
+        document[_NUMBERS[compare.target]] = compare.number
+    return document
 
 
 def _operation(operation: Range | Put | DeleteRange | Txn) -> dict[str, Any]:
@@ -187,14 +187,14 @@ def _operation(operation: Range | Put | DeleteRange | Txn) -> dict[str, Any]:
         return {"requestTxn": _txn(operation)}
     if isinstance(operation, DeleteRange):
         delete = {
-            "key": _text(operation.key),
-            "range_end": _text(operation.range_end),
+            "key": _base64(operation.key),
+            "range_end": _base64(operation.range_end),
             "prev_kv": operation.prev_kv,
         }
         return {"requestDeleteRange": delete}
     put = {
-        "key": _text(operation.key),
-        "value": _text(operation.value),
+        "key": _base64(operation.key),
+        "value": _base64(operation.value),
         "lease": operation.lease,
         "prev_kv": operation.prev_kv,
         "ignore_value": operation.ignore_value,
@@ -203,39 +203,39 @@ def _operation(operation: Range | Put | DeleteRange | Txn) -> dict[str, Any]:
     return {"requestPut": put}
 
 
-def _key_value(found: dict[str, Any]) -> KeyValue:
+def _key_value(document: dict[str, Any]) -> KeyValue:
     return KeyValue(
-        b64decode(found["key"]),
-        Blob(b64decode(found.get("value", ""))),
-        int(found["create_revision"]),
-        int(found["mod_revision"]),
-        int(found["version"]),
-        int(found.get("lease", 0)),
+        b64decode(document["key"]),
+        Blob(b64decode(document.get("value", ""))),
+        int(document["create_revision"]),
+        int(document["mod_revision"]),
+        int(document["version"]),
+        int(document.get("lease", 0)),
     )
 
 
-def _ranged(found: dict[str, Any]) -> Ranged:
+def _ranged(document: dict[str, Any]) -> Ranged:
     return Ranged(
-        int(found["header"]["revision"]),
-        tuple(map(_key_value, found.get("kvs", ()))),
-        found.get("more", False),
-        int(found.get("count", 0)),
+        int(document["header"]["revision"]),
+        tuple(map(_key_value, document.get("kvs", ()))),
+        document.get("more", False),
+        int(document.get("count", 0)),
     )
 
 
-def _txn_done(found: dict[str, Any]) -> TxnDone:
-    answers: list[Ranged | PutDone | DeleteDone | TxnDone] = []
-    for one in found.get("responses", ()):
-        ((kind, answer),) = one.items()
+def _txn_done(document: dict[str, Any]) -> TxnDone:
+    results: list[Ranged | PutDone | DeleteDone | TxnDone] = []
+    for item in document.get("responses", ()):
+        ((kind, result),) = item.items()
         if kind == "response_range":
-            answers.append(_ranged(answer))
+            results.append(_ranged(result))
         elif kind == "response_put":
-            previous = answer.get("prev_kv")
-            answers.append(PutDone(_key_value(previous) if previous else None))
+            previous = result.get("prev_kv")
+            results.append(PutDone(_key_value(previous) if previous else None))
         elif kind == "response_delete_range":
-            previous = tuple(map(_key_value, answer.get("prev_kvs", ())))
-            answers.append(DeleteDone(int(answer.get("deleted", 0)), previous))
+            previous = tuple(map(_key_value, result.get("prev_kvs", ())))
+            results.append(DeleteDone(int(result.get("deleted", 0)), previous))
         else:
-            answers.append(_txn_done(answer))
-    revision = int(found["header"].get("revision", 0))
-    return TxnDone(revision, found.get("succeeded", False), tuple(answers))
+            results.append(_txn_done(result))
+    revision = int(document["header"].get("revision", 0))
+    return TxnDone(revision, document.get("succeeded", False), tuple(results))

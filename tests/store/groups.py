@@ -1,4 +1,4 @@
-"""A group of store members under test, with the verbs that break it."""
+"""A group of store members for tests, with fault injection methods."""
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
@@ -81,11 +81,11 @@ class Group:
 
     def left(self, *numbers: int) -> None:
         """Do not expect these members any more."""
-        self.numbers = [one for one in self.numbers if one not in numbers]
+        self.numbers = [member for member in self.numbers if member not in numbers]
         self.client = self.at(*self.numbers)
 
     def has_ended(self, number: int) -> bool:
-        """Say whether a member has ended by itself: it returned, so nobody starts it again."""
+        """Check whether a member has exited normally, so that it is not restarted."""
         return member_address(number) not in self.supervisor
 
     async def ended(self, number: int) -> None:
@@ -106,18 +106,18 @@ class Group:
         members = among or tuple(self.numbers)
         with anyio.fail_after(60):
             while True:
-                found = {one.leader for one in await self._statuses(members)}
-                if len(found) == 1 and (leader := found.pop()) in members:
+                leaders = {status.leader for status in await self._statuses(members)}
+                if len(leaders) == 1 and (leader := leaders.pop()) in members:
                     return leader
                 await anyio.sleep(0.01)
 
     async def healthy(self) -> None:
-        """Wait until every member follows one leader and says that it takes writes."""
+        """Wait until all members follow one leader and none is read-only."""
         with anyio.fail_after(60):
             while True:
-                seen = await self._statuses(self.numbers)
-                if len({one.leader for one in seen}) == 1 and not any(
-                    one.read_only for one in seen
+                statuses = await self._statuses(self.numbers)
+                if len({status.leader for status in statuses}) == 1 and not any(
+                    status.read_only for status in statuses
                 ):
                     return
                 await anyio.sleep(0.01)
@@ -127,9 +127,9 @@ class Group:
         members = among or tuple(self.numbers)
         with anyio.fail_after(60):
             while True:
-                seen = await self._statuses(members)
-                indexes = {(one.applied_index, one.commit_index) for one in seen}
-                if len(indexes) == 1 and seen[0].applied_index == seen[0].commit_index:
+                statuses = await self._statuses(members)
+                indexes = {(status.applied_index, status.commit_index) for status in statuses}
+                if len(indexes) == 1 and statuses[0].applied_index == statuses[0].commit_index:
                     return
                 await anyio.sleep(0.01)
 
@@ -144,7 +144,9 @@ class Group:
         """Every member holds the same, to the bit."""
         await self.settled()
         hashes = [await self.at(member).hash() for member in self.numbers]
-        assert len({(one.revision, one.compact_revision, one.hash) for one in hashes}) == 1
+        assert (
+            len({(hashed.revision, hashed.compact_revision, hashed.hash) for hashed in hashes}) == 1
+        )
 
     def kill(self, *members: int) -> None:
         for member in members:
@@ -161,7 +163,7 @@ class Group:
     def isolate(self, *members: int) -> None:
         """Cut these members off from the other members; clients still reach everybody."""
         inside = [member_address(member) for member in members]
-        outside = [member_address(one) for one in self.numbers if one not in members]
+        outside = [member_address(member) for member in self.numbers if member not in members]
         self.network.partition(inside, outside)
 
 
@@ -222,7 +224,7 @@ class WatchLog:
 
 
 async def write_until_it_works(client: StoreClient, key: bytes, value: bytes) -> None:
-    """Write as a client does that minds neither a refusal nor a doubt."""
+    """Retry a put until it succeeds, whether it was rejected or its outcome is unknown."""
     with anyio.fail_after(30):
         while True:
             try:

@@ -53,7 +53,7 @@ values = st.sampled_from([b"", b"1", b"2", b"three"])
 leases = st.sampled_from([0, 0, 0, 1, 2])
 NOW = 100
 revisions = st.sampled_from([-1, 2, 5, NOW - 1, NOW, NOW, NOW, NOW + 1])
-"""Up to 50 after where the example began, around NOW about what it is; 0 and below as they are."""
+"""1 to 49 are relative to the example's start, those near NOW to the current revision."""
 
 compares = st.builds(
     Compare,
@@ -134,7 +134,7 @@ def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[EtcdGateway]:
         yield gateway
 
 
-class Ours:
+class LocalStore:
     """Our validation and state, from a given revision on."""
 
     def __init__(self, revision: int) -> None:
@@ -154,11 +154,11 @@ class Ours:
         except ActorError as error:
             return error
         self._sequence += 1
-        answer = self.state.apply(Command(1, 1, self._sequence, self._sequence, request))
-        return answer if isinstance(answer, TxnDone | ActorError) else None
+        response = self.state.apply(Command(1, 1, self._sequence, self._sequence, request))
+        return response if isinstance(response, TxnDone | ActorError) else None
 
 
-def moved(request: Any, base: int, now: int) -> Any:
+def with_absolute_revisions(request: Any, base: int, now: int) -> Any:
     """Make the revisions of a request real ones."""
 
     def shift(number: int) -> int:
@@ -181,7 +181,12 @@ def moved(request: Any, base: int, now: int) -> Any:
         by_revision = request.target in (CompareTarget.MOD, CompareTarget.CREATE)
         return evolve(cast(Any, request), number=shift(request.number)) if by_revision else request
     if isinstance(request, Txn):
-        return Txn(*(tuple(moved(one, base, now) for one in part) for part in parts(request)))
+        return Txn(
+            *(
+                tuple(with_absolute_revisions(item, base, now) for item in part)
+                for part in parts(request)
+            )
+        )
     return request
 
 
@@ -189,50 +194,52 @@ def parts(txn: Txn) -> tuple[tuple[Any, ...], ...]:
     return txn.compare, txn.success, txn.failure
 
 
-def comparable(answer: Any) -> Any:
+def comparable(response: Any) -> Any:
     """Leave out what etcd does not say: details of errors, the revision of a nested answer."""
-    if isinstance(answer, ActorError):
-        return type(answer)
-    if isinstance(answer, TxnDone):
-        return (answer.revision, answer.succeeded, *map(_nested, answer.responses))
-    return answer
+    if isinstance(response, ActorError):
+        return type(response)
+    if isinstance(response, TxnDone):
+        return (response.revision, response.succeeded, *map(_nested, response.responses))
+    return response
 
 
-def _nested(answer: Any) -> Any:
+def _nested(response: Any) -> Any:
     return (
-        comparable(evolve(cast(Any, answer), revision=0)) if isinstance(answer, TxnDone) else answer
+        comparable(evolve(cast(Any, response), revision=0))
+        if isinstance(response, TxnDone)
+        else response
     )
 
 
-def refused_by_us_alone(ours: Any, request: Any) -> bool:
+def is_stricter_than_etcd(result: Any, request: Any) -> bool:
     """Say whether this is a transaction in which one key might change twice in its revision.
 
     etcd means to refuse these ("duplicate key given in txn request") and misses some: a delete up
     to the last key, or one nested in a later transaction. We refuse them all.
     """
-    return isinstance(request, Txn) and "duplicate key" in str(ours)
+    return isinstance(request, Txn) and "duplicate key" in str(result)
 
 
-def one(*operations: Any) -> list[Any]:
+def single_txn(*operations: Any) -> list[Any]:
     return [Txn((), operations)]
 
 
 @settings(max_examples=150)
-@example(script=one(Put(b"a", Blob(b"new")), Range(b"a", revision=NOW), Range(b"a")))
-@example(script=one(Range(b"a", revision=-1)))
-@example(script=one(DeleteRange(b"c", b"a"), Put(b"b", Blob(b""))))
-@example(script=one(Put(b"a", Blob(b""), lease=2), Range(b"a", revision=NOW + 1)))
+@example(script=single_txn(Put(b"a", Blob(b"new")), Range(b"a", revision=NOW), Range(b"a")))
+@example(script=single_txn(Range(b"a", revision=-1)))
+@example(script=single_txn(DeleteRange(b"c", b"a"), Put(b"b", Blob(b""))))
+@example(script=single_txn(Put(b"a", Blob(b""), lease=2), Range(b"a", revision=NOW + 1)))
 @example(script=[Range(b"a", b"\0", limit=2, sort_target=SortTarget.VALUE)])
 @example(script=[Range(b"a", b"\0", limit=2, sort_target=SortTarget.MOD, max_mod_revision=4)])
 @given(script=st.lists(steps, min_size=1, max_size=15))
-def test_every_answer_is_the_one_that_etcd_gives(etcd: EtcdGateway, script: list[Any]) -> None:
+def test_responses_match_a_real_etcd(etcd: EtcdGateway, script: list[Any]) -> None:
     base = etcd.begin()
-    ours = Ours(base)
+    local = LocalStore(base)
     for step in PRELUDE + script:
-        request = moved(step, base, ours.state.keyspace.revision)
-        answer = ours.apply(request)
-        if refused_by_us_alone(answer, request):
+        request = with_absolute_revisions(step, base, local.state.keyspace.revision)
+        response = local.apply(request)
+        if is_stricter_than_etcd(response, request):
             continue
-        assert comparable(answer) == comparable(etcd.apply(request)), request
+        assert comparable(response) == comparable(etcd.apply(request)), request
     everything = Range(b"\0", b"\0")
-    assert ours.apply(everything) == etcd.apply(everything)
+    assert local.apply(everything) == etcd.apply(everything)

@@ -1,4 +1,4 @@
-"""Random faults from a seed, then peace: what was promised before must hold after."""
+"""Seeded random faults, then healing: acknowledged writes must survive."""
 
 import random
 
@@ -13,23 +13,23 @@ SEEDS = range(4)
 
 
 class Nemesis:
-    """Breaks one thing after another; never more than it can mend."""
+    """Injects one random fault after another, and heals them all at the end."""
 
     def __init__(self, group: Group, rng: random.Random, disks: list[MemoryDisk]) -> None:
         self._group = group
         self._rng = rng
         self._disks = disks
 
-    async def run(self, turns: int) -> None:
-        for _ in range(turns):
-            await self._break()
+    async def run(self, rounds: int) -> None:
+        for _ in range(rounds):
+            await self._inject_fault()
             await anyio.sleep(self._rng.uniform(0.05, 1.5))
             if self._rng.random() < 0.6:
-                self.mend()
+                self.heal()
                 await anyio.sleep(self._rng.uniform(0.05, 1.5))
-        self.mend()
+        self.heal()
 
-    async def _break(self) -> None:
+    async def _inject_fault(self) -> None:
         group, rng = self._group, self._rng
         member = rng.choice(group.numbers)
         kind = rng.choice(["kill", "crash", "pause", "isolate", "one way", "lossy", "disk", "slow"])
@@ -42,7 +42,7 @@ class Nemesis:
         elif kind == "isolate":
             group.isolate(member)
         elif kind == "one way":
-            other = rng.choice([one for one in group.numbers if one != member])
+            other = rng.choice([peer for peer in group.numbers if peer != member])
             group.network.partition(f"store/{member}", f"store/{other}", both=False)
         elif kind == "lossy":
             group.network.set_fault(
@@ -53,7 +53,7 @@ class Nemesis:
         else:
             self._disks[member - 1].fail_syncs()
 
-    def mend(self) -> None:
+    def heal(self) -> None:
         self._group.network.heal()
         for disk in self._disks:
             disk.sync_s = 0
@@ -64,7 +64,7 @@ class Nemesis:
 
 
 class Client:
-    """Writes new keys and remembers what it was told about each."""
+    """Creates new keys and records the revision of each acknowledged write."""
 
     def __init__(self, store: StoreClient, name: int) -> None:
         self._store = store
@@ -110,15 +110,15 @@ async def test_faults_lose_no_acknowledged_write_and_members_agree(seed: int) ->
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(log.run)
             for number in range(1, 4):
-                rest = [one for one in group.numbers if one != number]
-                clients.append(Client(group.at(number, *rest), number))
+                others = [peer for peer in group.numbers if peer != number]
+                clients.append(Client(group.at(number, *others), number))
                 tasks.start_soon(clients[-1].run)
             await Nemesis(group, rng, disks).run(8)
             await group.healthy()
-            # One that gets a snapshot takes it too, and may not know what became of it.
+            # Retry: a member that installs a snapshot may report the outcome as unknown.
             await write_until_it_works(group.client, b"k-last", b"v")
             await anyio.sleep(1)
-            # An item that a lossy link took from the watch is missed at the next sign of life.
+            # A watch item that a lossy link dropped is resent after the next keepalive.
             with anyio.fail_after(30):
                 while len(log.events) < sum(len(client.done) for client in clients):  # noqa: ASYNC110
                     await anyio.sleep(0.1)

@@ -10,11 +10,11 @@ from kube_actors.actor.loop.wait_queue import Slot, WaitQueue
 class AsyncioWaitQueue:
     """A FIFO queue of waiting asyncio tasks. ``new`` creates the future that each one waits on."""
 
-    __slots__ = ("_new", "_waiting")
+    __slots__ = ("_create_future", "_waiting")
 
     def __init__(self, new: Callable[[], "asyncio.Future[None]"]) -> None:
-        self._new = new
-        # One or two wait as a rule: a list is an eighth of a deque.
+        self._create_future = new
+        # There are usually one or two waiters, and a list takes an eighth of a deque's memory.
         self._waiting: list[asyncio.Future[None]] = []
 
     async def wait(self) -> None:
@@ -22,7 +22,7 @@ class AsyncioWaitQueue:
 
         If the task is cancelled just after it was woken, the next waiting task is woken instead.
         """
-        future = self._new()
+        future = self._create_future()
         self._waiting.append(future)
         woken = False
         try:
@@ -44,7 +44,7 @@ class AsyncioWaitQueue:
                 del waiting[0]
                 future.set_result(None)
                 return
-            # Cancelled, and not yet run to take itself out.
+            # This waiter was cancelled but has not removed itself yet: move it to the back.
             waiting.append(waiting.pop(0))
             if all(waiter.done() for waiter in waiting):
                 return
@@ -65,17 +65,17 @@ class AsyncioLibrary:
 
     def __init__(self) -> None:
         loop = asyncio.get_running_loop()
-        self._new = loop.create_future
+        self._create_future = loop.create_future
         self.time = loop.time
         self.sleep = asyncio.sleep
 
     def slot(self) -> Slot:
         """Create a one-shot future, which on asyncio is a plain ``asyncio.Future``."""
-        return self._new()
+        return self._create_future()
 
     def parking(self) -> WaitQueue:
         """Create a wait queue on this loop."""
-        return AsyncioWaitQueue(self._new)
+        return AsyncioWaitQueue(self._create_future)
 
     def begin_task(self, run: Callable[[], Coroutine[Any, Any, None]], /) -> object:
         """Start a detached task. Keep the result, because asyncio holds only a weak reference."""

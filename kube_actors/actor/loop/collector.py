@@ -14,8 +14,8 @@ from contextlib import AbstractContextManager, contextmanager
 
 from kube_actors.host import on_fork
 
-_SERVING, _SHORT, _GROWING = 5_000, 10_000, 200_000
-_OF_A_REQUEST = 300
+_SERVING_THRESHOLD, _SHORT_PAUSE_THRESHOLD, _GROWING_THRESHOLD = 5_000, 10_000, 200_000
+_OBJECTS_PER_REQUEST = 300
 """Generous estimate of the number of live objects per in-flight request."""
 BLOCKS_MIN = 1_000_000
 """Allocated blocks (about two per object) below which a full collection is not worthwhile."""
@@ -28,22 +28,22 @@ def short_collections() -> Iterator[None]:
     This affects the whole process, so do not use it when embedded in another program.
     """
     collector = _Collector()
-    gc.callbacks.append(collector.collected)
+    gc.callbacks.append(collector.on_collection)
     young, middle, _ = gc.get_threshold()
     # Nothing is frozen until the first full collection, so make that happen soon.
     gc.set_threshold(young, 0)
     try:
-        with _THRESHOLD.at_least(_SHORT):
+        with _THRESHOLD.at_least(_SHORT_PAUSE_THRESHOLD):
             yield
     finally:
         gc.set_threshold(gc.get_threshold()[0], middle)
-        gc.callbacks.remove(collector.collected)
+        gc.callbacks.remove(collector.on_collection)
         gc.unfreeze()
 
 
 def growing() -> AbstractContextManager[None]:
     """Make garbage collection rare in a ``with`` block that creates many long-lived objects."""
-    return _THRESHOLD.at_least(_GROWING)
+    return _THRESHOLD.at_least(_GROWING_THRESHOLD)
 
 
 def serving(at_once: int = 0) -> AbstractContextManager[None]:
@@ -53,7 +53,7 @@ def serving(at_once: int = 0) -> AbstractContextManager[None]:
     older generations and trigger full collections, which take a fifth of a busy cluster's time.
     ``at_once`` is the number of requests known to arrive simultaneously.
     """
-    return _THRESHOLD.at_least(max(_SERVING, at_once * _OF_A_REQUEST))
+    return _THRESHOLD.at_least(max(_SERVING_THRESHOLD, at_once * _OBJECTS_PER_REQUEST))
 
 
 class _Threshold:
@@ -63,29 +63,30 @@ class _Threshold:
     """
 
     def __init__(self) -> None:
-        self._wanted: list[int] = []
-        self._own = self._set = -1
+        self._requested: list[int] = []
+        self._baseline = self._applied = -1
         self._lock = threading.RLock()
 
     @contextmanager
     def at_least(self, threshold: int) -> Iterator[None]:
-        self._change(self._wanted.append, threshold)
+        self._update_requests(self._requested.append, threshold)
         try:
             yield
         finally:
-            self._change(self._wanted.remove, threshold)
+            self._update_requests(self._requested.remove, threshold)
 
     def renew_lock(self) -> None:
         """Replace the lock in a forked child, where the thread that held it is gone."""
         self._lock = threading.RLock()
 
-    def _change(self, change: Callable[[int], None], threshold: int) -> None:
+    def _update_requests(self, update: Callable[[int], None], threshold: int) -> None:
         with self._lock:
-            if (found := gc.get_threshold()[0]) != self._set:
-                self._own = found
-            change(threshold)
-            self._set = self._own and max((self._own, *self._wanted))
-            gc.set_threshold(self._set)
+            current = gc.get_threshold()[0]
+            if current != self._applied:
+                self._baseline = current  # Other code has set the threshold.
+            update(threshold)
+            self._applied = max((self._baseline, *self._requested)) if self._baseline else 0
+            gc.set_threshold(self._applied)
 
 
 _THRESHOLD = _Threshold()
@@ -94,17 +95,17 @@ on_fork(_THRESHOLD.renew_lock)
 
 class _Collector:
     def __init__(self) -> None:
-        self._blocks = 0
-        self._at_all = True
+        self._baseline_blocks = 0
+        self._awaits_full_collection = True
 
-    def collected(self, phase: str, info: dict[str, int]) -> None:
+    def on_collection(self, phase: str, info: dict[str, int]) -> None:
         """Handle a ``gc.callbacks`` notification of a collection starting or stopping."""
-        if phase != "stop" or (self._at_all and info["generation"] < 2):
+        if phase != "stop" or (self._awaits_full_collection and info["generation"] < 2):
             return
         gc.freeze()
-        if self._at_all:
-            self._at_all = False
-            self._blocks = max(BLOCKS_MIN, sys.getallocatedblocks())
-        elif sys.getallocatedblocks() > 2 * self._blocks:
+        if self._awaits_full_collection:
+            self._awaits_full_collection = False
+            self._baseline_blocks = max(BLOCKS_MIN, sys.getallocatedblocks())
+        elif sys.getallocatedblocks() > 2 * self._baseline_blocks:
             gc.unfreeze()
-            self._at_all = True
+            self._awaits_full_collection = True

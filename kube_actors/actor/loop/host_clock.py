@@ -59,7 +59,8 @@ class HostClock(Clock):
         """
         now_s = self.now()
         with suppress(OSError):
-            if abs((real_s := real_time()) - self._wall_s) > _PATCHED_S:
+            real_s = real_time()
+            if abs(real_s - self._wall_s) > _PATCHED_S:
                 return real_s
         return now_s
 

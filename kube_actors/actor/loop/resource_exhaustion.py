@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 MEMORY, DESCRIPTORS, THREADS = "memory", "file descriptors", "threads"
 ROOM_BYTES = 16 << 20
-_BY_NUMBER = {
+_RESOURCE_BY_ERRNO = {
     errno.ENOMEM: MEMORY,
     errno.ENOBUFS: MEMORY,
     errno.EMFILE: DESCRIPTORS,
@@ -31,7 +31,7 @@ class Reserve:
     """Emergency memory reserve, released on out-of-memory so that the error can be reported."""
 
     def __init__(self) -> None:
-        self._kept: mmap.mmap | None = None
+        self._mapping: mmap.mmap | None = None
 
     def keep(self) -> bool:
         """Allocate the emergency memory reserve, and return whether that succeeded.
@@ -39,14 +39,14 @@ class Reserve:
         It is released again if it would leave the process short of memory.
         """
         with suppress(OSError, MemoryError):
-            self._kept = self._kept or mmap.mmap(-1, ROOM_BYTES)
+            self._mapping = self._mapping or mmap.mmap(-1, ROOM_BYTES)
         if not has_room():
             self.give_up()
-        return self._kept is not None
+        return self._mapping is not None
 
     def give_up(self) -> None:
         """Release the reserve."""
-        self._kept = None
+        self._mapping = None
 
 
 RESERVE = Reserve()
@@ -59,22 +59,22 @@ def shortage(error: BaseException | None) -> str:
     The error's causes are examined too. If memory ran out, the emergency memory reserve is
     released, so that the caller can report the error.
     """
-    missing = _missing(error)
-    if missing == MEMORY:
+    resource = _exhausted_resource(error)
+    if resource == MEMORY:
         RESERVE.give_up()
-    return missing
+    return resource
 
 
-def _missing(error: BaseException | None) -> str:
+def _exhausted_resource(error: BaseException | None) -> str:
     while error is not None:
         if isinstance(error, MemoryError) or _NO_BUFFER in str(error):
             return MEMORY
-        if isinstance(error, OSError) and error.errno in _BY_NUMBER:
-            return _BY_NUMBER[error.errno]
+        if isinstance(error, OSError) and error.errno in _RESOURCE_BY_ERRNO:
+            return _RESOURCE_BY_ERRNO[error.errno]
         if isinstance(error, RuntimeError) and _NO_THREAD in str(error):
             return THREADS
-        first = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
-        error = first or error.__cause__
+        first_in_group = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
+        error = first_in_group or error.__cause__
     return ""
 
 
@@ -95,16 +95,16 @@ async def run_aside(work: Callable[[], T], limiter: CapacityLimiter | None = Non
 
     A cancelled caller still waits for it to finish.
     """
-    begun = False
+    started = False
 
-    def begin() -> T:
-        nonlocal begun
-        begun = True
+    def run_work() -> T:
+        nonlocal started
+        started = True
         return work()
 
     try:
-        return await to_thread.run_sync(begin, limiter=limiter)
+        return await to_thread.run_sync(run_work, limiter=limiter)
     except RuntimeError as error:
-        if begun or shortage(error) != THREADS:
+        if started or shortage(error) != THREADS:
             raise
     return work()

@@ -13,6 +13,9 @@ import anyio
 
 from kube_actors.actor.loop.wait_queue import Library
 
+_CANCELLED_MIN = 256
+"""Number of cancelled timers up to which the heap is never rebuilt."""
+
 
 def _no_op() -> None:
     """Stand in for a used callback, which often forms a reference cycle with its timer."""
@@ -31,12 +34,14 @@ class Timer:
     def cancel(self) -> None:
         """Cancel the timer; no-op if it has already fired."""
         if self.live:
-            self.live, self._action = False, _no_op
-            self.timers.died()
+            self.live = False
+            self._action = _no_op
+            self.timers.count_cancelled()
 
     def fire(self) -> None:
         """Run the timer's callback. If it raises, the task that runs all timers fails."""
-        action, self._action = self._action, _no_op
+        action = self._action
+        self._action = _no_op
         action()
 
 
@@ -45,10 +50,10 @@ class Timers:
 
     def __init__(self, library: Library) -> None:
         self.now = library.time
-        self._parking = library.parking()
+        self._wait_queue = library.parking()
         self._heap: list[tuple[float, int, Timer]] = []
         self._sequence = 0
-        self._dead = 0
+        self._cancelled_count = 0
         self._asleep_until_s = -math.inf
 
     def after(self, delay_s: float, action: Callable[[], None]) -> Timer:
@@ -62,19 +67,19 @@ class Timers:
 
         This is cheaper than ``after`` for subclasses of ``Timer``, which need no callback closure.
         """
-        when_s = self.now() + delay_s
+        due_s = self.now() + delay_s
         self._sequence += 1
-        heapq.heappush(self._heap, (when_s, self._sequence, timer))
-        if when_s < self._asleep_until_s:
-            self._parking.wake()
+        heapq.heappush(self._heap, (due_s, self._sequence, timer))
+        if due_s < self._asleep_until_s:
+            self._wait_queue.wake()
 
-    def died(self) -> None:
+    def count_cancelled(self) -> None:
         """Count a cancelled timer, and rebuild the heap if most timers are cancelled."""
-        self._dead += 1
-        if self._dead > 256 and self._dead * 2 > len(self._heap):
+        self._cancelled_count += 1
+        if self._cancelled_count > _CANCELLED_MIN and self._cancelled_count * 2 > len(self._heap):
             self._heap = [entry for entry in self._heap if entry[2].live]
             heapq.heapify(self._heap)
-            self._dead = 0
+            self._cancelled_count = 0
 
     def __len__(self) -> int:
         return len(self._heap)
@@ -86,15 +91,18 @@ class Timers:
             until_s = self._heap[0][0] if self._heap else math.inf
             self._asleep_until_s = until_s
             with anyio.CancelScope(deadline=until_s):
-                await self._parking.wait()
+                await self._wait_queue.wait()
             self._asleep_until_s = -math.inf
 
     def _fire_due(self) -> None:
         now_s = self.now()
-        while self._heap and (self._heap[0][0] <= now_s or not self._heap[0][2].live):
-            timer = heapq.heappop(self._heap)[2]
+        while self._heap:
+            due_s, _, timer = self._heap[0]
+            if timer.live and due_s > now_s:
+                break
+            heapq.heappop(self._heap)
             if timer.live:
                 timer.live = False
                 timer.fire()
             else:
-                self._dead -= 1
+                self._cancelled_count -= 1

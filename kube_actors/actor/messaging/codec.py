@@ -23,8 +23,8 @@ from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.message import Blob, class_of, tag_of
 from kube_actors.actor.messaging.hints import (
     check_distinct,
+    has_plain_init,
     is_enumeration,
-    only_stores,
     underlying,
     wire_type,
 )
@@ -83,7 +83,7 @@ class Codec:
     def __init__(self) -> None:
         self.encoders: dict[type, Encoder] = {}
         self.decoders: dict[str, Decoder] = {}
-        self._names: dict[type, int] = {}
+        self._class_indexes: dict[type, int] = {}
         self._namespace: dict[str, Any] = {
             "new": object.__new__,
             "refuse": refuse,
@@ -94,7 +94,7 @@ class Codec:
         }
         self._unions: dict[type, list[dict[str, Decoder]]] = {}
         # Disks are read in threads: two of them may meet a class for the first time at once.
-        self._compiling = threading.Lock()
+        self._compile_lock = threading.Lock()
 
     def encoder(self, cls: type) -> Encoder:
         """Return the function that serializes the message class ``cls``; generate it on first use.
@@ -104,7 +104,7 @@ class Codec:
         if cls not in self.encoders:
             if tag_of(cls) is None:
                 raise MalformedMessage(f"{cls.__name__} is not a message")
-            with self._compiling:
+            with self._compile_lock:
                 self._compile(cls)
         return self.encoders[cls]
 
@@ -119,20 +119,21 @@ class Codec:
     def _compile(self, cls: type) -> None:
         if cls in self.encoders:
             return
-        exec(_Source(self, cls).text(), self._namespace)
-        tag, decode = str(tag_of(cls)), self._function("decode", cls)
+        exec(_SourceBuilder(self, cls).text(), self._namespace)
+        tag = str(tag_of(cls))
+        decode = self._function("decode", cls)
         for table in self._unions.pop(cls, ()):
             table[tag] = decode
-        # Last, for another thread uses them from here on.
+        # Publish them last, because other threads read these tables without the lock.
         self.decoders[tag] = decode
         self.encoders[cls] = self._function("encode", cls)
 
-    def _function(self, verb: str, cls: type) -> Any:
-        return self._namespace[f"{verb}_{self._names[cls]}"]
+    def _function(self, direction: str, cls: type) -> Any:
+        return self._namespace[f"{direction}_{self._class_indexes[cls]}"]
 
-    def _compile_and_call(self, verb: str, cls: type, *arguments: Any) -> Any:
+    def _compile_and_call(self, direction: str, cls: type, *arguments: Any) -> Any:
         self.encoder(cls)
-        return self._function(verb, cls)(*arguments)
+        return self._function(direction, cls)(*arguments)
 
     def index(self, cls: type) -> int:
         """Return the number that identifies a message class in the generated code.
@@ -140,12 +141,14 @@ class Codec:
         A new class gets stubs for its encoder and decoder, which generate the real ones when first
         called.
         """
-        if cls not in self._names:
-            number = self._names[cls] = len(self._names) + 1
+        if cls not in self._class_indexes:
+            number = self._class_indexes[cls] = len(self._class_indexes) + 1
             self._namespace[f"class_{number}"] = cls
-            for verb in ("encode", "decode"):
-                self._namespace[f"{verb}_{number}"] = partial(self._compile_and_call, verb, cls)
-        return self._names[cls]
+            for direction in ("encode", "decode"):
+                self._namespace[f"{direction}_{number}"] = partial(
+                    self._compile_and_call, direction, cls
+                )
+        return self._class_indexes[cls]
 
     def constant(self, value: object) -> str:
         """Bind a value in the generated code's namespace and return its name."""
@@ -167,7 +170,7 @@ class Codec:
         return self.constant(table)
 
 
-class _Source:
+class _SourceBuilder:
     """Generates the source of one class's encoder and decoder."""
 
     def __init__(self, codec: Codec, cls: type) -> None:
@@ -176,7 +179,7 @@ class _Source:
         self._lines: list[str] = []
         self._depth = 1
         self._temporaries = 0
-        self._where = ""
+        self._field_path = ""
 
     def text(self) -> str:
         index = self._codec.index(self._cls)
@@ -186,86 +189,86 @@ class _Source:
         self._lines = [f"def encode_{index}(message, blobs):"]
         values = []
         for number, field in enumerate(fields):
-            self._where = f"{self._cls.__name__}.{field.name}"
-            self._put(f"f{number} = message.{field.name}")
+            self._field_path = f"{self._cls.__name__}.{field.name}"
+            self._emit(f"f{number} = message.{field.name}")
             values.append(self._encode(hints[field.name], f"f{number}"))
-        self._put(f"return ({', '.join([repr(tag), *values])},)")
+        self._emit(f"return ({', '.join([repr(tag), *values])},)")
         names = "".join(f", f{number}" for number in range(len(fields)))
         self._lines.append(f"def decode_{index}(value, take):")
-        self._put(f"if type(value) is not tuple or len(value) != {len(fields) + 1}:")
-        self._put(f"    refuse({self._cls.__name__!r}, '{len(fields)} fields', value)")
-        self._put(f"tag{names}, = value")
-        self._put(f"if tag != {tag!r}: refuse({self._cls.__name__!r}, {tag!r}, tag)")
+        self._emit(f"if type(value) is not tuple or len(value) != {len(fields) + 1}:")
+        self._emit(f"    refuse({self._cls.__name__!r}, '{len(fields)} fields', value)")
+        self._emit(f"tag{names}, = value")
+        self._emit(f"if tag != {tag!r}: refuse({self._cls.__name__!r}, {tag!r}, tag)")
         values = []
         for number, field in enumerate(fields):
-            self._where = f"{self._cls.__name__}.{field.name}"
+            self._field_path = f"{self._cls.__name__}.{field.name}"
             values.append(self._decode(hints[field.name], f"f{number}"))
-        self._construct(index, fields, values)
+        self._emit_construction(index, fields, values)
         return "\n".join(self._lines) + "\n"
 
-    def _construct(
+    def _emit_construction(
         self, index: int, fields: tuple["attrs.Attribute[Any]", ...], values: list[str]
     ) -> None:
         """Generate the code that builds an instance, bypassing a constructor that only assigns.
 
         The fields are assigned on a non-frozen subclass, which halves the cost.
         """
-        if only_stores(self._cls, fields):
-            self._put(f"message = new({self._codec.constant(mutable_subclass(self._cls))})")
+        if has_plain_init(self._cls, fields):
+            self._emit(f"message = new({self._codec.constant(mutable_subclass(self._cls))})")
             for field, value in zip(fields, values, strict=True):
-                self._put(f"message.{field.name} = {value}")
-            self._put(f"message.__class__ = class_{index}")
-            self._put("return message")
+                self._emit(f"message.{field.name} = {value}")
+            self._emit(f"message.__class__ = class_{index}")
+            self._emit("return message")
             return
         arguments = [f"{field.alias}={value}" for field, value in zip(fields, values, strict=True)]
-        self._put(f"return class_{index}({', '.join(arguments)})")
+        self._emit(f"return class_{index}({', '.join(arguments)})")
 
-    def _put(self, line: str) -> None:
+    def _emit(self, line: str) -> None:
         self._lines.append("    " * self._depth + line)
 
-    def _name(self) -> str:
+    def _new_variable(self) -> str:
         self._temporaries += 1
         return f"t{self._temporaries}"
 
-    def _check(self, test: str, expected: str, value: str) -> None:
-        self._put(f"if {test}: refuse({self._where!r}, {expected!r}, {value})")
+    def _emit_check(self, condition: str, expected: str, value: str) -> None:
+        self._emit(f"if {condition}: refuse({self._field_path!r}, {expected!r}, {value})")
 
     def _encode(self, hint: Any, value: str) -> str:
         """Generate the check and conversion of one value; return the result's variable name."""
-        result = self._name()
+        result = self._new_variable()
         if hint is Blob:
-            self._check(f"type({value}) is not bytes", "bytes", value)
-            self._put(f"blobs.append({value})")
-            self._put(f"{result} = len({value})")
+            self._emit_check(f"type({value}) is not bytes", "bytes", value)
+            self._emit(f"blobs.append({value})")
+            self._emit(f"{result} = len({value})")
             return result
         hint = underlying(hint)
         if hint is str or hint is float:
             convert = "as_text" if hint is str else "as_float"
-            self._put(f"{result} = {value}")
-            self._put(f"if type({value}) is not {hint.__name__}:")
-            self._put(f"    {result} = {convert}({self._where!r}, {value})")
+            self._emit(f"{result} = {value}")
+            self._emit(f"if type({value}) is not {hint.__name__}:")
+            self._emit(f"    {result} = {convert}({self._field_path!r}, {value})")
             return result
         if hint in SCALARS:
-            self._check(f"type({value}) is not {hint.__name__}", hint.__name__, value)
+            self._emit_check(f"type({value}) is not {hint.__name__}", hint.__name__, value)
             return value
         if is_enumeration(hint):
             kind = self._codec.constant(hint)
-            self._check(f"type({value}) is not {kind}", hint.__name__, value)
+            self._emit_check(f"type({value}) is not {kind}", hint.__name__, value)
             # ``value`` is a property in Python: two calls for what is an attribute.
-            self._put(f"{result} = {value}._value_")
+            self._emit(f"{result} = {value}._value_")
             return result
         if tag_of(hint) is not None:
             index = self._codec.index(hint)
-            self._check(f"type({value}) is not class_{index}", hint.__name__, value)
-            self._put(f"{result} = encode_{index}({value}, blobs)")
+            self._emit_check(f"type({value}) is not class_{index}", hint.__name__, value)
+            self._emit(f"{result} = encode_{index}({value}, blobs)")
             return result
-        return self._compound(hint, value, result, self._encode)
+        return self._emit_compound(hint, value, result, self._encode)
 
     def _decode(self, hint: Any, value: str) -> str:
-        result = self._name()
+        result = self._new_variable()
         if hint is Blob:
-            self._put(f"{result} = take()")
-            self._check(
+            self._emit(f"{result} = take()")
+            self._emit_check(
                 f"type({value}) is not int or type({result}) is not bytes"
                 f" or len({result}) != {value}",
                 "a blob",
@@ -274,83 +277,88 @@ class _Source:
             return result
         hint = underlying(hint)
         if hint in SCALARS:
-            self._check(f"type({value}) is not {hint.__name__}", hint.__name__, value)
+            self._emit_check(f"type({value}) is not {hint.__name__}", hint.__name__, value)
             return value
         if is_enumeration(hint):
             members = self._codec.constant({member.value: member for member in hint})
             wire = self._codec.constant(type(next(iter(hint)).value))
-            self._put(f"{result} = {members}.get({value}) if type({value}) is {wire} else None")
-            self._check(f"{result} is None", hint.__name__, value)
+            self._emit(f"{result} = {members}.get({value}) if type({value}) is {wire} else None")
+            self._emit_check(f"{result} is None", hint.__name__, value)
             return result
         if tag_of(hint) is not None:
-            self._put(f"{result} = decode_{self._codec.index(hint)}({value}, take)")
+            self._emit(f"{result} = decode_{self._codec.index(hint)}({value}, take)")
             return result
-        return self._compound(hint, value, result, self._decode)
+        return self._emit_compound(hint, value, result, self._decode)
 
-    def _compound(
+    def _emit_compound(
         self, hint: Any, value: str, result: str, convert: Callable[[Any, str], str]
     ) -> str:
-        origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+        origin = typing.get_origin(hint)
+        arguments = typing.get_args(hint)
         if origin in (typing.Union, types.UnionType):
-            self._union(arguments, value, result, convert)
+            self._emit_union(arguments, value, result, convert)
         elif origin is tuple and len(arguments) == 2 and arguments[1] is ...:
-            self._check(f"type({value}) is not tuple", "tuple", value)
-            self._sequence(arguments[0], value, result, convert)
+            self._emit_check(f"type({value}) is not tuple", "tuple", value)
+            self._emit_sequence(arguments[0], value, result, convert)
         elif origin is list and len(arguments) == 1:
             # msgpack decodes arrays as tuples.
             encoding = convert == self._encode
-            self._check(f"type({value}) is not {'list' if encoding else 'tuple'}", "list", value)
-            self._sequence(arguments[0], value, result, convert)
-            self._put(f"{result} = list({result})")
+            self._emit_check(
+                f"type({value}) is not {'list' if encoding else 'tuple'}", "list", value
+            )
+            self._emit_sequence(arguments[0], value, result, convert)
+            self._emit(f"{result} = list({result})")
         elif origin is typing.Literal and all(type(argument) in SCALARS for argument in arguments):
             choices = self._codec.constant([(type(argument), argument) for argument in arguments])
             expected = " or ".join(map(repr, arguments))
-            self._check(f"(type({value}), {value}) not in {choices}", expected, value)
+            self._emit_check(f"(type({value}), {value}) not in {choices}", expected, value)
             return value
         elif hint is Any:
             function = "to_json" if convert == self._encode else "from_json"
-            self._put(f"{result} = {function}({self._where!r}, {value})")
+            self._emit(f"{result} = {function}({self._field_path!r}, {value})")
         elif origin is tuple:
             arguments = () if arguments == ((),) else arguments
-            test = f"type({value}) is not tuple or len({value}) != {len(arguments)}"
-            self._check(test, f"tuple of {len(arguments)}", value)
-            parts = [convert(part, f"{value}[{at}]") for at, part in enumerate(arguments)]
-            self._put(f"{result} = ({' '.join(part + ',' for part in parts)})")
+            condition = f"type({value}) is not tuple or len({value}) != {len(arguments)}"
+            self._emit_check(condition, f"tuple of {len(arguments)}", value)
+            parts = [
+                convert(part, f"{value}[{position}]") for position, part in enumerate(arguments)
+            ]
+            self._emit(f"{result} = ({' '.join(part + ',' for part in parts)})")
         elif origin is dict:
-            self._check(f"type({value}) is not dict", "dict", value)
-            self._mapping(arguments, value, result, convert)
+            self._emit_check(f"type({value}) is not dict", "dict", value)
+            self._emit_mapping(arguments, value, result, convert)
         else:
-            raise TypeError(f"{self._where}: {hint!r} cannot be serialized: use {_SUPPORTED}")
+            raise TypeError(f"{self._field_path}: {hint!r} cannot be serialized: use {_SUPPORTED}")
         return result
 
-    def _sequence(
-        self, part: Any, value: str, result: str, convert: Callable[[Any, str], str]
+    def _emit_sequence(
+        self, element_hint: Any, value: str, result: str, convert: Callable[[Any, str], str]
     ) -> None:
-        each, items = self._name(), self._name()
-        self._put(f"{result} = {value}")
-        self._put(f"if {value}:")
+        element, items = self._new_variable(), self._new_variable()
+        self._emit(f"{result} = {value}")
+        self._emit(f"if {value}:")
         self._depth += 1
-        self._put(f"{items} = []")
-        self._put(f"for {each} in {value}:")
+        self._emit(f"{items} = []")
+        self._emit(f"for {element} in {value}:")
         self._depth += 1
-        self._put(f"{items}.append({convert(part, each)})")
+        self._emit(f"{items}.append({convert(element_hint, element)})")
         self._depth -= 1
-        self._put(f"{result} = tuple({items})")
+        self._emit(f"{result} = tuple({items})")
         self._depth -= 1
 
-    def _mapping(
-        self, parts: tuple[Any, ...], value: str, result: str, convert: Callable[[Any, str], str]
+    def _emit_mapping(
+        self, hints: tuple[Any, ...], value: str, result: str, convert: Callable[[Any, str], str]
     ) -> None:
-        if underlying(parts[0]) not in (str, bytes):
-            raise TypeError(f"{self._where}: the keys of a dict must be str or bytes")
-        each, item = self._name(), self._name()
-        self._put(f"{result} = {{}}")
-        self._put(f"for {each}, {item} in {value}.items():")
+        if underlying(hints[0]) not in (str, bytes):
+            raise TypeError(f"{self._field_path}: the keys of a dict must be str or bytes")
+        key, item = self._new_variable(), self._new_variable()
+        self._emit(f"{result} = {{}}")
+        self._emit(f"for {key}, {item} in {value}.items():")
         self._depth += 1
-        self._put(f"{result}[{convert(parts[0], each)}] = {convert(parts[1], item)}")
+        self._emit(f"{result}[{convert(hints[0], key)}] = {convert(hints[1], item)}")
         self._depth -= 1
 
-    def _union(
+    def _emit_union(
         self,
         members: tuple[Any, ...],
         value: str,
@@ -360,31 +368,35 @@ class _Source:
         encoding = convert == self._encode
         messages = tuple(member for member in members if tag_of(member) is not None)
         others = [member for member in members if tag_of(member) is None]
-        check_distinct(self._where, others, bool(messages))
+        check_distinct(self._field_path, others, bool(messages))
         keyword = "if"
         for member in others:
-            self._put(f"{keyword} {self._looks_like(member, value, encoding)}:")
+            self._emit(f"{keyword} {self._type_test(member, value, encoding)}:")
             self._depth += 1
             converted = "None" if member is type(None) else convert(member, value)
-            self._put(f"{result} = {converted}")
+            self._emit(f"{result} = {converted}")
             self._depth -= 1
             keyword = "elif"
         if messages and encoding:
             for member in messages:
                 index = self._codec.index(member)
-                self._put(f"{keyword} type({value}) is class_{index}:")
-                self._put(f"    {result} = encode_{index}({value}, blobs)")
+                self._emit(f"{keyword} type({value}) is class_{index}:")
+                self._emit(f"    {result} = encode_{index}({value}, blobs)")
                 keyword = "elif"
         elif messages:
-            table, found = self._codec.union(messages), self._name()
-            self._put(f"{keyword} type({value}) is tuple and {value}:")
-            self._put(f"    {found} = {table}.get({value}[0])")
-            self._put(f"    if {found} is None: refuse({self._where!r}, 'a known tag', {value}[0])")
-            self._put(f"    {result} = {found}({value}, take)")
-        self._put("else:")
-        self._put(f"    refuse({self._where!r}, 'one of a union', {value})")
+            table = self._codec.union(messages)
+            decoder = self._new_variable()
+            self._emit(f"{keyword} type({value}) is tuple and {value}:")
+            self._emit(f"    {decoder} = {table}.get({value}[0])")
+            self._emit(
+                f"    if {decoder} is None: refuse({self._field_path!r}, 'a known tag', {value}[0])"
+            )
+            self._emit(f"    {result} = {decoder}({value}, take)")
+        self._emit("else:")
+        self._emit(f"    refuse({self._field_path!r}, 'one of a union', {value})")
 
-    def _looks_like(self, member: Any, value: str, encoding: bool) -> str:
+    def _type_test(self, member: Any, value: str, encoding: bool) -> str:
+        """Return the source of a condition that ``value`` has the union's type ``member``."""
         if member is type(None):
             return f"{value} is None"
         if encoding and is_enumeration(underlying(member)):
@@ -396,10 +408,10 @@ class _Source:
         return f"type({value}) is {wire_type(member).__name__}"
 
 
-def taker(blobs: Iterable[bytes]) -> tuple[Callable[[], bytes], Iterator[bytes]]:
+def blob_reader(blobs: Iterable[bytes]) -> tuple[Callable[[], bytes], Iterator[bytes]]:
     """Return a function that hands a decoder the message's binary payloads one at a time.
 
     The underlying iterator is returned too, so that the caller can check for unused ones.
     """
-    left = iter(blobs)
-    return left.__next__, left
+    remaining = iter(blobs)
+    return remaining.__next__, remaining

@@ -28,7 +28,7 @@ from kube_actors.actor.messaging.envelope import (
 )
 from kube_actors.actor.messaging.frame import Frame
 from kube_actors.actor.messaging.sender import Sender
-from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, SendWindow
+from kube_actors.actor.messaging.window import RETRANSMIT_S, RETRANSMIT_S_MAX, SendWindow
 from kube_actors.actor.messaging.wire import decode, encode
 
 _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply", "stream")
@@ -49,8 +49,8 @@ class Delivery:
         "_envelope",
         "_expires_s",
         "_message",
-        "_parking",
         "_port",
+        "_wait_queue",
         "closed",
         "writer",
     )
@@ -60,7 +60,7 @@ class Delivery:
         self._envelope = envelope
         self._message: Any = None
         self._cancelled = False
-        self._parking: WaitQueue | None = None
+        self._wait_queue: WaitQueue | None = None
         self._expires_s = port.time() + envelope.amount if envelope.kind == CALL else math.inf
         self.closed = envelope.kind == TELL
         self.writer: StreamWriter | None = None
@@ -137,24 +137,25 @@ class Delivery:
         if self.cancelled:
             await anyio.lowlevel.checkpoint()
             return
-        if self._parking is None:
-            self._parking = self._port.library.parking()
+        if self._wait_queue is None:
+            self._wait_queue = self._port.library.parking()
         with anyio.CancelScope(deadline=self._expires_s):
-            await self._parking.wait()
+            await self._wait_queue.wait()
 
     def answer(self, kind: int, frame: Frame, amount: float = 0) -> None:
         """Send a low-level packet, such as a reply or a stream item, to the sender of this
         request.
         """
-        envelope, port = self._envelope, self._port
+        envelope = self._envelope
+        port = self._port
         port.send(Envelope(kind, port.address, envelope.source, envelope.number, frame, amount))
 
     def cancel(self) -> None:
         """Mark the delivery as cancelled because the caller is gone."""
         self._cancelled = True
         self.closed = True
-        if self._parking is not None:
-            self._parking.wake_all()
+        if self._wait_queue is not None:
+            self._wait_queue.wake_all()
         if self.writer is not None:
             self.writer.gone()
 
@@ -194,14 +195,14 @@ class StreamWriter:
     """
 
     __slots__ = (
-        "_again_s",
+        "_awaits_ack",
         "_delivery",
-        "_end",
+        "_end_frame",
         "_flow",
         "_open",
-        "_parking",
         "_port",
-        "_unsure",
+        "_retransmit_s",
+        "_wait_queue",
         "heard_s",
     )
 
@@ -212,10 +213,10 @@ class StreamWriter:
         self._delivery = delivery
         self._flow: SendWindow[Frame] = SendWindow(limit)
         self._open = True
-        self._end: Frame | None = None
-        self._unsure = False
-        self._again_s = 0.0
-        self._parking: WaitQueue | None = None
+        self._end_frame: Frame | None = None
+        self._awaits_ack = False
+        self._retransmit_s = 0.0  # 0 while no retransmission timer is running.
+        self._wait_queue: WaitQueue | None = None
         self.heard_s = port.time()
 
     @property
@@ -231,11 +232,11 @@ class StreamWriter:
         Raises BrokenResourceError if the reader is gone.
         """
         while self._open and self._flow.sent >= self._flow.limit:
-            if self._parking is None:
-                self._parking = self._port.library.parking()
-            await self._parking.wait()
+            if self._wait_queue is None:
+                self._wait_queue = self._port.library.parking()
+            await self._wait_queue.wait()
         self.send_nowait(message)
-        await self._port.let_others_run()
+        await self._port.maybe_yield()
 
     def send_nowait(self, message: Any) -> None:
         """Send one item without waiting.
@@ -245,14 +246,16 @@ class StreamWriter:
         """
         if not self._open:
             raise anyio.BrokenResourceError
-        flow, port = self._flow, self._port
-        if flow.sent >= flow.limit:
+        window = self._flow
+        port = self._port
+        if window.sent >= window.limit:
             raise anyio.WouldBlock
-        frame, size_bytes = encode(message), 0
+        frame = encode(message)
+        size_bytes = 0
         if port.network.lossy or port.paused:
             size_bytes = sum(map(len, frame.blobs), len(frame.header))
             self._arm_retransmission()
-        self._delivery.answer(ITEM, frame, flow.add(frame, size_bytes))
+        self._delivery.answer(ITEM, frame, window.add(frame, size_bytes))
 
     def close(self, error: ActorError | None = None) -> None:
         """End the stream after the items already sent, with ``error`` if one is given.
@@ -261,10 +264,10 @@ class StreamWriter:
         """
         if self._open:
             self._open = False
-            self._end = EMPTY if error is None else encode(error.as_message())
+            self._end_frame = EMPTY if error is None else encode(error.as_message())
             self._delivery.closed = True
             self._port.forget(self._delivery)
-            # It stays for as long as its reader likes, and a request may be megabytes.
+            # Free the request, which may be megabytes: a slow reader keeps this writer alive.
             self._delivery = self._delivery.bare()
             self.keep_alive()
             self._wake()
@@ -275,8 +278,8 @@ class StreamWriter:
         If the stream has ended, the end-of-stream packet is resent instead.
         """
         self._arm_retransmission()
-        if self._end is not None:
-            self._delivery.answer(END, self._end, self._flow.sent)
+        if self._end_frame is not None:
+            self._delivery.answer(END, self._end_frame, self._flow.sent)
         elif self._open:
             self._delivery.answer(KEEPALIVE, EMPTY, self._flow.sent)
 
@@ -284,48 +287,54 @@ class StreamWriter:
         """Handle a flow-control update: the reader now allows ``limit`` items in total."""
         self.heard_s = self._port.time()
         if self._flow.allow(limit):
-            self._again_s = min(self._again_s, AGAIN_S / 2)
+            self._retransmit_s = min(self._retransmit_s, RETRANSMIT_S / 2)
             self._wake()
 
     def acknowledged(self, received: int) -> None:
         """Handle a cumulative acknowledgement, and resend the items after it."""
-        self.heard_s, before = self._port.time(), len(self._flow.kept)
+        self.heard_s = self._port.time()
+        unacknowledged = len(self._flow.kept)
         missing = self._flow.confirm(received)
-        if len(self._flow.kept) < before:
-            self._again_s = min(self._again_s, AGAIN_S / 2)
-        # Without credit, or at the end, the reader has more to say.
-        self._unsure = bool(missing) or not self.credit
-        for place, frame in missing:
-            self._delivery.answer(ITEM, frame, place)
+        if len(self._flow.kept) < unacknowledged:
+            self._retransmit_s = min(self._retransmit_s, RETRANSMIT_S / 2)
+        # Without credit, or at the end, a further packet from the reader is due.
+        self._awaits_ack = bool(missing) or not self.credit
+        for sequence, frame in missing:
+            self._delivery.answer(ITEM, frame, sequence)
 
     def gone(self) -> None:
         """Close the writer because the reader is gone, and wake blocked senders."""
-        self._open = self._unsure = False
-        self._end = None
+        self._open = self._awaits_ack = False
+        self._end_frame = None
         self._flow.kept.clear()
         # Break the reference cycle: a stream is old when it ends, and full collections are rare.
         self._delivery = self._delivery.bare()
         self._wake()
 
     def _arm_retransmission(self) -> None:
-        """Start the retransmission timer if the link is lossy; ``_again_s`` is 0 without one."""
+        """Start the retransmission timer if the link is lossy and no timer is running."""
         port = self._port
         if port.network.loses(port.address, self._delivery.source):
-            self._unsure = True
-            if not self._again_s:
-                self._again_s = AGAIN_S
-                port.timers.after(AGAIN_S, self._retransmit)
+            self._awaits_ack = True
+            if not self._retransmit_s:
+                self._retransmit_s = RETRANSMIT_S
+                port.timers.after(RETRANSMIT_S, self._retransmit)
 
     def _retransmit(self) -> None:
+        """Ask the reader for an overdue acknowledgement, with exponential backoff."""
         port = self._port
-        asks = self._unsure and not port.paused and (self._open or self._end is not None)
-        self._unsure = False
-        if asks:
+        should_probe = (
+            self._awaits_ack and not port.paused and (self._open or self._end_frame is not None)
+        )
+        self._awaits_ack = False
+        if should_probe:
             self.keep_alive()
-        self._again_s = min(self._again_s * 2, AGAIN_S_MAX) * self._unsure
-        if self._again_s:
-            port.timers.after(self._again_s, self._retransmit)
+        if self._awaits_ack:  # Set again by ``keep_alive`` while the link is lossy.
+            self._retransmit_s = min(self._retransmit_s * 2, RETRANSMIT_S_MAX)
+            port.timers.after(self._retransmit_s, self._retransmit)
+        else:
+            self._retransmit_s = 0.0
 
     def _wake(self) -> None:
-        if self._parking is not None:
-            self._parking.wake_all()
+        if self._wait_queue is not None:
+            self._wait_queue.wake_all()

@@ -8,8 +8,8 @@ depends on the kind:
 - ITEM: its sequence number, from 1.
 - END, KEEPALIVE: the last sequence number sent.
 - ACK: the sequence number up to which all items have arrived.
-- DOUBT (a probe asking whether a request arrived): seconds since the STREAM was sent.
-- UNHEARD (the reply that it did not): the age in seconds of the replying incarnation.
+- PROBE (a probe asking whether a request arrived): seconds since the STREAM was sent.
+- NOT_RECEIVED (the reply that it did not): the age in seconds of the replying incarnation.
 """
 
 from typing import Final, NamedTuple
@@ -28,8 +28,8 @@ CREDIT: Final = 7
 CANCEL: Final = 8
 KEEPALIVE: Final = 9
 ACK: Final = 10
-DOUBT: Final = 11
-UNHEARD: Final = 12
+PROBE: Final = 11
+NOT_RECEIVED: Final = 12
 
 KINDS: Final = (
     "tell",
@@ -51,7 +51,7 @@ UNKNOWN: Final = -1.0
 """``amount`` of an END that means the actor at this address has no such stream."""
 
 LONG_AGO_S: Final = 1e12
-"""``amount`` of a DOUBT about a CALL: older than any incarnation, so calls are never resent."""
+"""``amount`` of a PROBE about a CALL: older than any incarnation, so calls are never resent."""
 
 EMPTY: Final = Frame(b"", ())
 
@@ -72,9 +72,11 @@ def unknown_stream(envelope: Envelope) -> Envelope:
     return Envelope(END, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)
 
 
-def unheard_stream(envelope: Envelope, lived_s: float) -> Envelope:
+def stream_not_received(envelope: Envelope, uptime_s: float) -> Envelope:
     """Build the reply that tells a probing reader that its request for a stream never arrived.
 
-    ``lived_s`` is how long the replying actor has run since it last started.
+    ``uptime_s`` is how long the replying actor has run since it last started.
     """
-    return Envelope(UNHEARD, envelope.target, envelope.source, envelope.number, EMPTY, lived_s)
+    return Envelope(
+        NOT_RECEIVED, envelope.target, envelope.source, envelope.number, EMPTY, uptime_s
+    )

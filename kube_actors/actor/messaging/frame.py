@@ -29,24 +29,24 @@ class Frame(NamedTuple):
         lengths = struct.pack(
             f"<{len(self.blobs) + 1}I", len(self.header), *(len(blob) for blob in self.blobs)
         )
-        rest = b"".join((lengths, self.header, *self.blobs))
-        return _HEAD.pack(zlib.crc32(rest), len(self.blobs), len(rest)) + rest
+        body = b"".join((lengths, self.header, *self.blobs))
+        return _HEAD.pack(zlib.crc32(body), len(self.blobs), len(body)) + body
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Frame":
         """Parse the output of ``to_bytes``. Raises MalformedMessage if the data is corrupted."""
         if len(data) < _HEAD.size:
             raise MalformedMessage(f"a frame of {len(data)} bytes is too short")
-        crc, count, size = _HEAD.unpack_from(data)
-        rest = memoryview(data)[_HEAD.size :]
-        if len(rest) != size or zlib.crc32(rest) != crc or size < 4 * (count + 1):
+        crc, blob_count, size = _HEAD.unpack_from(data)
+        body = memoryview(data)[_HEAD.size :]
+        if len(body) != size or zlib.crc32(body) != crc or size < 4 * (blob_count + 1):
             raise MalformedMessage("a frame was damaged in transit")
-        lengths = struct.unpack_from(f"<{count + 1}I", rest)
-        if sum(lengths) + 4 * (count + 1) != size:
+        lengths = struct.unpack_from(f"<{blob_count + 1}I", body)
+        if sum(lengths) + 4 * (blob_count + 1) != size:
             raise MalformedMessage("the lengths in a frame do not add up")
         parts: list[bytes] = []
-        at = 4 * (count + 1)
+        offset = 4 * (blob_count + 1)
         for length in lengths:
-            parts.append(bytes(rest[at : at + length]))
-            at += length
+            parts.append(bytes(body[offset : offset + length]))
+            offset += length
         return cls(parts[0], tuple(parts[1:]))

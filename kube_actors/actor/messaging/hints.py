@@ -10,7 +10,7 @@ import attrs
 from kube_actors.actor.message import Blob
 
 
-def only_stores(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
+def has_plain_init(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
     """Check whether a class's constructor only assigns its arguments."""
     hooks = ("__attrs_pre_init__", "__attrs_post_init__")
     return (

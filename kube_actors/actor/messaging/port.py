@@ -27,14 +27,15 @@ from kube_actors.actor.messaging.delivery import Delivery
 from kube_actors.actor.messaging.envelope import (
     CALL,
     CANCEL,
-    DOUBT,
     END,
     FAIL,
     ITEM,
     KEEPALIVE,
     LONG_AGO_S,
+    NOT_RECEIVED,
+    PROBE,
     STREAM,
-    UNHEARD,
+    TELL,
     UNKNOWN,
     Envelope,
 )
@@ -83,15 +84,15 @@ class Port:
         self.on_arrival: Callable[[], None] | None = None
         self.network = host.network
         self._host = host
-        self._numbers = host.numbers
+        self._request_ids = host.numbers
         self._observers = host.observers
         self.parking = host.library.parking()
         self._calls: dict[int, Call] = {}
-        self._last_seen = 0
+        self._newest_call_at_keepalive = 0
         self._requests = Requests(self)
         self._operations_left = OPERATIONS_AT_ONCE
-        self._held_in: list[Envelope] | None = None
-        self._held_out: list[Envelope] = []
+        self._paused_incoming: list[Envelope] | None = None
+        self._paused_outgoing: list[Envelope] = []
         self.network.attach(address, self.deliver, host.timers)
 
     # Called by the actor.
@@ -101,9 +102,9 @@ class Port:
 
         The packet is buffered while this actor is paused, and dropped once its port is closed.
         """
-        if self._held_in is not None:
-            if len(self._held_out) < HELD_MAX:
-                self._held_out.append(envelope)
+        if self._paused_incoming is not None:
+            if len(self._paused_outgoing) < HELD_MAX:
+                self._paused_outgoing.append(envelope)
         elif not self.closed:
             if self._observers:
                 for observer in tuple(self._observers):
@@ -133,37 +134,37 @@ class Port:
         """
         frame = encode(message)
         if self.closed:
-            await self.let_others_run(always=True)
+            await self.maybe_yield(always=True)
             raise ActorEnded(str(self.address))
-        number = next(self._numbers)
-        call = Call(self, target, number, timeout_s)
-        self._calls[number] = call
+        request_id = next(self._request_ids)
+        call = Call(self, target, request_id, timeout_s)
+        self._calls[request_id] = call
         if call.live:
             self.timers.add(timeout_s, call)
-        self.send(Envelope(CALL, self.address, target, number, frame, timeout_s))
+        self.send(Envelope(CALL, self.address, target, request_id, frame, timeout_s))
         try:
             if call.slot.done():
-                await self.let_others_run(always=True)
-            answer: Envelope | ActorError = await call.slot
+                await self.maybe_yield(always=True)
+            response: Envelope | ActorError = await call.slot
         finally:
-            if self._calls.pop(number, None) is not None:
+            if self._calls.pop(request_id, None) is not None:
                 call.cancel()
-                self.send(Envelope(CANCEL, self.address, target, number))
+                self.send(Envelope(CANCEL, self.address, target, request_id))
             # The call stays in the timer heap for a while and must not keep the reply alive.
             del call.slot
-        if isinstance(answer, ActorError):
-            raise answer
-        result = decode(answer.frame)
-        if answer.kind == FAIL:
+        if isinstance(response, ActorError):
+            raise response
+        result = decode(response.frame)
+        if response.kind == FAIL:
             raise result if isinstance(result, ActorError) else ActorCrashed(str(target))
         return result
 
     def open_stream(self, reader: StreamReader) -> int:
         """Register ``reader`` for a new stream and return the stream's number."""
-        number = next(self._numbers)
-        self.readers[number] = reader
+        request_id = next(self._request_ids)
+        self.readers[request_id] = reader
         self._host.stream_opened()
-        return number
+        return request_id
 
     def close_stream(self, number: int) -> None:
         """Unregister a stream's reader. Later packets for that stream are answered with CANCEL."""
@@ -174,7 +175,7 @@ class Port:
         while True:
             self._operations_left -= 1
             if self._operations_left <= 0:
-                await self.let_others_run(always=True)
+                await self.maybe_yield(always=True)
             delivery = self.take()
             if delivery is not None:
                 return delivery
@@ -186,7 +187,7 @@ class Port:
 
         Cancelled requests and malformed messages are skipped.
         """
-        while self._held_in is None:
+        while self._paused_incoming is None:
             delivery = self.mailbox.take()
             if delivery is None:
                 return None
@@ -201,7 +202,7 @@ class Port:
             return delivery
         return None
 
-    async def let_others_run(self, *, always: bool = False) -> None:
+    async def maybe_yield(self, *, always: bool = False) -> None:
         """Yield to the event loop periodically, so that a busy actor cannot starve other tasks.
 
         If ``always`` is true, yield on this call in any case.
@@ -223,33 +224,34 @@ class Port:
 
     def deliver(self, envelope: Envelope) -> None:
         """Pass an incoming packet to the mailbox, or to the call or stream that it belongs to."""
-        if self._held_in is not None:
-            if len(self._held_in) < HELD_MAX:
-                self._held_in.append(envelope)
+        if self._paused_incoming is not None:
+            if len(self._paused_incoming) < HELD_MAX:
+                self._paused_incoming.append(envelope)
             return
         kind = envelope.kind
-        if kind <= STREAM:
+        if kind <= STREAM:  # TELL, CALL or STREAM
             self._admit(envelope)
-        elif kind <= FAIL:
+        elif kind <= FAIL:  # REPLY or FAIL
             self._on_reply(envelope)
-        elif kind in (ITEM, END, KEEPALIVE, UNHEARD):
+        elif kind in (ITEM, END, KEEPALIVE, NOT_RECEIVED):
             self._on_stream_message(envelope)
         else:
-            self._requests.hear(envelope)
+            self._requests.on_control(envelope)
 
     def _admit(self, envelope: Envelope) -> None:
         delivery = Delivery(self, envelope)
-        if envelope.kind and not self._requests.admit(delivery):
+        if envelope.kind != TELL and not self._requests.admit(delivery):
             return
-        given_up = self.mailbox.put(delivery)
-        if given_up is not delivery:
-            (self.on_arrival or self.parking.wake)()
-        if given_up is not None:
-            given_up.fail(Overloaded(str(self.address)))
+        discarded = self.mailbox.put(delivery)
+        if discarded is not delivery:
+            notify = self.on_arrival or self.parking.wake
+            notify()
+        if discarded is not None:
+            discarded.fail(Overloaded(str(self.address)))
 
     def _on_reply(self, envelope: Envelope) -> None:
         call = self._calls.get(envelope.number)
-        # A number can be guessed; the source is what a network vouches for.
+        # Check the source too: a call's ID can be guessed, but the network verifies sources.
         if call is not None and call.target == envelope.source:
             del self._calls[envelope.number]
             call.cancel()
@@ -269,7 +271,7 @@ class Port:
             reader.accept(int(envelope.amount), envelope.frame)
         elif envelope.kind == END:
             reader.end(envelope)
-        elif envelope.kind == UNHEARD:
+        elif envelope.kind == NOT_RECEIVED:
             reader.begin_again(envelope.amount)
         else:
             reader.accept_keepalive(int(envelope.amount))
@@ -286,26 +288,30 @@ class Port:
 
     def pause(self) -> None:
         """Start buffering all incoming and outgoing envelopes."""
-        if self._held_in is None and not self.closed:
-            self._held_in, self.paused = [], True
+        if self._paused_incoming is None and not self.closed:
+            self._paused_incoming = []
+            self.paused = True
             self._host.port_stopped(self.address)
 
     def resume(self) -> None:
         """Stop buffering, and deliver the buffered envelopes in order."""
-        if self._held_in is None:
+        if self._paused_incoming is None:
             return
-        arrived, self._held_in, self.paused = self._held_in, None, False
-        leaving, self._held_out = self._held_out, []
+        incoming = self._paused_incoming
+        self._paused_incoming = None
+        self.paused = False
+        outgoing, self._paused_outgoing = self._paused_outgoing, []
         for reader in self.readers.values():
             reader.wake()
-        for envelope in arrived:
+        for envelope in incoming:
             # Reporting the call as unknown would overtake its reply, which is still buffered.
-            if (envelope.kind, envelope.amount) != (DOUBT, LONG_AGO_S):
+            if (envelope.kind, envelope.amount) != (PROBE, LONG_AGO_S):
                 self.deliver(envelope)
-        for envelope in leaving:
+        for envelope in outgoing:
             self.send(envelope)
         if len(self.mailbox):
-            (self.on_arrival or self.parking.wake_all)()
+            notify = self.on_arrival or self.parking.wake_all
+            notify()
 
     def keep_alive(self, silent_since_s: float) -> bool:
         """Send keepalives on all streams, and return whether any stream was open.
@@ -316,25 +322,30 @@ class Port:
         """
         if self.paused:
             return True
-        for call in [call for call in self._calls.values() if call.number <= self._last_seen]:
-            self.send(Envelope(DOUBT, self.address, call.target, call.number, amount=LONG_AGO_S))
-        self._last_seen = max(self._calls, default=0)
-        streams = bool(self.readers)
+        old_calls = [
+            call for call in self._calls.values() if call.number <= self._newest_call_at_keepalive
+        ]
+        for call in old_calls:
+            self.send(Envelope(PROBE, self.address, call.target, call.number, amount=LONG_AGO_S))
+        self._newest_call_at_keepalive = max(self._calls, default=0)
+        has_readers = bool(self.readers)
         for reader in list(self.readers.values()):
             if reader.heard_s < silent_since_s:
                 reader.lose()
             else:
                 reader.keep_alive()
-        return self._requests.keep_alive(silent_since_s) or streams
+        return self._requests.keep_alive(silent_since_s) or has_readers
 
     def close(self) -> None:
         """Close the port: stop all traffic and notify the peers of open calls and streams."""
         if self.closed:
             return
-        arrived, self._held_in, self.paused = self._held_in or [], None, False
-        leaving, self._held_out = self._held_out, []
+        incoming = self._paused_incoming or []
+        self._paused_incoming = None
+        self.paused = False
+        outgoing, self._paused_outgoing = self._paused_outgoing, []
         self.network.detach(self.address)
-        for envelope in lost_in_pause(arrived, leaving):
+        for envelope in lost_in_pause(incoming, outgoing):
             self.send(envelope)
         self._requests.close(ActorCrashed(str(self.address)))
         for call in self._calls.values():

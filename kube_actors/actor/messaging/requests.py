@@ -11,9 +11,9 @@ from kube_actors.actor.messaging.delivery import Delivery, StreamWriter
 from kube_actors.actor.messaging.envelope import (
     CANCEL,
     CREDIT,
-    DOUBT,
+    PROBE,
     Envelope,
-    unheard_stream,
+    stream_not_received,
     unknown_stream,
 )
 from kube_actors.actor.messaging.sender import Sender
@@ -31,18 +31,19 @@ class Requests:
     ``open`` holds the unfinished ones, including those still in the mailbox.
     """
 
-    __slots__ = ("_born_s", "_done", "_ending", "_port", "open")
+    __slots__ = ("_closing_writers", "_finished", "_port", "_started_s", "open")
 
     def __init__(self, port: Sender) -> None:
-        self._port, self._born_s = port, port.time()
+        self._port = port
+        self._started_s = port.time()
         self.open: dict[_Key, Delivery] = {}
-        self._ending: dict[_Key, StreamWriter] = {}
-        self._done: dict[_Key, None] = {}
+        self._closing_writers: dict[_Key, StreamWriter] = {}
+        self._finished: dict[_Key, None] = {}
 
     def admit(self, delivery: Delivery) -> bool:
         """Register a call or stream; return False if it is a duplicate."""
         key = delivery.key
-        if key in self.open or key in self._done:
+        if key in self.open or key in self._finished:
             return False
         self.open[key] = delivery
         return True
@@ -53,19 +54,20 @@ class Requests:
         if self.open.get(key) is delivery:
             del self.open[key]
             if self._port.network.lossy:
-                self._done[key] = None
-                if len(self._done) > DONE_MAX:
-                    del self._done[next(iter(self._done))]
+                self._finished[key] = None
+                if len(self._finished) > DONE_MAX:
+                    del self._finished[next(iter(self._finished))]
                 if delivery.writer and delivery.closed and delivery.expects == "stream":
-                    self._ending[key] = delivery.writer
-                    if len(self._ending) > DONE_MAX:
-                        self._drop(next(iter(self._ending)))
+                    self._closing_writers[key] = delivery.writer
+                    if len(self._closing_writers) > DONE_MAX:
+                        self._drop(next(iter(self._closing_writers)))
 
-    def hear(self, envelope: Envelope) -> None:
+    def on_control(self, envelope: Envelope) -> None:
         """Handle a requester's control packet: cancellation, flow control, ack or probe."""
-        kind, key = envelope.kind, (envelope.source, envelope.number)
+        kind = envelope.kind
+        key = (envelope.source, envelope.number)
         delivery = self.open.get(key)
-        writer = self._ending.get(key) if delivery is None else delivery.writer
+        writer = self._closing_writers.get(key) if delivery is None else delivery.writer
         if kind == CANCEL:
             self._drop(key)
         elif writer is None:
@@ -73,26 +75,27 @@ class Requests:
                 self._port.send(self._reject_unknown(envelope))
         elif kind == CREDIT:
             writer.allow(int(envelope.amount))
-        elif kind == DOUBT:
+        elif kind == PROBE:
             writer.keep_alive()
         else:
             writer.acknowledged(int(envelope.amount))
 
     def _reject_unknown(self, envelope: Envelope) -> Envelope:
-        if envelope.kind != DOUBT:
-            # Ended, and the end is under way; or held by a former incarnation.
+        """Build the response to a control packet for a request that is not open here."""
+        if envelope.kind != PROBE:
+            # The stream's END is in flight, or the stream belonged to an earlier incarnation.
             return unknown_stream(envelope)
-        # What a former incarnation may have begun must not be begun again.
-        lived_s = self._port.time() - self._born_s + 1e-6
-        if lived_s >= envelope.amount and (envelope.source, envelope.number) not in self._done:
-            return unheard_stream(envelope, lived_s)
+        # A request that an earlier incarnation may have started must not be retried.
+        uptime_s = self._port.time() - self._started_s + 1e-6
+        if uptime_s >= envelope.amount and (envelope.source, envelope.number) not in self._finished:
+            return stream_not_received(envelope, uptime_s)
         return failure(envelope, ActorCrashed(str(envelope.target)))
 
     def _drop(self, key: _Key) -> None:
         if (delivery := self.open.get(key)) is not None:
             self.forget(delivery)
             delivery.cancel()
-        if (writer := self._ending.pop(key, None)) is not None:
+        if (writer := self._closing_writers.pop(key, None)) is not None:
             writer.gone()
 
     def keep_alive(self, silent_since_s: float) -> bool:
@@ -100,7 +103,7 @@ class Requests:
 
         A stream is dropped if its reader has been silent since before ``silent_since_s``.
         """
-        writers = list(self._ending.items())
+        writers = list(self._closing_writers.items())
         for key, delivery in list(self.open.items()):
             if delivery.writer is not None:
                 writers.append((key, delivery.writer))
@@ -119,5 +122,5 @@ class Requests:
             delivery.fail(error)
             delivery.cancel()
         self.open.clear()
-        for key in list(self._ending):
+        for key in list(self._closing_writers):
             self._drop(key)

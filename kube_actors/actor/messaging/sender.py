@@ -28,7 +28,7 @@ class Sender(Protocol):
     def send(self, envelope: Envelope) -> None:
         """Send an envelope from this address; it is silently dropped once the port is closed."""
 
-    async def let_others_run(self, *, always: bool = False) -> None:
+    async def maybe_yield(self, *, always: bool = False) -> None:
         """Yield to the event loop every so often, so that a busy actor cannot starve other tasks.
 
         Operations that complete without blocking call this. With ``always``, it yields on this

@@ -17,16 +17,16 @@ from kube_actors.actor.messaging.envelope import (
     ACK,
     CANCEL,
     CREDIT,
-    DOUBT,
     EMPTY,
     END,
+    PROBE,
     STREAM,
     UNKNOWN,
     Envelope,
 )
 from kube_actors.actor.messaging.frame import Frame
 from kube_actors.actor.messaging.sender import Sender
-from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, ReceiveWindow
+from kube_actors.actor.messaging.window import RETRANSMIT_S, RETRANSMIT_S_MAX, ReceiveWindow
 from kube_actors.actor.messaging.wire import decode, encode
 
 
@@ -50,14 +50,14 @@ class StreamReader:
         if credit < 1:
             raise ValueError(f"credit must be at least 1, not {credit}")
         self._port = port
-        self._frame = encode(message)
+        self._request_frame = encode(message)
         self._credit = credit
-        self._parking = port.library.parking()
+        self._wait_queue = port.library.parking()
         self._flow: ReceiveWindow[Frame] = ReceiveWindow(credit)
         self._error: ActorError | None = None
-        self._last_word: ActorError | None = None
-        self._unknown = False
-        self._unknown_before = False
+        self._end_error: ActorError | None = None
+        self._reported_unknown = False
+        self._reported_unknown_before = False
         self.target = target
         self.number = 0
         self.heard_s = self._opened_s = port.time()
@@ -66,13 +66,14 @@ class StreamReader:
         self.number = self._port.open_stream(self)
         if self._port.closed:
             self._error = ActorEnded(str(self._port.address))
-        self._send(STREAM, self._credit, self._frame)
+        self._send(STREAM, self._credit, self._request_frame)
         if self._port.network.lossy:
-            self._schedule_probe(AGAIN_S)
+            self._schedule_probe(RETRANSMIT_S)
         else:
-            self._frame = EMPTY
-        if self._ended and not self._flow.items and (error := self._error or self._last_word):
-            await self._port.let_others_run(always=True)
+            self._request_frame = EMPTY
+        error = self._error or self._end_error
+        if error and self._ended and not self._flow.items:
+            await self._port.maybe_yield(always=True)
             self._detach()
             raise error
         return self
@@ -91,24 +92,24 @@ class StreamReader:
         return self
 
     async def __anext__(self) -> Any:
-        flow = self._flow
-        while not flow.items or self._port.paused:
+        window = self._flow
+        while not window.items or self._port.paused:
             if self._port.paused:
-                await self._parking.wait()
+                await self._wait_queue.wait()
                 continue
             if self._ended:
-                await self._port.let_others_run(always=True)
-                raise self._error or self._last_word or StopAsyncIteration
-            await self._parking.wait()
-        await self._port.let_others_run()
-        frame = flow.take()
-        if flow.is_due:
+                await self._port.maybe_yield(always=True)
+                raise self._error or self._end_error or StopAsyncIteration
+            await self._wait_queue.wait()
+        await self._port.maybe_yield()
+        frame = window.take()
+        if window.is_due:
             self._give_credit()
         return decode(frame)
 
     @property
     def _ended(self) -> bool:
-        return self._error is not None or self._flow.is_whole
+        return self._error is not None or self._flow.is_complete
 
     def _give_credit(self) -> None:
         """Send the total number of items allowed so far; idempotent."""
@@ -122,11 +123,11 @@ class StreamReader:
         such stream. One such reply may only mean that the end-of-stream packet is still in flight,
         or that the opening request was lost.
         """
-        if self._unknown and self._unknown_before:
+        if self._reported_unknown and self._reported_unknown_before:
             self.lose()
-        self._unknown_before = self._unknown
-        if self._unknown:
-            self._probe(AGAIN_S_MAX)
+        self._reported_unknown_before = self._reported_unknown
+        if self._reported_unknown:
+            self._probe(RETRANSMIT_S_MAX)
         self._give_credit()
 
     def accept(self, place: int, frame: Frame) -> None:
@@ -137,21 +138,22 @@ class StreamReader:
     def end(self, envelope: Envelope) -> None:
         """Handle a packet in which the writer reports that the stream has ended or failed."""
         if envelope.amount == UNKNOWN:
-            self._unknown = True
+            self._reported_unknown = True
             return
         error = _error_of(envelope) if envelope.frame.header else None
-        # Who has crashed sends nothing again.
+        # A crashed writer cannot retransmit, so do not wait for missing items.
         if error is not None and (envelope.kind != END or isinstance(error, ActorCrashed)):
             self.break_off(error)
         elif envelope.kind == END:
-            self._flow.last, self._last_word = int(envelope.amount), error
+            self._flow.last = int(envelope.amount)
+            self._end_error = error
             self.accept_keepalive(self._flow.last)
 
     def break_off(self, error: ActorError) -> None:
         """Make the iteration raise ``error``, after it has yielded the items already received."""
         if not self._ended:
             self._error = error
-            self._parking.wake_all()
+            self._wait_queue.wake_all()
 
     def accept_keepalive(self, place: int) -> None:
         """Handle a keepalive, in which ``place`` is the last sequence number that the writer sent.
@@ -159,16 +161,18 @@ class StreamReader:
         If items are missing, an acknowledgement asks for them again. Such a keepalive does not
         count as a sign of life, so a stream whose items never arrive times out.
         """
-        port, flow = self._port, self._flow
+        port = self._port
+        window = self._flow
         if self._error is not None:
             self._send(CANCEL)
-        elif place > flow.received:
-            self._frame, self._unknown = EMPTY, False
-            self._send(ACK, flow.received)
+        elif place > window.received:
+            self._request_frame = EMPTY
+            self._reported_unknown = False
+            self._send(ACK, window.received)
         else:
             self._on_activity()
             if not self._ended and port.network.loses(port.address, self.target):
-                self._send(ACK, flow.received)
+                self._send(ACK, window.received)
                 self._give_credit()
 
     def begin_again(self, lived_s: float) -> None:
@@ -178,23 +182,25 @@ class StreamReader:
         resent, because its previous run may have begun the work. Only this end can check that,
         since the probe may have been delayed.
         """
-        is_first = lived_s >= self._port.time() - self._opened_s
-        if is_first and self._frame is not EMPTY and not self._ended:
-            self._send(STREAM, self._credit, self._frame)
+        is_same_incarnation = lived_s >= self._port.time() - self._opened_s
+        if is_same_incarnation and self._request_frame is not EMPTY and not self._ended:
+            self._send(STREAM, self._credit, self._request_frame)
 
     def _on_activity(self) -> None:
-        self.heard_s, self._frame, self._unknown = self._port.time(), EMPTY, False
-        self._parking.wake_all()
-        if self._flow.is_whole and self._port.network.lossy:
+        self.heard_s = self._port.time()
+        self._request_frame = EMPTY
+        self._reported_unknown = False
+        self._wait_queue.wake_all()
+        if self._flow.is_complete and self._port.network.lossy:
             # The writer waits to hear that it may forget the stream.
             self._send(CANCEL)
 
     def _probe(self, after_s: float) -> None:
         """Probe whether the opening request arrived, as long as there is no response."""
         port = self._port
-        if self._frame is not EMPTY and not (self._ended or port.paused or port.closed):
-            self._send(DOUBT, port.time() - self._opened_s)
-            self._schedule_probe(min(after_s * 2, AGAIN_S_MAX))
+        if self._request_frame is not EMPTY and not (self._ended or port.paused or port.closed):
+            self._send(PROBE, port.time() - self._opened_s)
+            self._schedule_probe(min(after_s * 2, RETRANSMIT_S_MAX))
 
     def _schedule_probe(self, after_s: float) -> None:
         if self._port.network.loses(self._port.address, self.target):
@@ -202,11 +208,11 @@ class StreamReader:
 
     def wait_in(self, parking: WaitQueue) -> None:
         """Replace the wait queue in which the reading task sleeps until items arrive."""
-        self._parking = parking
+        self._wait_queue = parking
 
     def wake(self) -> None:
         """Wake the reading task."""
-        self._parking.wake_all()
+        self._wait_queue.wake_all()
 
     def lose(self) -> None:
         """Abort the stream because its link broke."""

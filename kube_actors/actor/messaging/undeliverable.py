@@ -13,11 +13,11 @@ from kube_actors.actor.messaging.envelope import (
     CALL,
     CANCEL,
     CREDIT,
-    DOUBT,
     END,
     FAIL,
     ITEM,
     KEEPALIVE,
+    PROBE,
     REPLY,
     STREAM,
     Envelope,
@@ -31,7 +31,7 @@ def undeliverable(envelope: Envelope) -> Envelope | None:
     kind, source, target, number = envelope[:4]
     if kind in (CALL, STREAM):
         return failure(envelope, Unreachable(str(target)))
-    if kind == DOUBT:
+    if kind == PROBE:
         return failure(envelope, ActorCrashed(str(target)))
     if kind in (CREDIT, ACK):
         return unknown_stream(envelope)
@@ -45,16 +45,16 @@ def failure(envelope: Envelope, error: ActorError) -> Envelope:
     return Envelope(FAIL, envelope.target, envelope.source, envelope.number, encode(error))
 
 
-def lost_in_pause(arrived: Iterable[Envelope], leaving: Iterable[Envelope]) -> Iterator[Envelope]:
+def lost_in_pause(incoming: Iterable[Envelope], outgoing: Iterable[Envelope]) -> Iterator[Envelope]:
     """Yield the ``ActorCrashed`` failures to send when an actor exits while it is paused.
 
-    ``arrived`` holds the incoming messages buffered during the pause, and ``leaving`` the outgoing
-    ones. Each buffered request or reply becomes a failure for its caller.
+    ``incoming`` holds the incoming messages buffered during the pause, and ``outgoing`` the
+    outgoing ones. Each buffered request or reply becomes a failure for its caller.
     """
-    for envelope in arrived:
+    for envelope in incoming:
         if envelope.kind in (CALL, STREAM):
             yield failure(envelope, ActorCrashed(str(envelope.target)))
-    for envelope in leaving:
+    for envelope in outgoing:
         if envelope.kind in (REPLY, FAIL, END):
             yield envelope._replace(
                 kind=END if envelope.kind == END else FAIL,

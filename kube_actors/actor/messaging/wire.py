@@ -9,7 +9,7 @@ from typing import Any
 import msgpack
 
 from kube_actors.actor.errors import MalformedMessage
-from kube_actors.actor.messaging.codec import Codec, taker
+from kube_actors.actor.messaging.codec import Codec, blob_reader
 from kube_actors.actor.messaging.frame import Frame
 
 _codec = Codec()
@@ -45,9 +45,9 @@ def decode(frame: Frame) -> Any:
             decoder = _codec.decoder(tag)
         if not blobs:
             return decoder(value, _no_blob)
-        take, left = taker(blobs)
-        message = decoder(value, take)
-        for _ in left:
+        next_blob, unused_blobs = blob_reader(blobs)
+        message = decoder(value, next_blob)
+        for _ in unused_blobs:
             raise MalformedMessage(f"{tag}: more blobs than the header names")
         return message
     except MalformedMessage:

@@ -100,9 +100,11 @@ class Actor:
 
     def uid(self) -> str:
         """Return a version 4 UUID string drawn from this actor's random generator."""
-        text = f"{self.random.getrandbits(128):032x}"
-        variant = "89ab"[int(text[16], 16) & 3]
-        return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{variant}{text[17:20]}-{text[20:]}"
+        digits = f"{self.random.getrandbits(128):032x}"
+        variant = "89ab"[int(digits[16], 16) & 3]
+        return (
+            f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-{variant}{digits[17:20]}-{digits[20:]}"
+        )
 
     def tell(self, to: str, message: Any) -> None:
         """Send a message without waiting for a reply.

@@ -22,12 +22,12 @@ class Restart(Enum):
     TEMPORARY = "temporary"
 
 
-def _restart_policy(given: Restart | str) -> Restart:
+def _restart_policy(value: Restart | str) -> Restart:
     try:
-        return Restart(given)
+        return Restart(value)
     except ValueError:
         choices = ", ".join(repr(policy.value) for policy in Restart)
-        raise ValueError(f"restart is one of {choices}, not {given!r}") from None
+        raise ValueError(f"restart is one of {choices}, not {value!r}") from None
 
 
 @accepts_old_fields

@@ -16,7 +16,7 @@ import anyio
 from anyio.abc import TaskGroup
 
 Body = Coroutine[Any, Any, None]
-_REST = object()
+_PASSIVATE = object()
 """Sentinel yielded up to ``_run_until_passive``, like any request to the event loop."""
 
 
@@ -39,9 +39,9 @@ class PassivatedActor:
     __slots__ = (
         "_body",
         "_cancelled",
-        "_ended",
+        "_cancelled_by_parent",
         "_errors",
-        "_from_above",
+        "_on_exit",
         "_running",
         "_woken",
         "home",
@@ -51,11 +51,11 @@ class PassivatedActor:
         self, home: TaskGroup, ended: Callable[[tuple[Exception, ...], bool], None]
     ) -> None:
         self.home = home
-        self._ended = ended
+        self._on_exit = ended
         self._body: Body | None = None
         self._running: list[anyio.TaskHandle[None]] = []
         self._errors: tuple[Exception, ...] = ()
-        self._cancelled = self._from_above = self._woken = False
+        self._cancelled = self._cancelled_by_parent = self._woken = False
 
     def begin(self, body: Body) -> None:
         """Start running the actor's main function. When it returns, its other tasks are
@@ -74,7 +74,7 @@ class PassivatedActor:
         self._cancelled = True
         for task in self._running:
             task.cancel()
-        # Also if it was woken: a loop that ends drops the tasks that have not begun.
+        # Wake it even if it was woken already: a closing loop drops tasks that have not started.
         self._woken = False
         self.wake()
 
@@ -82,7 +82,7 @@ class PassivatedActor:
     def wait(self) -> Generator[Any, Any, None]:
         """Suspend the actor's main function and release its task, until ``wake`` is called."""
         if not self._cancelled:
-            yield _REST
+            yield _PASSIVATE
         if self._cancelled:
             yield from anyio.sleep_forever().__await__()
 
@@ -95,19 +95,22 @@ class PassivatedActor:
     wake_all = wake
 
     def _start(self, fn: Callable[..., Body] | None, args: tuple[Any, ...], name: object) -> None:
-        own: list[anyio.TaskHandle[None]] = []
-        own.append(self.home.create_task(self._run(own, fn, args), name=name))
+        # The task needs its own handle, which exists only once the task is created.
+        handle_cell: list[anyio.TaskHandle[None]] = []
+        handle_cell.append(self.home.create_task(self._run(handle_cell, fn, args), name=name))
 
     async def _run(
         self,
-        own: list[anyio.TaskHandle[None]],
+        handle_cell: list[anyio.TaskHandle[None]],
         fn: Callable[..., Body] | None,
         args: tuple[Any, ...],
     ) -> None:
         """Run ``fn`` as a task of the actor, or else the main function until it next passivates."""
-        if self._cancelled if fn else self._body is None:
+        is_obsolete = self._cancelled if fn else self._body is None
+        if is_obsolete:
             return
-        self._running.append(task := own.pop())
+        task = handle_cell.pop()
+        self._running.append(task)
         if self._cancelled:
             task.cancel()
         try:
@@ -118,10 +121,12 @@ class PassivatedActor:
         finally:
             self._running.remove(task)
             if not self._running and self._body is None:
-                self._ended(self._errors, self._from_above)
+                self._on_exit(self._errors, self._cancelled_by_parent)
 
     async def _resume(self) -> None:
-        body, self._body, self._woken = self._body, None, False
+        body = self._body
+        self._body = None
+        self._woken = False
         assert body is not None
         try:
             if self._cancelled and getcoroutinestate(body) == CORO_CREATED:
@@ -129,7 +134,7 @@ class PassivatedActor:
             elif await _run_until_passive(body):
                 self._body = body
         except anyio.get_cancelled_exc_class():
-            self._from_above = not self._cancelled
+            self._cancelled_by_parent = not self._cancelled
             raise
         finally:
             if self._body is None:
@@ -140,14 +145,16 @@ class PassivatedActor:
 def _run_until_passive(body: Body) -> Generator[Any, Any, bool]:
     """Drive ``body`` like ``await`` (PEP 380); return True if it passivates, False if it ends."""
     try:
-        asked = body.send(None)
-        while asked is not _REST:
+        loop_request = body.send(None)
+        while loop_request is not _PASSIVATE:
             try:
-                go_on, answer = body.send, (yield asked)
+                outcome = yield loop_request
+                resume = body.send
             except BaseException as error:
-                go_on, answer = body.throw, error
-            # Not in the handler, or all that it raises from now on would have this context.
-            asked = go_on(answer)
+                resume = body.throw
+                outcome = error
+            # Resume outside the handler, or later exceptions would get this one as their context.
+            loop_request = resume(outcome)
     except StopIteration:
         return False
     return True

@@ -78,16 +78,16 @@ class ChildRecord:
         """Run the child until it exits, and record any ``Exception`` instead of raising it."""
         assert self.port is not None
         try:
-            # Closed already when it was ended before its task began.
+            # The port is already closed if the child was stopped before its task started.
             if not self.port.closed:
                 await self.runtime.run_incarnation(self.port, self.child.run, self._set_scope)
         except Exception as error:
             self.error = error
         except BaseExceptionGroup as group:
-            crash, rest = group.split(Exception)
+            crash, base_exceptions = group.split(Exception)
             self.error = crash
-            if rest is not None:
-                raise rest from None
+            if base_exceptions is not None:
+                raise base_exceptions from None
         finally:
             self._mark_stopped()
 
@@ -98,10 +98,11 @@ class ChildRecord:
         """
         assert self.port is not None
         self.exited = exited
-        self.scope = self.port.parking = resting = PassivatedActor(home, self._on_passive_exit)
-        resting.begin(cast("Body", self.child.run(self.runtime.incarnate(self.port, resting))))
+        self.scope = self.port.parking = passivated = PassivatedActor(home, self._on_passive_exit)
+        actor = self.runtime.incarnate(self.port, passivated)
+        passivated.begin(cast("Body", self.child.run(actor)))
 
-    def _on_passive_exit(self, errors: tuple[Exception, ...], from_above: bool) -> None:
+    def _on_passive_exit(self, errors: tuple[Exception, ...], cancelled_by_parent: bool) -> None:
         if errors:
             self.error = ExceptionGroup("the actor crashed", errors)
         assert self.port is not None
@@ -110,7 +111,7 @@ class ChildRecord:
             self.runtime.close_port(self.port)
         finally:
             self._mark_stopped()
-        if not from_above:
+        if not cancelled_by_parent:
             self.exited(self)
 
     def _mark_stopped(self) -> None:
@@ -123,7 +124,7 @@ class ChildRecord:
     def _set_scope(self, scope: anyio.CancelScope) -> None:
         self.scope = scope
 
-    async def wait_gone(self) -> None:
+    async def wait_stopped(self) -> None:
         """Wait until all of the child's tasks have finished."""
         if self.alive:
             if self.ended is None:
@@ -134,7 +135,7 @@ class ChildRecord:
         """Disconnect and cancel the child, and move it to ``state``."""
         self.state = state
         try:
-            self.cut_off()
+            self.disconnect()
         finally:
             self.cancel()
 
@@ -143,7 +144,7 @@ class ChildRecord:
         if self.scope is not None:
             self.scope.cancel()
 
-    def cut_off(self) -> None:
+    def disconnect(self) -> None:
         """Disconnect the child and cancel any pending restart, but leave its task running."""
         self.forget_restart()
         if self.port is not None:
@@ -167,25 +168,26 @@ class ChildRecord:
         if isinstance(error, BaseExceptionGroup):
             error = unwrap_single(error)
         self.error = error
-        said, self.crash = self.crash, f"{type(error).__name__}: {error}"
+        previous_crash = self.crash
+        self.crash = f"{type(error).__name__}: {error}"
         address = self.child.address
-        missing = shortage(error)
-        if missing:
+        exhausted_resource = shortage(error)
+        if exhausted_resource:
             # The message of an allocation failure is empty or differs each time, so omit it.
-            self.crash = f"this process has no more {missing}"
-        if missing or isinstance(error, ExternalError):
-            lived_s = self.runtime.timers.now() - self.started_s
-            if said != self.crash or lived_s >= window_s:
-                text = self.crash if missing else error
-                said_of = event_of(address, "actor-stuck", trouble=str(text))
-                logger.error("%s cannot continue: %s", address, text, extra=said_of)
+            self.crash = f"this process has no more {exhausted_resource}"
+        if exhausted_resource or isinstance(error, ExternalError):
+            uptime_s = self.runtime.timers.now() - self.started_s
+            if previous_crash != self.crash or uptime_s >= window_s:
+                text = self.crash if exhausted_resource else error
+                stuck_event = event_of(address, "actor-stuck", trouble=str(text))
+                logger.error("%s cannot continue: %s", address, text, extra=stuck_event)
         elif self.injected:
-            crash = event_of(address, "actor-crashed", error=self.crash)
-            logger.warning("%s crashed: %s", address, self.crash, extra=crash)
+            crash_event = event_of(address, "actor-crashed", error=self.crash)
+            logger.warning("%s crashed: %s", address, self.crash, extra=crash_event)
         else:
             self.own_crashes += 1
-            crash = event_of(address, "actor-crashed", error=self.crash)
-            logger.error("%s crashed: %s", address, self.crash, exc_info=error, extra=crash)
+            crash_event = event_of(address, "actor-crashed", error=self.crash)
+            logger.error("%s crashed: %s", address, self.crash, exc_info=error, extra=crash_event)
 
     def statistics(self) -> ChildStatistics:
         """Return the child's statistics. The mailbox counters reset with each restart."""

@@ -50,12 +50,11 @@ class Intensity:
             raise ValueError("intensity must not be negative, and window_s must be positive")
         self._restarts_max = restarts_max
         self._window_s = window_s
-        self._times: list[float] = []
+        self._restart_times: list[float] = []
 
     def exceeded(self, now_s: float) -> bool:
         """Record a restart and return whether it exceeds the limit."""
-        self._times = (
-            [*self._times[-self._restarts_max :], now_s] if self._restarts_max else [now_s]
-        )
-        full = len(self._times) > self._restarts_max
-        return full and now_s - self._times[0] <= self._window_s
+        recent = self._restart_times[-self._restarts_max :] if self._restarts_max else []
+        self._restart_times = [*recent, now_s]
+        full = len(self._restart_times) > self._restarts_max
+        return full and now_s - self._restart_times[0] <= self._window_s

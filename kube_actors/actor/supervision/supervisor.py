@@ -95,7 +95,7 @@ class Supervisor:
         """By address, in the order of their starts."""
         self._removed: list[str] = []
         self._exits: list[ChildRecord] = []
-        self._governing = False
+        self._handling_exits = False
         self._closing = False
         self._restarts = 0
         self._crashes = 0
@@ -122,20 +122,24 @@ class Supervisor:
         try:
             if error is None:
                 await self._stop_all()
-        except BaseException as stopped:
-            kind, error, traceback = type(stopped), stopped, stopped.__traceback__
+        except BaseException as stop_error:
+            kind, error, traceback = type(stop_error), stop_error, stop_error.__traceback__
         if not isinstance(self._tasks, PassivatedActor):
             self._tasks.cancel_scope.cancel()
         try:
             for record in self._records.values():
-                record.cut_off()
-        except Exception as broken:
+                record.disconnect()
+        except Exception as cleanup_error:
             # The tasks must be waited for all the same, or nothing after them could end.
             if error is None:
-                kind, error, traceback = type(broken), broken, broken.__traceback__
-        stop = await self._stop_passivating()
-        if stop and (error is None or isinstance(error, anyio.get_cancelled_exc_class())):
-            kind, error, traceback = type(stop), stop, stop.__traceback__
+                kind, error, traceback = (
+                    type(cleanup_error),
+                    cleanup_error,
+                    cleanup_error.__traceback__,
+                )
+        interruption = await self._stop_passivating()
+        if interruption and (error is None or isinstance(error, anyio.get_cancelled_exc_class())):
+            kind, error, traceback = type(interruption), interruption, interruption.__traceback__
         if isinstance(self._tasks, PassivatedActor):
             if error is not None:
                 raise error
@@ -216,9 +220,7 @@ class Supervisor:
         """
         records = self._records.values() if self._crashes else ()
         return {
-            sibling.child.address: sibling.crash
-            for sibling in records
-            if sibling.own_crashes >= count
+            record.child.address: record.crash for record in records if record.own_crashes >= count
         }
 
     def pause(self, address: str) -> None:
@@ -259,16 +261,16 @@ class Supervisor:
             raise KeyError(f"supervisor {self.name} has no child {address}")
         return self._records[address]
 
-    def _has(self, record: ChildRecord) -> bool:
+    def _is_child(self, record: ChildRecord) -> bool:
         """Check whether ``record`` is still a child; its address may have been reused."""
         return self._records.get(record.child.address) is record
 
     async def _stop(self, record: ChildRecord) -> None:
-        if self._has(record):
+        if self._is_child(record):
             record.stopping = True
             record.end(State.ENDED)
-            await record.wait_gone()
-        if self._has(record):
+            await record.wait_stopped()
+        if self._is_child(record):
             self._remove(record)
 
     def _remove(self, record: ChildRecord) -> None:
@@ -280,25 +282,27 @@ class Supervisor:
         assert self._tasks is not None
         record.begin()
         if record.child.passivates:
-            home = self._tasks.home if isinstance(self._tasks, PassivatedActor) else self._tasks
-            record.start_passivated(home, self._exited)
+            task_group = (
+                self._tasks.home if isinstance(self._tasks, PassivatedActor) else self._tasks
+            )
+            record.start_passivated(task_group, self._queue_exit)
         else:
             self._tasks.start_soon(self._run_child, record, name=record.child.address)
         self._announce(record)
 
     def _announce(self, record: ChildRecord) -> None:
-        if self._runtime.on_launch is not None and self._has(record):
+        if self._runtime.on_launch is not None and self._is_child(record):
             self._runtime.on_launch(record.child.address)
 
     async def _run_child(self, record: ChildRecord) -> None:
         await record.live()
         # Not reached when the supervisor itself is being cancelled.
-        self._exited(record)
+        self._queue_exit(record)
 
-    def _exited(self, record: ChildRecord) -> None:
+    def _queue_exit(self, record: ChildRecord) -> None:
         self._exits.append(record)
-        if not self._governing and not self._closing and self._tasks is not None:
-            self._governing = True
+        if not self._handling_exits and not self._closing and self._tasks is not None:
+            self._handling_exits = True
             self._tasks.start_soon(self._handle_exits, name=f"supervisor {self.name}")
 
     async def _stop_all(self) -> None:
@@ -306,7 +310,7 @@ class Supervisor:
         for record in reversed(list(self._records.values())):
             record.stopping = True
             record.end(State.ENDED)
-            await record.wait_gone()
+            await record.wait_stopped()
 
     async def _stop_passivating(self) -> BaseException | None:
         """Cancel passivating children and wait for them; return any exception that interrupted.
@@ -314,30 +318,38 @@ class Supervisor:
         Shielding does not help when an asyncio loop shuts down and drops tasks that have not
         started, so the children are cancelled again.
         """
-        came = None
-        while left := [r for r in self._records.values() if isinstance(r.scope, PassivatedActor)]:
+        interruption = None
+        while True:
+            remaining = [
+                record
+                for record in self._records.values()
+                if isinstance(record.scope, PassivatedActor)
+            ]
+            if not remaining:
+                break
             try:
-                for record in left:
+                for record in remaining:
                     record.cancel()
                 with anyio.CancelScope(shield=True):
-                    for record in left:
-                        await record.wait_gone()
-            except (anyio.get_cancelled_exc_class(), KeyboardInterrupt) as stop:
-                came = stop
-            except Exception as broken:
-                return broken
-        return came
+                    for record in remaining:
+                        await record.wait_stopped()
+            except (anyio.get_cancelled_exc_class(), KeyboardInterrupt) as error:
+                interruption = error
+            except Exception as cleanup_error:
+                return cleanup_error
+        return interruption
 
     async def _handle_exits(self) -> None:
         """Handle child exits one at a time; runs only while some are pending."""
         try:
             while self._exits:
-                await self._ended(self._exits.pop(0))
+                await self._handle_exit(self._exits.pop(0))
         finally:
-            self._governing = False
+            self._handling_exits = False
 
-    async def _ended(self, record: ChildRecord) -> None:
-        if record.alive or record.stopping or self._closing or not self._has(record):
+    async def _handle_exit(self, record: ChildRecord) -> None:
+        """Apply the restart policy to a child that has exited. Raises Escalated."""
+        if record.alive or record.stopping or self._closing or not self._is_child(record):
             return
         if record.state is State.KILLED:
             if record.revive:
@@ -350,10 +362,10 @@ class Supervisor:
         crashed = record.injected or record.error is not None
         if crashed:
             self._report_crash(record)
-        again = record.child.restart is Restart.PERMANENT or (
+        should_restart = record.child.restart is Restart.PERMANENT or (
             crashed and record.child.restart is Restart.TRANSIENT
         )
-        if not again:
+        if not should_restart:
             record.state = State.ENDED
             self._remove(record)
             return
@@ -361,29 +373,36 @@ class Supervisor:
         if now_s - record.started_s >= self._window_s:
             record.crashes_in_a_row = 0
         record.crashes_in_a_row += 1
-        missing = shortage(record.error)
-        hopeless = missing == MEMORY and record.crashes_in_a_row >= OUT_OF_MEMORY_MAX
-        if self._intensity.exceeded(now_s) or hopeless:
+        exhausted_resource = shortage(record.error)
+        out_of_memory = (
+            exhausted_resource == MEMORY and record.crashes_in_a_row >= OUT_OF_MEMORY_MAX
+        )
+        if self._intensity.exceeded(now_s) or out_of_memory:
             address = str(record.child.address)
             log_event(_log, logging.ERROR, self.name, "crash-loop", actor=address)
             raise Escalated(
-                self.name, record.child.address, self._intensity_max, self._window_s, missing
+                self.name,
+                record.child.address,
+                self._intensity_max,
+                self._window_s,
+                exhausted_resource,
             ) from record.error
         record.state = State.WAITING
-        await self._restart_with(record)
+        await self._restart_affected(record)
 
-    async def _restart_with(self, crashed: ChildRecord) -> None:
+    async def _restart_affected(self, crashed: ChildRecord) -> None:
+        """Stop the children that the strategy selects, and schedule their restart."""
         records = list(self._records.values())
-        places = self._strategy.affected(records.index(crashed), len(records))
-        affected = [records[at] for at in places]
+        indexes = self._strategy.affected(records.index(crashed), len(records))
+        affected = [records[index] for index in indexes]
         for record in reversed(affected):
             if record.state in (State.RUNNING, State.PAUSED):
                 record.end(State.WAITING)
         for record in reversed(affected):
-            await record.wait_gone()
+            await record.wait_stopped()
         delay_s = self._backoff.delay_s(crashed.crashes_in_a_row)
         for record in affected:
-            if record.state is State.WAITING and self._has(record):
+            if record.state is State.WAITING and self._is_child(record):
                 self._restart_after(record, crashed, delay_s)
 
     def _restart_after(self, record: ChildRecord, crashed: ChildRecord, delay_s: float) -> None:
@@ -398,7 +417,8 @@ class Supervisor:
             if record.state is State.WAITING and not record.alive and not self._closing:
                 self._restarts += 1
                 record.restarts += 1
-                address, restarts = str(record.child.address), record.restarts
+                address = str(record.child.address)
+                restarts = record.restarts
                 log_event(_log, logging.INFO, address, "actor-restarted", restarts=restarts)
                 self._launch(record)
 

@@ -99,9 +99,13 @@ class ActorSystem:
                 self.close_port(port)
             for observer in tuple(self.observers):
                 observer(None)
-        except Exception as broken:
+        except Exception as cleanup_error:
             if error is None:
-                kind, error, traceback = type(broken), broken, broken.__traceback__
+                kind, error, traceback = (
+                    type(cleanup_error),
+                    cleanup_error,
+                    cleanup_error.__traceback__,
+                )
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
@@ -164,8 +168,8 @@ class ActorSystem:
         incarnation = self._incarnations.get(address, 0) + 1
         self._incarnations[address] = incarnation
         seed = f"{self.seed}/{address}/{incarnation}"
-        clock = (self.clock_at or self.clock.at)(address)
-        return Actor(self, port, tasks, clock=clock, seed=seed)
+        clock_at = self.clock_at or self.clock.at
+        return Actor(self, port, tasks, clock=clock_at(address), seed=seed)
 
     def stream_opened(self) -> None:
         """Start the keepalive timer for a newly opened stream, unless it is already running."""
@@ -185,10 +189,10 @@ class ActorSystem:
             silent_since_s = now_s - KEEPALIVES_MISSED_MAX * self.keepalive_s
             if silent_since_s < self._lossy_since_s:
                 silent_since_s = -math.inf
-            alive = [port.keep_alive(silent_since_s) for port in list(self.ports.values())]
-            streams = bool(alive)
+            port_results = [port.keep_alive(silent_since_s) for port in list(self.ports.values())]
+            keep_sweeping = bool(port_results)
         else:
-            streams = any(port.has_streams for port in self.ports.values())
+            keep_sweeping = any(port.has_streams for port in self.ports.values())
         self._sweeping = False
-        if streams:
+        if keep_sweeping:
             self.stream_opened()

@@ -12,9 +12,9 @@ from kube_actors.actor.supervision.actor import Actor
 T = TypeVar("T")
 
 IDLE_MAX = 64
-PATIENCE_S = 0.25
+IDLE_TIMEOUT_S = 0.25
 """Idle timeout: a worker exits after idling for between one and two times this long."""
-_DISMISSED = object()
+_STOP = object()
 
 
 class Workers(Generic[T]):
@@ -27,28 +27,28 @@ class Workers(Generic[T]):
     def __init__(self, actor: Actor, work: Callable[[T], Awaitable[None]], kept: int = 4) -> None:
         self._actor = actor
         self._work = work
-        self._kept = kept
+        self._idle_min = kept
         self._new_slot = running_library().slot
         self._idle: list[Slot] = []
-        self._unneeded = 0
+        self._surplus = 0
         """Minimum idle count since the last review; these workers are at the front of ``_idle``."""
         self._is_reaping = False
 
     def give(self, job: T) -> None:
         """Submit a job; it starts in the next event loop iteration."""
         idle = self._idle
-        # One that is done has been cancelled, with its actor.
+        # An idle worker whose slot is done was cancelled with its actor.
         if not idle or idle[-1].done():
             idle.append(self._new_slot())
             self._actor.spawn(self._run, [idle[-1]])
         idle.pop().set_result(job)
-        if len(idle) < self._unneeded:
-            self._unneeded = len(idle)
+        if len(idle) < self._surplus:
+            self._surplus = len(idle)
 
-    async def _run(self, first: list[Slot]) -> None:
+    async def _run(self, first_slot: list[Slot]) -> None:
         # A task keeps its arguments alive, and a finished job must be freed.
-        slot = first.pop()
-        while (job := await slot) is not _DISMISSED:
+        slot = first_slot.pop()
+        while (job := await slot) is not _STOP:
             await self._work(job)
             del job
             if len(self._idle) >= IDLE_MAX:
@@ -59,13 +59,14 @@ class Workers(Generic[T]):
                 self._schedule_reaping()
 
     def _schedule_reaping(self) -> None:
-        self._unneeded = len(self._idle)
-        self._is_reaping = self._unneeded > self._kept
+        self._surplus = len(self._idle)
+        self._is_reaping = self._surplus > self._idle_min
         if self._is_reaping:
-            self._actor.runtime.timers.after(PATIENCE_S, self._reap_idle)
+            self._actor.runtime.timers.after(IDLE_TIMEOUT_S, self._reap_idle)
 
     def _reap_idle(self) -> None:
-        for _ in range(self._unneeded - self._kept):
-            if not (slot := self._idle.pop(0)).done():
-                slot.set_result(_DISMISSED)
+        for _ in range(self._surplus - self._idle_min):
+            slot = self._idle.pop(0)
+            if not slot.done():
+                slot.set_result(_STOP)
         self._schedule_reaping()

@@ -14,7 +14,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
-from kube_actors.actor.tcp.events import ReadWaiter, inlet_of
+from kube_actors.actor.tcp.events import ReadWaiter, create_read_waiter
 
 SENDS_AT_ONCE = 8
 """Non-blocking sends allowed before yielding to other tasks."""
@@ -27,34 +27,34 @@ class BareStream(ByteStream):
     The constructor raises OSError if the connection has already ended.
     """
 
-    def __init__(self, sock: socket.socket, inlet: ReadWaiter | None = None) -> None:
+    def __init__(self, sock: socket.socket, read_waiter: ReadWaiter | None = None) -> None:
         sock.setblocking(False)
         if sock.family in (socket.AF_INET, socket.AF_INET6):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._peer = sock.getpeername()
         self._sock = sock
-        self._inlet = inlet or inlet_of(sock)
+        self._read_waiter = read_waiter or create_read_waiter(sock)
         self._sends = 0
         self._unsent: bytes | memoryview = b""
 
     async def receive(self, max_bytes: int = 65536) -> bytes:
         """Wait for bytes; raises EndOfStream and BrokenResourceError."""
         self._sends = 0
-        self._open()
+        self._require_socket()
         try:
-            data = await self._inlet.receive(max_bytes)
+            data = await self._read_waiter.receive(max_bytes)
         except OSError as error:
             raise anyio.BrokenResourceError(str(error)) from error
         if not data:
             raise anyio.EndOfStream
         return data
 
-    def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Wait for input without a task: call ``receiving`` once, when there may be data to read.
+    def put_off(self, callback: Callable[[], None] | None) -> None:
+        """Wait for input without a task: call ``callback`` once, when there may be data to read.
 
         Passing None removes the callback.
         """
-        self._inlet.put_off(receiving)
+        self._read_waiter.put_off(callback)
 
     async def send(self, item: bytes) -> None:
         """Send bytes, and return once all are in the kernel's buffer. Raises
@@ -69,7 +69,7 @@ class BareStream(ByteStream):
         Returns False if the caller must then await ``flush``. Raises BrokenResourceError.
         """
         self._unsent = bytes(self._unsent) + item
-        self._push()
+        self._send_buffered()
         self._sends += 1
         return not self._unsent and self._sends % SENDS_AT_ONCE > 0
 
@@ -77,19 +77,21 @@ class BareStream(ByteStream):
         """Yield to other tasks, then wait until all buffered bytes are sent. Raises as ``send``."""
         await anyio.lowlevel.checkpoint()
         while self._unsent:
-            await anyio.wait_writable(self._open())
-            self._push()
+            await anyio.wait_writable(self._require_socket())
+            self._send_buffered()
 
-    def _push(self) -> None:
+    def _send_buffered(self) -> None:
         try:
-            taken = self._open().send(self._unsent)
+            sent_bytes = self._require_socket().send(self._unsent)
         except BlockingIOError:
             return
         except OSError as error:
             raise anyio.BrokenResourceError(str(error)) from error
-        self._unsent = memoryview(self._unsent)[taken:] if taken < len(self._unsent) else b""
+        self._unsent = (
+            memoryview(self._unsent)[sent_bytes:] if sent_bytes < len(self._unsent) else b""
+        )
 
-    def _open(self) -> socket.socket:
+    def _require_socket(self) -> socket.socket:
         if self._sock.fileno() < 0:
             raise anyio.ClosedResourceError
         return self._sock
@@ -97,12 +99,12 @@ class BareStream(ByteStream):
     async def send_eof(self) -> None:
         """Half-close the TCP connection, below TLS; the peer's data can still be read."""
         with suppress(OSError):
-            self._open().shutdown(socket.SHUT_WR)
+            self._require_socket().shutdown(socket.SHUT_WR)
 
     async def aclose(self) -> None:
         """Close immediately; waiting tasks get ClosedResourceError."""
         if self._sock.fileno() >= 0:
-            self._inlet.close()
+            self._read_waiter.close()
             self._sock.close()
 
     @property
@@ -124,10 +126,10 @@ class SecureStream(BareStream):
     """
 
     def __init__(self, raw: BareStream, context: ssl.SSLContext) -> None:
-        # Either of the two may be closed in the place of the other.
-        super().__init__(raw._sock, raw._inlet)
-        self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(self._in, self._out, server_side=True)
+        # Both streams share the socket, so closing either one closes both.
+        super().__init__(raw._sock, raw._read_waiter)
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
 
     async def handshake(self) -> None:
         """Do the TLS handshake; raises ssl.SSLError, EndOfStream and BrokenResourceError."""
@@ -136,44 +138,51 @@ class SecureStream(BareStream):
                 with suppress(ssl.SSLWantReadError):
                     return self._tls.do_handshake()
             finally:
-                # The alert of a failure too.
+                # Flush the handshake's output, including the alert after a failure.
                 await self.send(b"")
-            self._in.write(await super().receive(_RECORD_BYTES))
+            self._incoming.write(await super().receive(_RECORD_BYTES))
 
     async def receive(self, max_bytes: int = 65536) -> bytes:
         """Wait for bytes; raises EndOfStream, BrokenResourceError and ssl.SSLError."""
         parts: list[bytes] = []
-        fed = 0
-        if self._holds_input():
+        fed_bytes = 0
+        if self._has_buffered_input():
             await anyio.lowlevel.checkpoint()
         while not (size := self._decrypt(parts, max_bytes)):
-            fed = self._in.write(await super().receive(_RECORD_BYTES))
-        # Where much comes, more is taken without waiting, as long as most of it is data.
+            fed_bytes = self._incoming.write(await super().receive(_RECORD_BYTES))
+        # After a full read, keep reading without waiting, as long as most of the input is payload.
         with suppress(BlockingIOError):
-            while fed % _RECORD_BYTES == 0 < fed <= 2 * size + _RECORD_BYTES and size < max_bytes:
-                if not (more := self._sock.recv(_RECORD_BYTES)):
+            while size < max_bytes:
+                reads_were_full = fed_bytes > 0 and fed_bytes % _RECORD_BYTES == 0
+                mostly_payload = fed_bytes <= 2 * size + _RECORD_BYTES
+                if not (reads_were_full and mostly_payload):
                     break
-                fed += self._in.write(more)
+                ciphertext = self._sock.recv(_RECORD_BYTES)
+                if not ciphertext:
+                    break
+                fed_bytes += self._incoming.write(ciphertext)
                 size += self._decrypt(parts, max_bytes - size)
         return b"".join(parts)
 
-    def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Call ``receiving`` once there may be data to read, in the socket or in TLS buffers."""
-        if receiving is not None and self._holds_input():
-            receiving()
+    def put_off(self, callback: Callable[[], None] | None) -> None:
+        """Call ``callback`` once there may be data to read, in the socket or in TLS buffers."""
+        if callback is not None and self._has_buffered_input():
+            callback()
         else:
-            super().put_off(receiving)
+            super().put_off(callback)
 
-    def _holds_input(self) -> bool:
-        return bool(self._in.pending or self._tls.pending())
+    def _has_buffered_input(self) -> bool:
+        return bool(self._incoming.pending or self._tls.pending())
 
     def _decrypt(self, parts: list[bytes], max_bytes: int) -> int:
+        """Append up to ``max_bytes`` of buffered plaintext to ``parts``; return its size."""
         size = 0
         try:
-            while size < max_bytes and self._holds_input():
-                if not (part := self._tls.read(min(max_bytes - size, _RECORD_BYTES))):
-                    # The closing alert: to meet it again is the end, once all before it is given.
-                    self._in.write(b"\0")
+            while size < max_bytes and self._has_buffered_input():
+                part = self._tls.read(min(max_bytes - size, _RECORD_BYTES))
+                if not part:
+                    # close_notify. The dummy byte makes the next call get here too, and raise.
+                    self._incoming.write(b"\0")
                     if parts:
                         break
                     raise anyio.EndOfStream
@@ -188,10 +197,10 @@ class SecureStream(BareStream):
 
         The data is encrypted one TLS record at a time, because OpenSSL's buffers never shrink.
         """
-        records = [self._out.read()]
+        records = [self._outgoing.read()]
         for start in range(0, len(item), _RECORD_BYTES):
             self._tls.write(item[start : start + _RECORD_BYTES])
-            records.append(self._out.read())
+            records.append(self._outgoing.read())
         return super().send_nowait(b"".join(records))
 
     @property

@@ -39,7 +39,7 @@ class Connection:
         sock: socket.socket,
         tls: ssl.SSLContext | None,
         events: Events,
-        due: CallbackQueue,
+        callbacks: CallbackQueue,
         config: TcpConfig,
         *,
         dialled: str,
@@ -53,23 +53,23 @@ class Connection:
         self.refused = False
         self.is_closed = False
         self.heard_s = events.time()
-        self.spoke = False
+        self.sent_since_ping = False
         self.queued_bytes = 0
         self.received: Callable[[Connection, Envelope], None]
         self.secured: Callable[[Connection], None]
         self.closed: Callable[[Connection, str], None]
         self._sock = sock
         self._events = events
-        self._due = due
+        self._callbacks = callbacks
         self._config = config
         self._reader = FrameReader(min(HELLO_BYTES_MAX, config.frame_bytes_max))
         self._queue: deque[Envelope] = deque()
         self._parts: deque[bytes | memoryview] = deque()
         self._unsent: bytes | memoryview = b""
-        self._scheduled = False
-        self._closing = ""
+        self._flush_scheduled = False
+        self._close_reason = ""
         self._tls: ssl.SSLObject | None = None
-        self._shaken = tls is None
+        self._handshake_done = tls is None
         if tls is not None:
             self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
             self._tls = tls.wrap_bio(
@@ -86,8 +86,8 @@ class Connection:
         """
         with contextlib.suppress(OSError):
             self._sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._events.watch(self._sock, self._readable)
-        if self._shaken:
+        self._events.watch(self._sock, self._on_readable)
+        if self._handshake_done:
             self.secured(self)
         else:
             self._do_handshake()
@@ -123,15 +123,15 @@ class Connection:
             return
         self._queue.append(envelope)
         self.queued_bytes += size_of(envelope)
-        if not self._scheduled and not self._unsent:
-            self._scheduled = True
-            self._due.add(self.flush, first=envelope.kind == REPLY)
+        if not self._flush_scheduled and not self._unsent:
+            self._flush_scheduled = True
+            self._callbacks.add(self.flush, first=envelope.kind == REPLY)
 
     def unsent(self) -> list[Envelope]:
         """Remove and return the envelopes still queued, so that their senders can be notified."""
-        left = list(self._queue)
+        envelopes = list(self._queue)
         self._queue.clear()
-        return left
+        return envelopes
 
     def close(self, reason: str) -> None:
         """Close the connection immediately."""
@@ -146,13 +146,13 @@ class Connection:
 
     def close_after_sending(self, reason: str) -> None:
         """Send as much of the queue as possible without blocking, then close."""
-        self._closing = reason
+        self._close_reason = reason
         self.flush()
         self.close(reason)
 
     # -- reading
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         if self.is_closed:
             return
         try:
@@ -163,20 +163,20 @@ class Connection:
             self.close(error.strerror or str(error))
             return
         if not data:
-            self._ended()
+            self._on_eof()
             return
         self.heard_s = self._events.time()
         if self._tls is None:
             self._feed(data)
             return
         self._incoming.write(data)
-        if not self._shaken:
+        if not self._handshake_done:
             self._do_handshake()
-        if self._shaken and not self.is_closed:
+        if self._handshake_done and not self.is_closed:
             self._decrypt(self._tls)
 
-    def _ended(self) -> None:
-        if not self._shaken:
+    def _on_eof(self) -> None:
+        if not self._handshake_done:
             self.close("the peer closed the connection during the TLS handshake")
         elif self._reader.held_bytes:
             self.close("the peer closed the connection in the middle of a frame")
@@ -194,32 +194,33 @@ class Connection:
             self._flush_tls()
             self.close(f"TLS: {_describe_ssl_error(error)}")
             return
-        self._shaken = True
+        self._handshake_done = True
         self._flush_tls()
         if not self.is_closed:
             self.secured(self)
 
     def _decrypt(self, tls: ssl.SSLObject) -> None:
-        ended, plain = "", []
+        close_reason = ""
+        plaintext = []
         try:
             while chunk := tls.read(READ_BYTES):
-                plain.append(chunk)
+                plaintext.append(chunk)
                 if not (self._incoming.pending or tls.pending()):
                     break
             else:
-                ended = "the peer closed the connection"
+                close_reason = "the peer closed the connection"
         except ssl.SSLWantReadError:
             pass
         except ssl.SSLZeroReturnError:
-            ended = "the peer closed the connection"
+            close_reason = "the peer closed the connection"
         except (ssl.SSLError, OSError, ValueError) as error:
-            ended = f"TLS: {_describe_ssl_error(error)}"
+            close_reason = f"TLS: {_describe_ssl_error(error)}"
         if self._outgoing.pending:
             self._flush_tls()
-        if plain and not self.is_closed:
-            self._feed(plain[0] if len(plain) == 1 else b"".join(plain))
-        if ended and not self.is_closed:
-            self.close(ended)
+        if plaintext and not self.is_closed:
+            self._feed(plaintext[0] if len(plaintext) == 1 else b"".join(plaintext))
+        if close_reason and not self.is_closed:
+            self.close(close_reason)
 
     def _feed(self, data: bytes) -> None:
         try:
@@ -234,12 +235,12 @@ class Connection:
 
     def flush(self) -> None:
         """Write as many of the queued packets as the socket accepts without blocking."""
-        self._scheduled = False
-        while not self.is_closed and self._shaken and not self._unsent:
+        self._flush_scheduled = False
+        while not self.is_closed and self._handshake_done and not self._unsent:
             data = self._gather()
             if not data:
                 return
-            self.spoke = True
+            self.sent_since_ping = True
             if self._tls is not None:
                 try:
                     self._tls.write(data)
@@ -251,7 +252,8 @@ class Connection:
 
     def _gather(self) -> bytes:
         """Join the bytes of one write."""
-        size, chosen = 0, []
+        size = 0
+        batch = []
         while size < WRITE_BYTES:
             if not self._parts:
                 if not self._queue:
@@ -261,12 +263,12 @@ class Connection:
             part = self._parts.popleft()
             if size + len(part) > WRITE_BYTES:
                 view = memoryview(part)
-                room = WRITE_BYTES - size
-                self._parts.appendleft(view[room:])
-                part = view[:room]
-            chosen.append(part)
+                free_bytes = WRITE_BYTES - size
+                self._parts.appendleft(view[free_bytes:])
+                part = view[:free_bytes]
+            batch.append(part)
             size += len(part)
-        return b"".join(chosen)
+        return b"".join(batch)
 
     def _serialize(self, envelope: Envelope) -> None:
         self.queued_bytes -= size_of(envelope)
@@ -294,10 +296,10 @@ class Connection:
             self._unsent = b""
             return
         self._unsent = memoryview(data)[sent:]
-        if not self._closing:
-            self._events.when_writable(self._sock, self._writable)
+        if not self._close_reason:
+            self._events.when_writable(self._sock, self._on_writable)
 
-    def _writable(self) -> None:
+    def _on_writable(self) -> None:
         if self.is_closed:
             return
         data, self._unsent = self._unsent, b""

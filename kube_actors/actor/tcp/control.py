@@ -13,29 +13,29 @@ NOBODY: Final = Address("")
 DUPLICATE: Final = b"another connection stays"
 
 
-def leave(connection: Connection) -> None:
+def close_duplicate(connection: Connection) -> None:
     """Close a duplicate connection to the same process, without logging it."""
     connection.send(control(REFUSED, DUPLICATE))
     connection.close_after_sending("")
 
 
-def told(connection: Connection, envelope: Envelope, what: str) -> None:
+def close_rejected(connection: Connection, envelope: Envelope, prefix: str) -> None:
     """Close a connection because the peer has sent a frame that rejects it.
 
-    The close reason is the peer's text, prefixed with ``what``. It is empty if the connection was
+    The close reason is the peer's text, prefixed with ``prefix``. It is empty if the connection was
     merely a duplicate.
     """
-    said = envelope.frame.header
-    connection.refused = said != DUPLICATE
-    connection.close("" if said == DUPLICATE else f"{what}: {text_of(envelope)}")
+    payload = envelope.frame.header
+    connection.refused = payload != DUPLICATE
+    connection.close("" if payload == DUPLICATE else f"{prefix}: {text_of(envelope)}")
 
 
-def control(kind: int, said: bytes) -> Envelope:
-    """Build a control frame, such as a hello or a ping, with ``said`` as its payload.
+def control(kind: int, payload: bytes) -> Envelope:
+    """Build a control frame, such as a hello or a ping, with the given payload.
 
     Control frames are for the peer process itself and never reach an actor.
     """
-    return Envelope(kind, NOBODY, NOBODY, 0, Frame(said) if said else EMPTY)
+    return Envelope(kind, NOBODY, NOBODY, 0, Frame(payload) if payload else EMPTY)
 
 
 def address_announcement(kind: int, addresses: list[Address]) -> Envelope:

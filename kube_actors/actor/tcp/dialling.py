@@ -28,20 +28,20 @@ class Dialer:
         peers: Mapping[str, Endpoint],
         config: TcpConfig,
         *,
-        greetings: PendingHandshakes,
+        handshakes: PendingHandshakes,
         connected: Container[str],
-        troubles: RateLimitedLog,
+        warnings: RateLimitedLog,
         rng: random.Random,
     ) -> None:
         self._name = name
         self._peers = peers
         self._config = config
-        self._greetings = greetings
+        self._handshakes = handshakes
         self._connected = connected
-        self._troubles = troubles
+        self._warnings = warnings
         self._random = rng
-        self._ends: dict[Connection, anyio.Event] = {}
-        self._losses: dict[str, anyio.Event] = {}
+        self._closed_events: dict[Connection, anyio.Event] = {}
+        self._disconnect_events: dict[str, anyio.Event] = {}
         self._discovered: dict[tuple[str, Endpoint], anyio.CancelScope] = {}
 
     def start(self, tasks: TaskGroup) -> None:
@@ -51,8 +51,9 @@ class Dialer:
 
     def discover(self, peers: Mapping[str, Endpoint], tasks: TaskGroup) -> None:
         """Dial ``peers`` besides the configured ones, in place of those from the previous call."""
-        wanted = [peer for peer in peers.items() if peer[0] not in self._peers]
-        for peer in [peer for peer in self._discovered if peer not in wanted]:
+        wanted = [(name, endpoint) for name, endpoint in peers.items() if name not in self._peers]
+        obsolete = [peer for peer in self._discovered if peer not in wanted]
+        for peer in obsolete:
             self._discovered.pop(peer).cancel()
         for peer in wanted:
             if peer not in self._discovered:
@@ -67,13 +68,13 @@ class Dialer:
 
     def ended(self, connection: Connection) -> None:
         """Wake the dial loop that opened ``connection``, which has now closed."""
-        event = self._ends.pop(connection, None)
+        event = self._closed_events.pop(connection, None)
         if event is not None:
             event.set()
 
     def lost(self, name: str) -> None:
         """Wake the dial loop of a peer that is no longer connected, so that it redials."""
-        event = self._losses.pop(name, None)
+        event = self._disconnect_events.pop(name, None)
         if event is not None:
             event.set()
 
@@ -84,38 +85,38 @@ class Dialer:
             await anyio.sleep(config.patience_s)
         while True:
             if name in self._connected:
-                await self._losses.setdefault(name, anyio.Event()).wait()
+                await self._disconnect_events.setdefault(name, anyio.Event()).wait()
                 delay_s = config.backoff_s[0]
             pause_s = delay_s * self._random.uniform(0.5, 1.0)
             delay_s = min(2 * delay_s, config.backoff_s[1])
             connection = await self._dial(name, endpoint)
             if connection is not None:
                 if not connection.is_closed:
-                    self._ends[connection] = event = anyio.Event()
+                    self._closed_events[connection] = event = anyio.Event()
                     await event.wait()
                 if connection.open and not connection.refused:
                     delay_s = pause_s = config.backoff_s[0]
                 elif name not in self._connected:
-                    # Somebody must mend it: asking often would only keep both busy.
+                    # A failed handshake needs an operator's fix, so frequent retries are useless.
                     pause_s = config.refused_backoff_s
             await anyio.sleep(pause_s)
 
     async def _dial(self, name: str, endpoint: Endpoint) -> Connection | None:
         host, port = endpoint
-        where = f"{host}:{port}"
+        host_port = f"{host}:{port}"
         try:
             with anyio.fail_after(self._config.connect_s):
-                sock = await _connected(host, port)
+                sock = await _connect(host, port)
         except TimeoutError:
-            self._troubles.warn_once(name, f"no answer at {where}")
+            self._warnings.warn_once(name, f"no answer at {host_port}")
             return None
         except OSError as error:
-            self._troubles.warn_once(name, f"{error.strerror or error} at {where}")
+            self._warnings.warn_once(name, f"{error.strerror or error} at {host_port}")
             return None
-        return self._greetings.greet(sock, dialled=name, peer=name)
+        return self._handshakes.greet(sock, dialled=name, peer=name)
 
 
-async def _connected(host: str, port: int) -> socket.socket:
+async def _connect(host: str, port: int) -> socket.socket:
     """Connect to the first address of a host that answers; OSError of the last that did not."""
     failure: OSError = OSError(errno.EHOSTUNREACH, "no address")
     for family, kind, protocol, _, address in await anyio.getaddrinfo(

@@ -29,10 +29,10 @@ REFUSED: Final = 68
 
 _KINDS = frozenset((*range(len(KINDS)), HELLO, HELD, GONE, PING, REFUSED))
 
-_LEAD = struct.Struct("<II")
+_PREFIX = struct.Struct("<II")
 _HEAD = struct.Struct("<BBHHHIIQd")
-LEAD_BYTES: Final = _LEAD.size
-HEAD_BYTES: Final = _LEAD.size + _HEAD.size
+LEAD_BYTES: Final = _PREFIX.size
+HEAD_BYTES: Final = _PREFIX.size + _HEAD.size
 
 AMOUNT_MAX = 2.0**53
 """The largest count that a float carries exactly."""
@@ -57,22 +57,24 @@ def pack(envelope: Envelope, parts: list[bytes]) -> int:
     whole frame is too long for its length field.
     """
     kind, source_text, target_text, number, (header, blobs), amount = envelope
-    source, target = source_text.encode(), target_text.encode()
+    source = source_text.encode()
+    target = target_text.encode()
     try:
         head = _HEAD.pack(
             kind, 0, len(source), len(target), 0, len(blobs), len(header), number, amount
         )
         if blobs:
             head += struct.pack(f"<{len(blobs)}I", *map(len, blobs))
-        front = b"".join((head, source, target, header))
-        size, crc = len(front), zlib.crc32(front)
+        body = b"".join((head, source, target, header))
+        size = len(body)
+        crc = zlib.crc32(body)
         for blob in blobs:
             size += len(blob)
             crc = zlib.crc32(blob, crc)
-        lead = _LEAD.pack(size, crc)
+        prefix = _PREFIX.pack(size, crc)
     except struct.error as error:
         raise MalformedMessage(f"an envelope cannot be serialized: {error}") from error
-    parts.append(lead + front)
+    parts.append(prefix + body)
     parts.extend(blobs)
     return LEAD_BYTES + size
 
@@ -89,9 +91,9 @@ class FrameReader:
 
     def __init__(self, frame_bytes_max: int) -> None:
         self.frame_bytes_max = frame_bytes_max
-        self._rest = bytearray()
-        self._wanted = LEAD_BYTES
-        self._names: dict[bytes, Address] = {}
+        self._buffer = bytearray()
+        self._needed_bytes = LEAD_BYTES
+        self._address_cache: dict[bytes, Address] = {}
 
     def feed(self, data: bytes) -> Iterator[Envelope]:
         """Parse more received bytes, and yield each envelope that is now complete.
@@ -100,73 +102,77 @@ class FrameReader:
         right after the handshake message. Raises MalformedMessage on invalid input. After that the
         reader is unusable, because the next frame boundary is unknown.
         """
-        if self._rest:
-            self._rest += data
-            if len(self._rest) < self._wanted:
+        if self._buffer:
+            self._buffer += data
+            if len(self._buffer) < self._needed_bytes:
                 return
-            data = bytes(self._rest)
-            self._rest.clear()
-        at, end = 0, len(data)
-        self._wanted = LEAD_BYTES
-        while end - at >= LEAD_BYTES:
-            size, crc = _LEAD.unpack_from(data, at)
+            data = bytes(self._buffer)
+            self._buffer.clear()
+        offset = 0
+        end = len(data)
+        self._needed_bytes = LEAD_BYTES
+        while end - offset >= LEAD_BYTES:
+            size, crc = _PREFIX.unpack_from(data, offset)
             if size > self.frame_bytes_max or size < _HEAD.size:
                 raise MalformedMessage(
                     f"a frame of {size} bytes, where {_HEAD.size} to {self.frame_bytes_max} are "
                     "allowed"
                 )
-            begin = at + LEAD_BYTES
-            if end - begin < size:
-                self._wanted = LEAD_BYTES + size
+            body_start = offset + LEAD_BYTES
+            if end - body_start < size:
+                self._needed_bytes = LEAD_BYTES + size
                 break
-            at = begin + size
-            if zlib.crc32(memoryview(data)[begin:at]) != crc:
+            offset = body_start + size
+            if zlib.crc32(memoryview(data)[body_start:offset]) != crc:
                 raise MalformedMessage("a frame whose checksum does not match: damaged in transit")
-            yield self._envelope(data, begin, size)
-        if at < end:
-            self._rest += memoryview(data)[at:]
+            yield self._parse_envelope(data, body_start, size)
+        if offset < end:
+            self._buffer += memoryview(data)[offset:]
 
     @property
     def held_bytes(self) -> int:
         """The number of buffered bytes of an incomplete frame."""
-        return len(self._rest)
+        return len(self._buffer)
 
-    def _envelope(self, data: bytes, begin: int, size: int) -> Envelope:
-        fields = _HEAD.unpack_from(data, begin)
-        kind, zero, source_size, target_size, zeros, count, header_size, number, amount = fields
+    def _parse_envelope(self, data: bytes, body_start: int, size: int) -> Envelope:
+        fields = _HEAD.unpack_from(data, body_start)
+        kind, zero, source_size, target_size, zeros, blob_count, header_size, number, amount = (
+            fields
+        )
         if zero or zeros or kind not in _KINDS:
             raise MalformedMessage(f"a frame of unknown kind {kind}")
-        at = begin + _HEAD.size
-        left = size - _HEAD.size - source_size - target_size - header_size - 4 * count
+        offset = body_start + _HEAD.size
+        blob_bytes = size - _HEAD.size - source_size - target_size - header_size - 4 * blob_count
         # Only a deadline may be infinite.
-        if left < 0 or not (-1 <= amount <= AMOUNT_MAX or (kind == CALL and amount == math.inf)):
+        amount_is_valid = -1 <= amount <= AMOUNT_MAX or (kind == CALL and amount == math.inf)
+        if blob_bytes < 0 or not amount_is_valid:
             raise MalformedMessage("a frame with invalid lengths or an invalid amount")
         blobs: list[bytes] = []
         lengths: tuple[int, ...] = ()
-        if count:
-            lengths = struct.unpack_from(f"<{count}I", data, at)
-            at += 4 * count
-        if sum(lengths) != left:
+        if blob_count:
+            lengths = struct.unpack_from(f"<{blob_count}I", data, offset)
+            offset += 4 * blob_count
+        if sum(lengths) != blob_bytes:
             raise MalformedMessage("the lengths in a frame do not add up")
-        source = self._address(data[at : at + source_size])
-        at += source_size
-        target = self._address(data[at : at + target_size])
-        at += target_size
-        header = data[at : at + header_size]
-        at += header_size
+        source = self._parse_address(data[offset : offset + source_size])
+        offset += source_size
+        target = self._parse_address(data[offset : offset + target_size])
+        offset += target_size
+        header = data[offset : offset + header_size]
+        offset += header_size
         for length in lengths:
-            blobs.append(data[at : at + length])
-            at += length
+            blobs.append(data[offset : offset + length])
+            offset += length
         return Envelope(kind, source, target, number, Frame(header, tuple(blobs)), amount)
 
-    def _address(self, name: bytes) -> Address:
-        known = self._names.get(name)
-        if known is None:
+    def _parse_address(self, name: bytes) -> Address:
+        address = self._address_cache.get(name)
+        if address is None:
             try:
-                known = Address(name.decode())
+                address = Address(name.decode())
             except UnicodeDecodeError as error:
                 raise MalformedMessage(f"an address that is not a string: {name!r:.60}") from error
-            if len(self._names) >= NAMES_MAX:
-                self._names.clear()
-            self._names[name] = known
-        return known
+            if len(self._address_cache) >= NAMES_MAX:
+                self._address_cache.clear()
+            self._address_cache[name] = address
+        return address

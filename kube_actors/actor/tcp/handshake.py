@@ -16,7 +16,7 @@ from kube_actors.serialization import Malformed, StrictConverter
 PROTOCOL = 2
 NAME_MAX = 253
 
-_HELLOS: Final = StrictConverter()
+_CONVERTER: Final = StrictConverter()
 
 
 class HandshakeRejected(Exception):
@@ -37,7 +37,7 @@ class Hello:
 
     def to_bytes(self) -> bytes:
         """Serialize the handshake message as JSON."""
-        return json.dumps(_HELLOS.write(self), separators=(",", ":")).encode()
+        return json.dumps(_CONVERTER.write(self), separators=(",", ":")).encode()
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Hello":
@@ -45,16 +45,16 @@ class Hello:
 
         Raises MalformedMessage, or HandshakeRejected if the protocol version differs.
         """
-        said = _json(data)
-        if not isinstance(said, dict) or type(said.get("protocol")) is not int:
+        document = _parse_json(data)
+        if not isinstance(document, dict) or type(document.get("protocol")) is not int:
             raise MalformedMessage("a hello without a protocol version")
-        if said["protocol"] != PROTOCOL:
+        if document["protocol"] != PROTOCOL:
             raise HandshakeRejected(
-                f"the peer speaks protocol {said['protocol']}, this process speaks {PROTOCOL}: "
+                f"the peer speaks protocol {document['protocol']}, this process speaks {PROTOCOL}: "
                 "run the same release in both"
             )
         try:
-            hello = _HELLOS.read(cls, said)
+            hello = _CONVERTER.read(cls, document)
         except Malformed as error:
             raise MalformedMessage(f"a hello whose {error}") from None
         if not 0 < len(hello.name) <= NAME_MAX or not hello.name.isprintable():
@@ -62,31 +62,31 @@ class Hello:
         return hello
 
 
-def check_hello(ours: Hello, theirs: Hello, *, expected: str, certified: str | None) -> None:
+def check_hello(local: Hello, remote: Hello, *, expected: str, certified: str | None) -> None:
     """Verify a peer's identity and compatibility by comparing its handshake message with ours.
 
     ``expected`` is the name that was dialled, or "" for an incoming connection. ``certified`` is
     the name in the peer's certificate, or None without TLS. Raises HandshakeRejected on a mismatch.
     """
-    if certified is not None and theirs.name != certified:
-        borne = certified or "no process"
+    if certified is not None and remote.name != certified:
+        certificate_name = certified or "no process"
         raise HandshakeRejected(
-            f"the peer calls itself {theirs.name}, but its certificate is for {borne}"
+            f"the peer calls itself {remote.name}, but its certificate is for {certificate_name}"
         )
-    if expected and theirs.name != expected:
+    if expected and remote.name != expected:
         raise HandshakeRejected(
-            f"the peer calls itself {theirs.name}, but {expected} was expected at that address"
+            f"the peer calls itself {remote.name}, but {expected} was expected at that address"
         )
-    if theirs.name == ours.name:
+    if remote.name == local.name:
         raise HandshakeRejected(
-            f"the peer has the same name, {ours.name}: every process needs its own"
+            f"the peer has the same name, {local.name}: every process needs its own"
         )
-    different = differences(ours.schema, theirs.schema)
-    if different:
-        named = ", ".join(different[:5]) + (", …" if len(different) > 5 else "")
+    mismatched_tags = differences(local.schema, remote.schema)
+    if mismatched_tags:
+        examples = ", ".join(mismatched_tags[:5]) + (", …" if len(mismatched_tags) > 5 else "")
         raise HandshakeRejected(
-            f"the peer has a different schema for {len(different)} messages ({named}): run the "
-            "same release in both"
+            f"the peer has a different schema for {len(mismatched_tags)} messages ({examples}): "
+            "run the same release in both"
         )
 
 
@@ -106,10 +106,10 @@ def certified_name(certificate: Mapping[str, Any] | None) -> str:
 
 def read_addresses(data: bytes) -> list[str]:
     """Decode the JSON list of actor addresses that a peer announced. Raises MalformedMessage."""
-    said = _json(data)
-    if not isinstance(said, list) or not all(type(address) is str for address in said):
+    document = _parse_json(data)
+    if not isinstance(document, list) or not all(type(address) is str for address in document):
         raise MalformedMessage("an invalid list of addresses")
-    return said
+    return document
 
 
 def write_addresses(addresses: Sequence[str]) -> bytes:
@@ -117,7 +117,7 @@ def write_addresses(addresses: Sequence[str]) -> bytes:
     return json.dumps(addresses).encode()
 
 
-def _json(data: bytes) -> Any:
+def _parse_json(data: bytes) -> Any:
     try:
         return json.loads(data)
     except (ValueError, RecursionError) as error:

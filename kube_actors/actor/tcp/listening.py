@@ -37,7 +37,7 @@ At most an eighth of the process's limit is reserved.
 """
 AT_ONCE = 64
 """Maximum number of pending connections accepted in one batch."""
-_ITS_END = (errno.EBADF, errno.EINVAL, errno.ENOTSOCK)
+_LISTENER_CLOSED = (errno.EBADF, errno.EINVAL, errno.ENOTSOCK)
 
 
 async def listening(endpoint: Endpoint) -> socket.socket:
@@ -46,8 +46,8 @@ async def listening(endpoint: Endpoint) -> socket.socket:
     An empty host means every address of the machine. Port 0 picks a free port.
     """
     host, port = endpoint
-    found = await anyio.getaddrinfo(host or None, port, type=socket.SOCK_STREAM)
-    family, kind, protocol, _, address = found[0]
+    address_infos = await anyio.getaddrinfo(host or None, port, type=socket.SOCK_STREAM)
+    family, kind, protocol, _, address = address_infos[0]
     listener = close_on_fork(socket.socket(family, kind, protocol))
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -77,7 +77,7 @@ async def accept(
         except (BlockingIOError, InterruptedError):
             continue
         except OSError as error:
-            if error.errno in _ITS_END:
+            if error.errno in _LISTENER_CLOSED:
                 raise
             # Out of file descriptors, or the peer left between SYN and accept.
             trouble(error.strerror or str(error))
@@ -91,11 +91,11 @@ def _check_spare_descriptors(listener: socket.socket, spare: int) -> None:
     """Raise OSError if about ``spare`` descriptors or fewer remain, going by the lowest
     free one.
     """
-    if (most := descriptors_max()) is None:
+    if (limit := descriptors_max()) is None:
         return
-    lowest = os.dup(listener.fileno())
-    os.close(lowest)
-    if lowest >= most - min(spare, most // 8):
+    lowest_free = os.dup(listener.fileno())
+    os.close(lowest_free)
+    if lowest_free >= limit - min(spare, limit // 8):
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
 
@@ -103,12 +103,12 @@ async def accept_stream(listener: socket.socket, trouble: Callable[[str], None])
     """Accept a client connection like ``accept``, and return it as a byte stream."""
     while True:
         sock, _ = await accept(listener, trouble, spare=SPARE)
-        stream = _streaming(sock)
+        stream = _open_stream(sock)
         if stream is not None:
             return stream
 
 
-def _streaming(sock: socket.socket) -> ByteStream | None:
+def _open_stream(sock: socket.socket) -> ByteStream | None:
     """Return the stream of a connection, None if its peer has gone again."""
     try:
         return BareStream(sock)
@@ -117,14 +117,14 @@ def _streaming(sock: socket.socket) -> ByteStream | None:
         return None
 
 
-def _waiting(listener: socket.socket) -> list[socket.socket]:
+def _accept_pending(listener: socket.socket) -> list[socket.socket]:
     """Accept further pending connections; errors are left for the next ``accept`` to report."""
-    found: list[socket.socket] = []
+    sockets: list[socket.socket] = []
     with contextlib.suppress(OSError):
-        while len(found) < AT_ONCE:
+        while len(sockets) < AT_ONCE:
             _check_spare_descriptors(listener, SPARE)
-            found.append(close_on_fork(listener.accept()[0]))
-    return found
+            sockets.append(close_on_fork(listener.accept()[0]))
+    return sockets
 
 
 async def serve(
@@ -139,23 +139,25 @@ async def serve(
     ``listener`` is an anyio TCP or Unix listener, or one without sockets, whose own ``serve`` is
     then used. It is closed at the end.
     """
-    tell = rate_limited(trouble)
+    report_error = rate_limited(trouble)
 
-    async def take_from(one: socket.socket) -> None:
+    async def accept_loop(listening_socket: socket.socket) -> None:
         while True:
-            first, _ = await accept(one, tell, spare=SPARE)
+            first, _ = await accept(listening_socket, report_error, spare=SPARE)
             # Loop iterations are slow under load. With one accept per iteration, a new client would
             # wait one iteration for each client ahead of it.
-            for stream in filter(None, map(_streaming, (first, *_waiting(one)))):
-                connections.start_soon(handle, stream)
+            for sock in (first, *_accept_pending(listening_socket)):
+                stream = _open_stream(sock)
+                if stream is not None:
+                    connections.start_soon(handle, stream)
 
     async with listener, anyio.create_task_group() as accepting:
-        for single in getattr(listener, "listeners", (listener,)):
-            raw = single.extra(SocketAttribute.raw_socket, None)
+        for sublistener in getattr(listener, "listeners", (listener,)):
+            raw = sublistener.extra(SocketAttribute.raw_socket, None)
             if raw is None:
-                accepting.start_soon(single.serve, handle, connections)
+                accepting.start_soon(sublistener.serve, handle, connections)
             else:
-                accepting.start_soon(take_from, close_on_fork(raw))
+                accepting.start_soon(accept_loop, close_on_fork(raw))
 
 
 async def secure(

@@ -34,7 +34,7 @@ from kube_actors.actor.messaging import (
 )
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
-from kube_actors.actor.tcp.control import address_announcement, control, leave
+from kube_actors.actor.tcp.control import address_announcement, close_duplicate, control
 from kube_actors.actor.tcp.dialling import Dialer
 from kube_actors.actor.tcp.events import CallbackQueue, Events, running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
@@ -113,7 +113,7 @@ class TcpNetwork:
         self._listener: socket.socket | None = None
         self._local: dict[Address, Callable[[Envelope], None]] = {}
         self._routes = Routes()
-        self._open: dict[str, Peer] = {}
+        self._connected_peers: dict[str, Peer] = {}
         self._counts = TcpStatistics()
         self._routes_changed = anyio.Event()
         self._warnings = RateLimitedLog(name)
@@ -164,18 +164,18 @@ class TcpNetwork:
         """Write the queued packets of all peers now, as far as that is possible without
         blocking.
         """
-        self._due.run()
+        self._callbacks.run()
 
     # Inspection and control.
 
     @property
     def connected(self) -> tuple[str, ...]:
         """The sorted names of the peer processes that this process is connected to."""
-        return tuple(sorted(self._open))
+        return tuple(sorted(self._connected_peers))
 
     def addresses_of(self, name: str) -> tuple[Address, ...]:
         """Return the addresses that a peer has announced; empty if it is not connected."""
-        peer = self._open.get(name)
+        peer = self._connected_peers.get(name)
         return tuple(peer.addresses) if peer is not None else ()
 
     def knows(self, address: Address) -> bool:
@@ -192,11 +192,11 @@ class TcpNetwork:
 
         A process that a later call omits is not dialled again; an open connection to it stays.
         """
-        self._dialling.discover(peers, self._tasks)
+        self._dialer.discover(peers, self._tasks)
 
     def cut(self, name: str) -> None:
         """Drop the connection to a process, if there is one; it is dialled again."""
-        peer = self._open.get(name)
+        peer = self._connected_peers.get(name)
         if peer is not None:
             peer.connection.close("cut on purpose")
 
@@ -217,31 +217,31 @@ class TcpNetwork:
             self.endpoint = (host, port)
         self._tasks = await tasks.__aenter__()
         self._events = running_events(tasks)
-        self._due = CallbackQueue(self._events)
+        self._callbacks = CallbackQueue(self._events)
         self._handshakes = PendingHandshakes(
             hello,
             self._tls,
             self._events,
-            self._due,
+            self._callbacks,
             self._config,
-            troubles=self._warnings,
+            warnings=self._warnings,
             counts=self._counts,
             refusals=self.refusals,
-            known=self._adopt_connection,
-            closed=self._closed,
+            on_identified=self._adopt_connection,
+            closed=self._on_closed,
         )
-        self._dialling = Dialer(
+        self._dialer = Dialer(
             self.name,
             self._peers,
             self._config,
-            greetings=self._handshakes,
-            connected=self._open,
-            troubles=self._warnings,
+            handshakes=self._handshakes,
+            connected=self._connected_peers,
+            warnings=self._warnings,
             rng=self._random,
         )
         if self._listener is not None:
             tasks.start_soon(self._handshakes.accept, self._listener, name="tcp accept")
-        self._dialling.start(tasks)
+        self._dialer.start(tasks)
         tasks.start_soon(self._keep_alive, name="tcp pulse")
         return self
 
@@ -256,39 +256,39 @@ class TcpNetwork:
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
-            broken = unwrap_single(group)
+            task_error = unwrap_single(group)
         finally:
             # A task that has what it waited for goes on to its next wait before it is cancelled:
             # it needs the listener, and may have connected or accepted.
             self._close_all()
             if self._listener is not None:
                 self._listener.close()
-        raise broken
+        raise task_error
 
     def _close_all(self) -> None:
         """Close every connection without notifying the actors that wait on it."""
         for connection in [
             *self._handshakes.waiting,
-            *(peer.connection for peer in self._open.values()),
+            *(peer.connection for peer in self._connected_peers.values()),
         ]:
-            connection.closed = _ignored
+            connection.closed = _ignore_close
             connection.close_after_sending("this process is shutting down")
         self._handshakes.waiting.clear()
-        self._open.clear()
+        self._connected_peers.clear()
         self._routes = Routes()
 
     # Sending.
 
     def _reject_unreachable(self, envelope: Envelope) -> None:
         self._counts.unreachable += 1
-        answer = undeliverable(envelope)
-        if answer is not None and answer.target in self._local:
-            self._local[answer.target](answer)
+        bounce = undeliverable(envelope)
+        if bounce is not None and bounce.target in self._local:
+            self._local[bounce.target](bounce)
 
     def _send_to_peer(self, peer: Peer, envelope: Envelope) -> None:
-        told = peer.send(envelope)
-        if told is not None:
-            self._deliver_locally(told)
+        error_packet = peer.send(envelope)
+        if error_packet is not None:
+            self._deliver_locally(error_packet)
 
     def _deliver_locally(self, envelope: Envelope) -> None:
         deliver = self._local.get(envelope.target)
@@ -296,13 +296,13 @@ class TcpNetwork:
             deliver(envelope)
 
     def _announce(self, kind: int, address: Address) -> None:
-        for peer in self._open.values():
+        for peer in self._connected_peers.values():
             peer.connection.send(address_announcement(kind, [address]))
 
     # Connections.
 
-    def _received(self, connection: Connection, envelope: Envelope) -> None:
-        peer = self._open[connection.name]
+    def _on_frame(self, connection: Connection, envelope: Envelope) -> None:
+        peer = self._connected_peers[connection.name]
         kind = envelope.kind
         if kind < HELLO:
             self._on_message(peer, envelope)
@@ -313,7 +313,8 @@ class TcpNetwork:
 
     def _on_message(self, peer: Peer, envelope: Envelope) -> None:
         if self._may_send is not None:
-            name, (_, source, target, *_) = peer.connection.name, envelope
+            name = peer.connection.name
+            source, target = envelope.source, envelope.target
             if not self._may_send(name, source, target):
                 peer.connection.close(
                     f"the peer sent a message from {source} to {target}, which {name} is not "
@@ -323,33 +324,37 @@ class TcpNetwork:
         deliver = self._local.get(envelope.target)
         if deliver is not None:
             if envelope.kind != TELL and envelope.kind != ITEM:
-                peer.conversations.received(envelope)
+                peer.open_requests.received(envelope)
             deliver(envelope)
             return
         self._counts.unreachable += 1
-        answer = undeliverable(envelope)
-        if answer is not None:
-            self._send_to_peer(peer, answer)
+        bounce = undeliverable(envelope)
+        if bounce is not None:
+            self._send_to_peer(peer, bounce)
 
-    def _adopt_connection(self, connection: Connection, theirs: Hello) -> None:
+    def _adopt_connection(self, connection: Connection, hello: Hello) -> None:
         """Take a connection into use, unless there is a better one to the same process."""
-        present = self._open.get(theirs.name)
-        if present is not None:
-            old = present.connection
+        existing_peer = self._connected_peers.get(hello.name)
+        if existing_peer is not None:
+            old = existing_peer.connection
             alive = self._events.time() - old.heard_s < 2 * self._config.ping_s
-            if not should_replace(old, connection, theirs, ours=self.name, alive=alive):
-                leave(connection)
+            if not should_replace(old, connection, hello, local_name=self.name, alive=alive):
+                close_duplicate(connection)
                 return
-            leave(old)
+            close_duplicate(old)
         self._handshakes.waiting.pop(connection, None)
-        connection.opened(theirs.name, theirs.incarnation)
-        connection.received = self._received
-        self._open[theirs.name] = Peer(connection, self._config, self._counts, ours=self.name)
+        connection.opened(hello.name, hello.incarnation)
+        connection.received = self._on_frame
+        self._connected_peers[hello.name] = Peer(
+            connection, self._config, self._counts, local_name=self.name
+        )
         self._counts.connected += 1
-        log_event(logger, logging.INFO, self.name, "connected", peer=theirs.name)
-        held = list(self._local)
-        for at in range(0, len(held), ANNOUNCED_AT_ONCE):
-            connection.send(address_announcement(HELD, held[at : at + ANNOUNCED_AT_ONCE]))
+        log_event(logger, logging.INFO, self.name, "connected", peer=hello.name)
+        addresses = list(self._local)
+        for start in range(0, len(addresses), ANNOUNCED_AT_ONCE):
+            connection.send(
+                address_announcement(HELD, addresses[start : start + ANNOUNCED_AT_ONCE])
+            )
 
     def _on_announcement(self, peer: Peer, envelope: Envelope) -> None:
         """Update the routes from a peer's address announcement."""
@@ -360,15 +365,15 @@ class TcpNetwork:
             return
         if envelope.kind == HELD:
             name = peer.connection.name
-            wrong = [
+            forbidden = [
                 address
                 for address in claimed
                 if self._may_hold and not self._may_hold(name, address)
             ]
-            if wrong:
+            if forbidden:
                 self._handshakes.refuse(
                     peer.connection,
-                    f"the peer claims the address {wrong[0]}, which {name} may not have",
+                    f"the peer claims the address {forbidden[0]}, which {name} may not have",
                 )
                 return
             self._routes_changed.set()
@@ -377,29 +382,29 @@ class TcpNetwork:
             if envelope.kind == GONE:
                 self._routes.forget(peer, address)
                 continue
-            other = self._routes.add(peer, address)
-            if other is not peer or address in self._local:
-                whose = self.name if address in self._local else other.connection.name
+            owner = self._routes.add(peer, address)
+            if owner is not peer or address in self._local:
+                owner_name = self.name if address in self._local else owner.connection.name
                 self._warnings.warn_once(
                     peer.connection.name,
-                    f"the peer announced the address {address}, which {whose} has as well",
+                    f"the peer announced the address {address}, which {owner_name} has as well",
                 )
         if len(peer.addresses) > self._config.addresses_max:
             peer.connection.close(f"the peer has more than {self._config.addresses_max} addresses")
 
-    def _closed(self, connection: Connection, reason: str) -> None:
+    def _on_closed(self, connection: Connection, reason: str) -> None:
         self._handshakes.waiting.pop(connection, None)
         if connection.open and not connection.refused:
-            # It was a connection; one that the other side refused upon our hello was none.
+            # The peer was really connected, unlike one that rejected our hello.
             self._warnings.forget(connection.name)
         if reason:
             self._warnings.warn_once(connection.peer, reason)
-        self._dialling.ended(connection)
-        peer = self._open.get(connection.name)
+        self._dialer.ended(connection)
+        peer = self._connected_peers.get(connection.name)
         if peer is None or peer.connection is not connection:
             return
-        del self._open[connection.name]
-        self._dialling.lost(connection.name)
+        del self._connected_peers[connection.name]
+        self._dialer.lost(connection.name)
         self._counts.lost += 1
         for address in list(peer.addresses):
             self._routes.forget(peer, address)
@@ -407,34 +412,34 @@ class TcpNetwork:
         for envelope in unsent:
             if envelope.kind in (CALL, STREAM):
                 self._deliver_locally(failure(envelope, Unreachable(str(envelope.target))))
-                # It is answered: the endings below must not say it again.
-                peer.conversations.sent(envelope._replace(kind=CANCEL))
-        for envelope in peer.conversations.endings():
+                # Stop tracking it, or ``abort_all`` below would fail it a second time.
+                peer.open_requests.sent(envelope._replace(kind=CANCEL))
+        for envelope in peer.open_requests.abort_all():
             self._deliver_locally(envelope)
 
     # Tasks.
 
     async def _keep_alive(self) -> None:
         """Periodically disconnect peers that are silent or over a limit, and ping the rest."""
-        before_s = self._events.time()
+        previous_s = self._events.time()
         while True:
             await anyio.sleep(self._config.ping_s)
             now_s = self._events.time()
-            stalled = now_s - before_s > 2 * self._config.ping_s
-            before_s = now_s
+            stalled = now_s - previous_s > 2 * self._config.ping_s
+            previous_s = now_s
             if not stalled:
                 self._handshakes.close_late(now_s)
-            for peer in list(self._open.values()):
+            for peer in list(self._connected_peers.values()):
                 connection = peer.connection
                 if stalled:
                     # This process was stalled, so the silence is not the peer's fault.
                     connection.heard_s = now_s
-                elif complaint := peer.complaint(now_s):
-                    connection.close(complaint)
+                elif reason := peer.disconnect_reason(now_s):
+                    connection.close(reason)
                     continue
-                if not connection.spoke and not connection.queued:
+                if not connection.sent_since_ping and not connection.queued:
                     connection.send(control(PING, b""))
-                connection.spoke = False
+                connection.sent_since_ping = False
 
 
-def _ignored(connection: Connection, reason: str) -> None: ...
+def _ignore_close(connection: Connection, reason: str) -> None: ...

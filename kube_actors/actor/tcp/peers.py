@@ -27,73 +27,73 @@ from kube_actors.actor.tcp.statistics import TcpStatistics
 
 logger = logging.getLogger(__name__)
 
-Conversation = tuple[Address, int]
+RequestId = tuple[Address, int]
 """ID of a call or stream: the caller's address and the number it assigned."""
 
 
-class Conversations:
+class OpenRequests:
     """The calls and streams over one connection that have not ended."""
 
-    __slots__ = ("_asked", "_serving")
+    __slots__ = ("_incoming", "_outgoing")
 
     def __init__(self) -> None:
-        self._asked: dict[Conversation, Address] = {}
-        self._serving: dict[Conversation, Address] = {}
+        self._outgoing: dict[RequestId, Address] = {}
+        self._incoming: dict[RequestId, Address] = {}
 
     def __len__(self) -> int:
-        return len(self._asked) + len(self._serving)
+        return len(self._outgoing) + len(self._incoming)
 
     @property
     def served(self) -> int:
         """The number of open calls and streams that the peer started."""
-        return len(self._serving)
+        return len(self._incoming)
 
     def sent(self, envelope: Envelope) -> None:
         """Update the open calls and streams for a packet that was sent to the peer."""
-        _track(envelope, self._asked, self._serving)
+        _track(envelope, self._outgoing, self._incoming)
 
     def received(self, envelope: Envelope) -> None:
         """Update the open calls and streams for a packet that came from the peer."""
-        _track(envelope, self._serving, self._asked)
+        _track(envelope, self._incoming, self._outgoing)
 
-    def endings(self) -> list[Envelope]:
+    def abort_all(self) -> list[Envelope]:
         """Build the packets that end all open calls and streams after the connection is lost.
 
         Local callers get ``ActorCrashed``, and local handlers get a cancellation.
         """
-        told = []
-        for (asking, number), asked in self._asked.items():
-            frame = encode(ActorCrashed(str(asked)))
-            told.append(Envelope(FAIL, asked, asking, number, frame))
-        for (asking, number), asked in self._serving.items():
-            told.append(Envelope(CANCEL, asking, asked, number))
-        self._asked.clear()
-        self._serving.clear()
-        return told
+        packets = []
+        for (caller, number), callee in self._outgoing.items():
+            frame = encode(ActorCrashed(str(callee)))
+            packets.append(Envelope(FAIL, callee, caller, number, frame))
+        for (caller, number), callee in self._incoming.items():
+            packets.append(Envelope(CANCEL, caller, callee, number))
+        self._outgoing.clear()
+        self._incoming.clear()
+        return packets
 
 
 class Peer:
-    """Another process while a connection to it is open; ``ours`` is this process's name."""
+    """Another process while a connection to it is open; ``local_name`` names this process."""
 
     __slots__ = (
         "_config",
         "_counts",
-        "_ours",
+        "_local_name",
         "_overflowing",
         "addresses",
         "connection",
-        "conversations",
+        "open_requests",
     )
 
     def __init__(
-        self, connection: Connection, config: TcpConfig, counts: TcpStatistics, *, ours: str
+        self, connection: Connection, config: TcpConfig, counts: TcpStatistics, *, local_name: str
     ) -> None:
         self.connection = connection
         self.addresses: dict[Address, None] = {}
-        self.conversations = Conversations()
+        self.open_requests = OpenRequests()
         self._config = config
         self._counts = counts
-        self._ours = ours
+        self._local_name = local_name
         self._overflowing = False
 
     def send(self, envelope: Envelope) -> Envelope | None:
@@ -104,10 +104,11 @@ class Peer:
         that do not fit, such as stream items, are dropped, and whoever waits for them detects the
         loss.
         """
-        connection, config = self.connection, self._config
+        connection = self.connection
+        config = self._config
         size = size_of(envelope)
         if size > config.frame_bytes_max:
-            return self._too_large(envelope, size)
+            return self._reject_oversized(envelope, size)
         full = (
             connection.queued >= config.queue_max
             or connection.queued_bytes + size > config.queue_bytes_max
@@ -115,17 +116,17 @@ class Peer:
         if full and connection.queued:
             return self._overflow(envelope)
         self._overflowing = False
-        self.conversations.sent(envelope)
+        self.open_requests.sent(envelope)
         connection.send(envelope)
         return None
 
-    def complaint(self, now_s: float) -> str:
+    def disconnect_reason(self, now_s: float) -> str:
         """Return the reason why the connection must be closed, or "" if there is none."""
         config = self._config
         if now_s - self.connection.heard_s > config.silence_s:
             return f"silent for {config.silence_s:g} s"
-        # No actor can bound them: their ends may never leave, for want of room or of a route.
-        if self.conversations.served > config.conversations_max:
+        # Actors cannot limit these: their replies may be dropped at a full queue or lack a route.
+        if self.open_requests.served > config.conversations_max:
             return f"the peer has more than {config.conversations_max} calls and streams open"
         return ""
 
@@ -135,21 +136,27 @@ class Peer:
             self._overflowing = True
             logger.warning(
                 "%s: %s is reading too slowly: dropping messages that do not fit in the send queue",
-                self._ours,
+                self._local_name,
                 self.connection.peer,
             )
         if envelope.kind in (CALL, STREAM):
             return failure(envelope, Overloaded(str(envelope.target)))
         return None
 
-    def _too_large(self, envelope: Envelope, size: int) -> Envelope | None:
+    def _reject_oversized(self, envelope: Envelope, size: int) -> Envelope | None:
         text = f"a message of {size} bytes exceeds the limit of {self._config.frame_bytes_max}"
-        logger.error("%s: not sent from %s to %s: %s", self._ours, *envelope[1:3], text)
+        logger.error(
+            "%s: not sent from %s to %s: %s",
+            self._local_name,
+            envelope.source,
+            envelope.target,
+            text,
+        )
         if envelope.kind in (CALL, STREAM):
             return failure(envelope, MalformedMessage(text))
         if envelope.kind == REPLY:
-            asked = envelope._replace(source=envelope.target, target=envelope.source)
-            return self.send(failure(asked, MalformedMessage(text)))
+            request = envelope._replace(source=envelope.target, target=envelope.source)
+            return self.send(failure(request, MalformedMessage(text)))
         return None
 
 
@@ -190,15 +197,15 @@ class Routes:
 
 def _track(
     envelope: Envelope,
-    opened: dict[Conversation, Address],
-    answered: dict[Conversation, Address],
+    sender_requests: dict[RequestId, Address],
+    receiver_requests: dict[RequestId, Address],
 ) -> None:
-    """Track one direction: the sender's requests are in ``opened``, its peer's in ``answered``."""
+    """Record that a packet opens or ends a request of its sender or of its receiver."""
     kind = envelope.kind
     if kind in (CALL, STREAM):
-        opened[envelope.source, envelope.number] = envelope.target
+        sender_requests[envelope.source, envelope.number] = envelope.target
     elif kind in (REPLY, FAIL) or (kind == END and envelope.amount != UNKNOWN):
-        answered.pop((envelope.target, envelope.number), None)
+        receiver_requests.pop((envelope.target, envelope.number), None)
     elif kind == CANCEL:
         # A caller that leaves, or a reader that is gone.
-        opened.pop((envelope.source, envelope.number), None)
+        sender_requests.pop((envelope.source, envelope.number), None)

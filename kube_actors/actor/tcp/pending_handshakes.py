@@ -12,7 +12,7 @@ from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.messaging import Envelope
 from kube_actors.actor.tcp.config import TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
-from kube_actors.actor.tcp.control import control, text_of, told
+from kube_actors.actor.tcp.control import close_rejected, control, text_of
 from kube_actors.actor.tcp.events import CallbackQueue, Events
 from kube_actors.actor.tcp.frames import HELLO, REFUSED
 from kube_actors.actor.tcp.handshake import HandshakeRejected, Hello, certified_name, check_hello
@@ -24,36 +24,36 @@ from kube_actors.actor.tcp.statistics import TcpStatistics
 class PendingHandshakes:
     """Runs the handshakes of new connections, in which each process identifies itself.
 
-    ``known`` is a callback for each peer that has identified itself correctly; it may still raise
+    ``on_identified`` is called for each peer with a valid hello; it may still raise
     HandshakeRejected. ``closed`` is a callback that receives the reason when a connection ends.
     """
 
     def __init__(
         self,
-        ours: Hello,
+        hello: Hello,
         tls: Tls | None,
         events: Events,
-        due: CallbackQueue,
+        callbacks: CallbackQueue,
         config: TcpConfig,
         *,
-        troubles: RateLimitedLog,
+        warnings: RateLimitedLog,
         counts: TcpStatistics,
         refusals: dict[str, str],
-        known: Callable[[Connection, Hello], None],
+        on_identified: Callable[[Connection, Hello], None],
         closed: Callable[[Connection, str], None],
     ) -> None:
         self.waiting: dict[Connection, float] = {}
         """The handshake deadline of each pending connection."""
-        self._ours = ours
+        self._hello = hello
         self._tls = tls
         self._events = events
-        self._due = due
+        self._callbacks = callbacks
         self._config = config
-        self._warnings = troubles
+        self._warnings = warnings
         self._counts = counts
         self._refusals = refusals
-        self._known = known
-        self._closed = closed
+        self._on_identified = on_identified
+        self._on_closed = closed
 
     async def accept(self, listener: socket.socket) -> None:
         """Accept connections forever; close new ones while too many handshakes are pending."""
@@ -72,10 +72,10 @@ class PendingHandshakes:
             context = self._tls.client if dialled else self._tls.server
         sock.setblocking(False)
         connection = Connection(
-            sock, context, self._events, self._due, self._config, dialled=dialled, peer=peer
+            sock, context, self._events, self._callbacks, self._config, dialled=dialled, peer=peer
         )
-        connection.received = self._received
-        connection.closed = self._closed
+        connection.received = self._on_frame
+        connection.closed = self._on_closed
         connection.secured = self._send_hello
         self.waiting[connection] = self._events.time() + self._config.handshake_s
         connection.start()
@@ -87,35 +87,35 @@ class PendingHandshakes:
         connection.send(control(REFUSED, text.encode()))
         connection.close_after_sending(f"refused: {text}")
 
-    def refused(self, connection: Connection, envelope: Envelope, what: str) -> None:
+    def refused(self, connection: Connection, envelope: Envelope, prefix: str) -> None:
         """Close a connection that the peer rejected, and record the reason."""
-        told(connection, envelope, what)
+        close_rejected(connection, envelope, prefix)
         if connection.refused:
             self._refusals[connection.name or connection.peer] = text_of(envelope)
 
     def close_late(self, now_s: float) -> None:
         """Close the connections whose handshake has timed out."""
-        for connection, until_s in list(self.waiting.items()):
-            if now_s >= until_s:
+        for connection, deadline_s in list(self.waiting.items()):
+            if now_s >= deadline_s:
                 connection.close("the peer did not complete the handshake in time")
 
     def _warn(self, text: str) -> None:
         self._warnings.warn_once("accepting", text)
 
     def _send_hello(self, connection: Connection) -> None:
-        connection.send(control(HELLO, self._ours.to_bytes()))
+        connection.send(control(HELLO, self._hello.to_bytes()))
 
-    def _received(self, connection: Connection, envelope: Envelope) -> None:
+    def _on_frame(self, connection: Connection, envelope: Envelope) -> None:
         try:
             if envelope.kind == REFUSED:
                 self.refused(connection, envelope, "the peer refused this process")
                 return
             if envelope.kind != HELLO:
                 raise MalformedMessage("another frame before its hello")
-            theirs = Hello.from_bytes(envelope.frame.header)
+            peer_hello = Hello.from_bytes(envelope.frame.header)
             certified = certified_name(connection.certificate) if connection.secure else None
-            check_hello(self._ours, theirs, expected=connection.dialled, certified=certified)
-            self._known(connection, theirs)
+            check_hello(self._hello, peer_hello, expected=connection.dialled, certified=certified)
+            self._on_identified(connection, peer_hello)
         except MalformedMessage as error:
             connection.close(f"the peer sent {error}")
         except HandshakeRejected as error:
@@ -123,19 +123,19 @@ class PendingHandshakes:
 
 
 def should_replace(
-    present: Connection, coming: Connection, theirs: Hello, *, ours: str, alive: bool
+    existing: Connection, candidate: Connection, peer_hello: Hello, *, local_name: str, alive: bool
 ) -> bool:
     """Check whether a new connection to a process should replace the existing one.
 
-    ``present`` is the existing connection and ``coming`` the new one. ``alive`` says whether the
+    ``candidate`` is the new connection. ``alive`` says whether the
     existing one was heard from recently: a lost host goes silent without closing it. Raises
     HandshakeRejected if it is alive and belongs to a different process with the same name.
     """
-    if present.incarnation != theirs.incarnation:
+    if existing.incarnation != peer_hello.incarnation:
         if alive:
-            raise HandshakeRejected(f"another process called {theirs.name} is connected")
+            raise HandshakeRejected(f"another process called {peer_hello.name} is connected")
         return True
-    if bool(present.dialled) == bool(coming.dialled):
+    if bool(existing.dialled) == bool(candidate.dialled):
         return True
-    dialling = ours if coming.dialled else theirs.name
-    return dialling == min(ours, theirs.name)
+    dialer_name = local_name if candidate.dialled else peer_hello.name
+    return dialer_name == min(local_name, peer_hello.name)

@@ -32,28 +32,32 @@ def layout_of(tag: str) -> str:
         raise KeyError(f"no message class has the tag {tag!r}")
     hints = typing.get_type_hints(cls)
     fields = attrs.fields(typing.cast(Any, cls))
-    return f"{tag}({', '.join(f'{field.name}: {_text(hints[field.name])}' for field in fields)})"
+    layout = ", ".join(f"{field.name}: {_describe_type(hints[field.name])}" for field in fields)
+    return f"{tag}({layout})"
 
 
-def differences(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[str]:
+def differences(local: Mapping[str, str], remote: Mapping[str, str]) -> list[str]:
     """Return the tags that both sides know but with different digests, sorted."""
-    return sorted(tag for tag, digest in ours.items() if theirs.get(tag, digest) != digest)
+    return sorted(tag for tag, digest in local.items() if remote.get(tag, digest) != digest)
 
 
-def _text(hint: Any) -> str:
+def _describe_type(hint: Any) -> str:
     """Write a type as it is on the wire; a nested message has its tag's own digest."""
     if hint is Blob:
         return "blob"
     if isinstance(hint, typing.NewType):
-        return _text(hint.__supertype__)
-    origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+        return _describe_type(hint.__supertype__)
+    origin = typing.get_origin(hint)
+    arguments = typing.get_args(hint)
     if origin is typing.Annotated:
-        return _text(arguments[0])
+        return _describe_type(arguments[0])
     if origin in (typing.Union, types.UnionType):
-        return " | ".join(sorted(_text(argument) for argument in arguments))
+        return " | ".join(sorted(_describe_type(argument) for argument in arguments))
     if origin is not None:
-        inside = ", ".join("..." if argument is ... else _text(argument) for argument in arguments)
-        return f"{origin.__name__}[{inside}]"
+        parameters = ", ".join(
+            "..." if argument is ... else _describe_type(argument) for argument in arguments
+        )
+        return f"{origin.__name__}[{parameters}]"
     if isinstance(hint, type) and issubclass(hint, enum.Enum):
         return f"enum[{', '.join(repr(member.value) for member in hint)}]"
     if isinstance(hint, type):

@@ -35,21 +35,25 @@ def note_non_member(state: RaftState, message: Message) -> None:
     if state.configs[-1][0] > state.log.committed or hears_a_leader(state):
         # Check-quorum already blocks it, and contacting it would depose a leader of an older term.
         return
-    known = message.source in state.departing
+    already_departing = message.source in state.departing
     state.departing[message.source] = state.ticks
-    if state.is_leader and not known:
+    if state.is_leader and not already_departing:
         add_progress(state)
         state.dirty = True
 
 
 def forget_departed(state: RaftState) -> None:
     """Stop replicating to removed members that have had time to learn of their removal."""
-    undecided = state.configs[-1][0] > state.log.committed
-    since = state.ticks - state.config.election_ticks
-    gone = [member for member, tick in state.departing.items() if tick < since and not undecided]
-    for member in gone:
+    config_uncommitted = state.configs[-1][0] > state.log.committed
+    cutoff_tick = state.ticks - state.config.election_ticks
+    departed = [
+        member
+        for member, tick in state.departing.items()
+        if tick < cutoff_tick and not config_uncommitted
+    ]
+    for member in departed:
         del state.departing[member]
-    if undecided:
+    if config_uncommitted:
         state.departing = dict.fromkeys(state.departing, state.ticks)
-    elif gone and state.is_leader:
+    elif departed and state.is_leader:
         add_progress(state)

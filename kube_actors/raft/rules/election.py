@@ -45,8 +45,8 @@ def may_campaign(state: RaftState) -> bool:
     configs = state.configs
     if len(configs) < 2 or configs[-1][0] <= state.log.committed:
         return False
-    before = configs[-2][1]
-    return state.id in before.voters or state.id in before.voters_outgoing
+    previous_config = configs[-2][1]
+    return state.id in previous_config.voters or state.id in previous_config.voters_outgoing
 
 
 def campaign(state: RaftState, *, force: bool = False) -> None:
@@ -163,8 +163,10 @@ def on_vote(state: RaftState, message: Vote) -> None:
     first.
     """
     # A lease promise to the leader of an older term still applies in this term.
-    free = state.vote == 0 and state.leader == 0 and (message.force or not _is_in_lease(state))
-    may_vote = state.vote == message.source or free
+    vote_is_available = (
+        state.vote == 0 and state.leader == 0 and (message.force or not _is_in_lease(state))
+    )
+    may_vote = state.vote == message.source or vote_is_available
     granted = may_vote and state.log.is_up_to_date(message.last_index, message.last_term)
     if granted:
         state.vote = message.source

@@ -61,30 +61,31 @@ def on_append(state: RaftState, message: Append) -> None:
         _check_entries(message)
     follow(state, message.source)
     log = state.log
-    previous = message.previous_index
+    previous_index = message.previous_index
     committed = log.committed
-    if previous < committed:
+    if previous_index < committed:
         reply = AppendReply(state.id, message.source, state.term, committed)
-    elif log.matches(previous, message.previous_term):
-        index = previous
+    elif log.matches(previous_index, message.previous_term):
+        index = previous_index
         entries = message.entries
         if entries:
             index = entries[-1].index
-            fresh = log.new_entries(entries)
-            if fresh:
-                log.append(fresh)
-                follow_entries(state, fresh)
+            new_entries = log.new_entries(entries)
+            if new_entries:
+                log.append(new_entries)
+                follow_entries(state, new_entries)
         if message.commit > committed:
             commit_to(log, min(message.commit, index))
-            if not (entries or state.config.acknowledge_commits or previous == committed):
+            only_advances_commit = not entries and previous_index != committed
+            if only_advances_commit and not state.config.acknowledge_commits:
                 return
         reply = AppendReply(state.id, message.source, state.term, index)
     else:
         hint_index, hint_term = log.last_agreeing(
-            min(previous, log.last_index), message.previous_term
+            min(previous_index, log.last_index), message.previous_term
         )
         reply = AppendReply(
-            state.id, message.source, state.term, previous, True, hint_index, hint_term
+            state.id, message.source, state.term, previous_index, True, hint_index, hint_term
         )
     state.after_persist.append(reply)
 
@@ -108,10 +109,10 @@ def _check_entries(message: Append) -> None:
 
 def _check_config(data: bytes, source: int) -> None:
     try:
-        who, _ = decode_config(data)
+        config, _ = decode_config(data)
     except InvalidChange as error:
         raise UnknownMessage(f"in an append from member {source}: {error}") from error
-    if not who.voters:
+    if not config.voters:
         raise UnknownMessage(f"in an append from member {source}: a configuration without voters")
 
 
@@ -126,8 +127,8 @@ def on_heartbeat(state: RaftState, message: Heartbeat) -> None:
     follow(state, message.source)
     commit_to(state.log, message.commit)
     # The reply confirms only the term, so it need not wait for entries to be written.
-    box = state.messages if state.durable_term == state.term else state.after_persist
-    box.append(HeartbeatReply(state.id, message.source, state.term, message.round))
+    outbox = state.messages if state.durable_term == state.term else state.after_persist
+    outbox.append(HeartbeatReply(state.id, message.source, state.term, message.round))
 
 
 def on_install_snapshot(state: RaftState, message: InstallSnapshot) -> None:

@@ -73,18 +73,19 @@ class ConfigChange:
         for change in self.changes:
             if not 0 < change.member < 1 << 63:
                 raise InvalidChange(f"member numbers begin at 1, not {change.member}")
-        head = bytes((self.transition, len(self.changes)))
+        header = bytes((self.transition, len(self.changes)))
         parts = [
             bytes((change.type,)) + change.member.to_bytes(_MEMBER_BYTES, "big")
             for change in self.changes
         ]
-        return head + b"".join(parts) + self.context
+        return header + b"".join(parts) + self.context
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "ConfigChange":
         """Decode the output of ``to_bytes``. Raises InvalidChange."""
         try:
-            transition, count = Transition(data[0]), data[1]
+            transition = Transition(data[0])
+            count = data[1]
             end = 2 + count * (1 + _MEMBER_BYTES)
             if len(data) < end:
                 raise InvalidChange(
@@ -92,9 +93,10 @@ class ConfigChange:
                 )
             changes = tuple(
                 MemberChange(
-                    ChangeType(data[at]), int.from_bytes(data[at + 1 : at + 1 + _MEMBER_BYTES])
+                    ChangeType(data[offset]),
+                    int.from_bytes(data[offset + 1 : offset + 1 + _MEMBER_BYTES]),
                 )
-                for at in range(2, end, 1 + _MEMBER_BYTES)
+                for offset in range(2, end, 1 + _MEMBER_BYTES)
             )
         except (IndexError, ValueError) as error:
             raise InvalidChange(f"not a configuration change: {error}") from error
@@ -107,31 +109,37 @@ LEAVE_JOINT: Final = ConfigChange()
 def changed(who: ConfigState, change: ConfigChange) -> ConfigState:
     """Return the configuration that results from applying ``change``. Raises InvalidChange."""
     if not change.changes:
-        return _left_joint(who)
+        return _leave_joint(who)
     if who.voters_outgoing:
         raise InvalidChange("the joint configuration must be left first")
     joint = len(change.changes) > 1 or change.transition is not Transition.AUTO
     outgoing = who.voters if joint else ()
-    after = _with_changes(who, change.changes, outgoing)
-    if max(map(len, (after.voters, after.learners, after.learners_next))) > 255:
+    new_config = _with_changes(who, change.changes, outgoing)
+    if max(map(len, (new_config.voters, new_config.learners, new_config.learners_next))) > 255:
         raise InvalidChange("a group has at most 255 voters and 255 learners")
-    if not after.voters:
+    if not new_config.voters:
         raise InvalidChange("the last voter cannot be removed")
     if joint:
-        return evolve(after, auto_leave=change.transition is not Transition.EXPLICIT)
-    return after
+        return evolve(new_config, auto_leave=change.transition is not Transition.EXPLICIT)
+    return new_config
 
 
-def _left_joint(who: ConfigState) -> ConfigState:
-    if not who.voters_outgoing:
+def _leave_joint(config: ConfigState) -> ConfigState:
+    if not config.voters_outgoing:
         raise InvalidChange("the configuration is not joint")
-    return ConfigState(voters=who.voters, learners=_sorted(who.learners + who.learners_next))
+    return ConfigState(
+        voters=config.voters, learners=_sorted(config.learners + config.learners_next)
+    )
 
 
 def _with_changes(
-    who: ConfigState, changes: Iterable[MemberChange], outgoing: tuple[int, ...]
+    config: ConfigState, changes: Iterable[MemberChange], outgoing: tuple[int, ...]
 ) -> ConfigState:
-    voters, learners, learners_next = set(who.voters), set(who.learners), set(who.learners_next)
+    voters, learners, learners_next = (
+        set(config.voters),
+        set(config.learners),
+        set(config.learners_next),
+    )
     for change in changes:
         member = change.member
         if member < 1:
@@ -145,7 +153,10 @@ def _with_changes(
             voters.add(member)
         elif change.type is ChangeType.ADD_LEARNER:
             # An outgoing voter is still counted and cannot be a learner at the same time.
-            (learners_next if member in outgoing else learners).add(member)
+            if member in outgoing:
+                learners_next.add(member)
+            else:
+                learners.add(member)
     return ConfigState(_sorted(voters), outgoing, _sorted(learners), _sorted(learners_next))
 
 
@@ -153,30 +164,33 @@ def _sorted(members: Iterable[int]) -> tuple[int, ...]:
     return tuple(sorted(members))
 
 
-def encode_config(who: ConfigState, context: bytes) -> bytes:
+def encode_config(config: ConfigState, context: bytes) -> bytes:
     """Encode a complete configuration as the data of a CONFIG entry.
 
     The entry is not a delta, so a member that starts with an empty log needs no earlier state.
     """
-    groups = (who.voters, who.voters_outgoing, who.learners, who.learners_next)
-    counts = bytes([who.auto_leave, *map(len, groups)])
+    groups = (config.voters, config.voters_outgoing, config.learners, config.learners_next)
+    counts = bytes([config.auto_leave, *map(len, groups)])
     members = [member.to_bytes(_MEMBER_BYTES, "big") for group in groups for member in group]
     return counts + b"".join(members) + context
 
 
 def decode_config(data: bytes) -> tuple[ConfigState, bytes]:
     """Decode the data of a CONFIG entry into (configuration, context). Raises InvalidChange."""
+    # Layout: the auto-leave flag, four group sizes, the members of each group, the context.
     counts = data[1:5]
-    at = 5
-    if len(counts) < 4 or len(data) < at + sum(counts) * _MEMBER_BYTES or data[0] > 1:
+    offset = 5
+    if len(counts) < 4 or len(data) < offset + sum(counts) * _MEMBER_BYTES or data[0] > 1:
         raise InvalidChange(f"not a configuration: {data[:20]!r}")
     groups = []
     for count in counts:
-        end = at + count * _MEMBER_BYTES
-        groups.append(tuple(int.from_bytes(data[i : i + _MEMBER_BYTES]) for i in range(at, end, 8)))
-        at = end
+        end = offset + count * _MEMBER_BYTES
+        starts = range(offset, end, _MEMBER_BYTES)
+        members = [int.from_bytes(data[start : start + _MEMBER_BYTES]) for start in starts]
+        groups.append(tuple(members))
+        offset = end
     voters, outgoing, learners, learners_next = groups
-    return ConfigState(voters, outgoing, learners, learners_next, bool(data[0])), data[at:]
+    return ConfigState(voters, outgoing, learners, learners_next, bool(data[0])), data[offset:]
 
 
 def config_entry_data(state: RaftState, data: bytes) -> bytes:
@@ -186,21 +200,25 @@ def config_entry_data(state: RaftState, data: bytes) -> bytes:
     otherwise (Ongaro, raft-dev, July 2015). Raises ProposalDropped or InvalidChange.
     """
     change = ConfigChange.from_bytes(data)
-    who = state.config_state
+    config = state.config_state
     if state.configs[-1][0] > state.log.committed or not state.committed_in_term:
         raise ProposalDropped(DropReason.CHANGE_PENDING)
-    if bool(who.voters_outgoing) is bool(change.changes):
+    is_joint = bool(config.voters_outgoing)
+    leaves_joint = not change.changes
+    if is_joint != leaves_joint:
         raise ProposalDropped(DropReason.CHANGE_REFUSED)
-    after = changed(who, change)
+    new_config = changed(config, change)
     system = state.config.quorum
-    if not system.is_majority and (after.voters != who.voters or after.voters_outgoing):
+    if not system.is_majority and (
+        new_config.voters != config.voters or new_config.voters_outgoing
+    ):
         raise InvalidChange(f"the voters cannot change, because the quorum is {system}")
-    for item in change.changes:
-        if item.type is ChangeType.ADD_VOTER and item.member in who.learners:
-            lag = state.log.last_index - state.progress[item.member].match_index
+    for member_change in change.changes:
+        if member_change.type is ChangeType.ADD_VOTER and member_change.member in config.learners:
+            lag = state.log.last_index - state.progress[member_change.member].match_index
             if lag > state.config.promote_lag_max:
                 raise ProposalDropped(DropReason.NOT_CAUGHT_UP)
-    return encode_config(after, change.context)
+    return encode_config(new_config, change.context)
 
 
 def follow_entries(state: RaftState, entries: Sequence[Entry]) -> None:
@@ -210,22 +228,22 @@ def follow_entries(state: RaftState, entries: Sequence[Entry]) -> None:
     could depend on the vote of a member that has already left.
     """
     configs = state.configs
-    before = configs[-1]
-    first = entries[0].index
-    while len(configs) > 1 and configs[-1][0] >= first:
+    previous_config = configs[-1]
+    first_index = entries[0].index
+    while len(configs) > 1 and configs[-1][0] >= first_index:
         configs.pop()
     for entry in entries:
         if entry.type is not EntryType.NORMAL:
             configs.append((entry.index, decode_config(entry.data)[0]))
-    if configs[-1] != before:
+    if configs[-1] != previous_config:
         _switch_to_config(state, configs[-1][1])
 
 
-def _switch_to_config(state: RaftState, who: ConfigState) -> None:
-    before = frozenset(state.members())
-    state.config_state = who
-    state.quorum = quorum_of(who, state.config.quorum)
-    note_leaving(state, before)
+def _switch_to_config(state: RaftState, config: ConfigState) -> None:
+    previous_members = frozenset(state.members())
+    state.config_state = config
+    state.quorum = quorum_of(config, state.config.quorum)
+    note_leaving(state, previous_members)
     state.config_settled = False
     if state.is_leader:
         add_progress(state)
@@ -237,9 +255,9 @@ def _switch_to_config(state: RaftState, who: ConfigState) -> None:
 
 def config_as_of(state: RaftState, index: int) -> ConfigState:
     """Return the configuration in force at an entry that is still in the log."""
-    for since, who in reversed(state.configs):
-        if since <= index:
-            return who
+    for config_index, config in reversed(state.configs):
+        if config_index <= index:
+            return config
     raise LogCompacted(index, state.log.first_index)
 
 
@@ -255,11 +273,11 @@ def leave_joint_if_due(state: RaftState) -> None:
 
     Does nothing unless that configuration is to be left automatically (``auto_leave``).
     """
-    who = state.config_state
-    if not who.auto_leave or state.configs[-1][0] > state.log.committed:
+    config = state.config_state
+    if not config.auto_leave or state.configs[-1][0] > state.log.committed:
         return
     log = state.log
-    data = encode_config(changed(who, LEAVE_JOINT), b"")
+    data = encode_config(changed(config, LEAVE_JOINT), b"")
     entry = Entry(log.last_index + 1, state.term, data, EntryType.CONFIG)
     log.append([entry])
     state.uncommitted_bytes += len(data) + ENTRY_OVERHEAD_BYTES
@@ -274,9 +292,9 @@ def step_down_if_removed(state: RaftState) -> None:
     state.config_settled = True
     if state.is_voter or not state.config.step_down_on_removal:
         return
-    last = state.log.last_index
+    last_index = state.log.last_index
     for member in state.quorum.members:
-        if state.progress[member].match_index == last:
+        if state.progress[member].match_index == last_index:
             state.messages.append(TimeoutNow(state.id, member, state.term))
             break
     become_follower(state, state.term, 0)

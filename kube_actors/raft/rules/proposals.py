@@ -28,20 +28,22 @@ def propose(state: RaftState, data: Sequence[bytes], kind: EntryType) -> int:
     if kind is EntryType.CONFIG:
         data = (config_entry_data(state, data[0]),)
     size = len(data) * ENTRY_OVERHEAD_BYTES
-    for item in data:
-        size += len(item)
+    for payload in data:
+        size += len(payload)
     uncommitted = state.uncommitted_bytes
     if uncommitted and uncommitted + size > state.config.uncommitted_bytes_max:
         raise ProposalDropped(DropReason.UNCOMMITTED_LIMIT)
     state.uncommitted_bytes = uncommitted + size
     log = state.log
-    first = log.last_index + 1
+    first_index = log.last_index + 1
     term = state.term
-    log.append([Entry(first + i, term, item, kind) for i, item in enumerate(data)])
+    log.append(
+        [Entry(first_index + offset, term, payload, kind) for offset, payload in enumerate(data)]
+    )
     state.dirty = True
     if kind is EntryType.CONFIG:
         follow_entries(state, log.entries[-1:])
-    return first
+    return first_index
 
 
 def _forward(state: RaftState, data: Sequence[bytes], kind: EntryType) -> None:

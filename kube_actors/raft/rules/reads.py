@@ -43,7 +43,9 @@ def on_read_index_reply(state: RaftState, message: ReadIndexReply) -> None:
     restart is dropped, because its contexts may have been reused.
     """
     if message.incarnation == state.incarnation:
-        state.read_states.extend([ReadState(message.index, c) for c in message.contexts])
+        state.read_states.extend(
+            [ReadState(message.index, context) for context in message.contexts]
+        )
 
 
 def flush_reads(state: RaftState) -> None:
@@ -66,7 +68,9 @@ def flush_reads(state: RaftState) -> None:
         _release_reads(state, requests, state.log.committed)
     elif not reads.rounds:
         begin_round(state)
-        for member in state.quorum.members if reads.rounds else ():
+        if not reads.rounds:
+            return  # The leader alone is a quorum, so the round is already confirmed.
+        for member in state.quorum.members:
             if member != state.id:
                 commit = min(state.progress[member].match_index, state.log.committed)
                 state.messages.append(Heartbeat(state.id, member, state.term, commit, reads.round))
@@ -105,25 +109,27 @@ def answered_round(state: RaftState, member: int, number: int) -> None:
     rounds = state.reads.rounds
     if not rounds:
         return
-    for pending in rounds:
-        if pending.number <= number:
-            pending.answered.add(member)
+    for read_round in rounds:
+        if read_round.number <= number:
+            read_round.answered.add(member)
     _finish_rounds(state)
 
 
 def _finish_rounds(state: RaftState) -> None:
+    """Release the reads of every round that a quorum has acknowledged."""
     rounds = state.reads.rounds
     while rounds and state.quorum.is_met(rounds[0].answered):
-        done = rounds.pop(0)
-        _release_reads(state, done.requests, done.index)
+        confirmed_round = rounds.pop(0)
+        _release_reads(state, confirmed_round.requests, confirmed_round.index)
     if state.reads.waiting:
         state.dirty = True
 
 
 def _release_reads(state: RaftState, requests: list[ReadRequest], index: int) -> None:
+    """Deliver the read index: as a ``ReadState`` locally, or in a reply to a follower."""
     for request in requests:
         if request.source == 0:
-            state.read_states.extend([ReadState(index, c) for c in request.contexts])
+            state.read_states.extend([ReadState(index, context) for context in request.contexts])
         else:
             state.messages.append(
                 ReadIndexReply(

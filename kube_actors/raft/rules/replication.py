@@ -36,8 +36,8 @@ def tick_leader(state: RaftState) -> None:
             state.transferee = 0
     for progress in state.progress.values():
         if progress.state is SNAPSHOT:
-            waited = state.ticks - progress.snapshot_tick
-            if waited >= config.snapshot_wait_ticks:
+            waited_ticks = state.ticks - progress.snapshot_tick
+            if waited_ticks >= config.snapshot_wait_ticks:
                 progress.abandon_snapshot()
                 state.dirty = True
     state.heartbeat_elapsed += 1
@@ -52,14 +52,17 @@ def tick_leader(state: RaftState) -> None:
 def broadcast_heartbeat(state: RaftState) -> None:
     """Send a heartbeat to every other member, with the newest ReadIndex round number."""
     state.heartbeat_elapsed = 0
-    me, term, committed, number = state.id, state.term, state.log.committed, state.reads.round
-    lazy = not state.config.broadcast_commits
+    own_id = state.id
+    term = state.term
+    committed = state.log.committed
+    read_round = state.reads.round
+    piggybacks_commit = not state.config.broadcast_commits
     for member, progress in state.progress.items():
-        if member != me:
+        if member != own_id:
             # Cap at the match index: the follower may not have later entries yet.
             commit = min(progress.match_index, committed)
-            state.messages.append(Heartbeat(me, member, term, commit, number))
-            if lazy and commit > progress.sent_commit:
+            state.messages.append(Heartbeat(own_id, member, term, commit, read_round))
+            if piggybacks_commit and commit > progress.sent_commit:
                 progress.sent_commit = commit
 
 
@@ -67,16 +70,22 @@ def flush(state: RaftState) -> None:
     """Queue all pending appends that flow control allows."""
     slices: Slices = {}
     log = state.log
-    me, committed, last_index = state.id, log.committed, log.last_index
-    lazy = not state.config.broadcast_commits
+    own_id = state.id
+    committed = log.committed
+    last_index = log.last_index
+    piggybacks_commit = not state.config.broadcast_commits
     for member, progress in state.progress.items():
-        if member == me:
+        if member == own_id:
             continue
-        told = progress.sent_commit
+        sent_commit = progress.sent_commit
         if (
             progress.next_index > last_index
             and not progress.must_send
-            and (told >= committed or told >= last_index or (lazy and not progress.tell_commit))
+            and (
+                sent_commit >= committed
+                or sent_commit >= last_index
+                or (piggybacks_commit and not progress.tell_commit)
+            )
         ):
             continue  # ``_send_append`` would have nothing to send.
         while _send_append(state, member, progress, slices):
@@ -86,47 +95,57 @@ def flush(state: RaftState) -> None:
 def _send_append(state: RaftState, member: int, progress: Progress, slices: Slices) -> bool:
     """Send one append if one is due; return True if another may follow immediately."""
     log = state.log
-    previous = progress.next_index - 1
+    previous_index = progress.next_index - 1
     last_index = log.last_index
     committed = log.committed
-    told = progress.sent_commit >= committed or progress.sent_commit >= previous
-    if not (told or progress.tell_commit or state.config.broadcast_commits):
-        told = True
-    if told and previous >= last_index and not progress.must_send:
+    commit_is_due = (
+        progress.sent_commit < committed
+        and progress.sent_commit < previous_index
+        and (progress.tell_commit or state.config.broadcast_commits)
+    )
+    if not commit_is_due and previous_index >= last_index and not progress.must_send:
         return False
     paused = progress.is_paused
     if paused and not (progress.must_send and progress.state is REPLICATE):
         return False
-    if previous < log.offset:
+    if previous_index < log.offset:
         _send_snapshot(state, member, progress)
         return False
     entries: tuple[Entry, ...] = ()
     size = 0
-    if previous < last_index and not paused:
-        if previous in slices:
-            entries, size = slices[previous]
+    if previous_index < last_index and not paused:
+        if previous_index in slices:
+            entries, size = slices[previous_index]
         else:
-            entries, size = log.slice(previous + 1, state.config.message_bytes_max)
-            slices[previous] = (entries, size)
-    last = previous + len(entries)
+            entries, size = log.slice(previous_index + 1, state.config.message_bytes_max)
+            slices[previous_index] = (entries, size)
+    last_sent_index = previous_index + len(entries)
     state.messages.append(
-        Append(state.id, member, state.term, previous, log.term(previous), entries, committed)
+        Append(
+            state.id,
+            member,
+            state.term,
+            previous_index,
+            log.term(previous_index),
+            entries,
+            committed,
+        )
     )
     progress.must_send = progress.tell_commit = False
-    progress.sent_commit = committed if committed < last else last
+    progress.sent_commit = committed if committed < last_sent_index else last_sent_index
     if progress.state is PROBE:
         progress.paused = True
         return False
     if entries:
-        progress.sent(last, size)
-    return last < last_index and not paused
+        progress.sent(last_sent_index, size)
+    return last_sent_index < last_index and not paused
 
 
 def tell_commit(state: RaftState, member: int) -> None:
     """Schedule sending the commit index to ``member`` (0: all members) if it is behind."""
     committed = state.log.committed
-    for one, progress in state.progress.items():
-        if member in (0, one) and one != state.id and progress.sent_commit < committed:
+    for peer, progress in state.progress.items():
+        if member in (0, peer) and peer != state.id and progress.sent_commit < committed:
             progress.tell_commit = True
             state.dirty = True
 
@@ -171,10 +190,10 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
         return
     log = state.log
     if message.rejected:
-        agreeing = message.hint_index
+        agreeing_index = message.hint_index
         if message.hint_term:
-            agreeing, _ = log.last_agreeing(message.hint_index, message.hint_term)
-        if progress.refuse(message.index, agreeing):
+            agreeing_index, _ = log.last_agreeing(message.hint_index, message.hint_term)
+        if progress.refuse(message.index, agreeing_index):
             state.dirty = True
         return
     index = message.index
@@ -183,14 +202,14 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
             f"member {message.source} acknowledged entry {index}, but the leader's log ends at "
             f"{log.last_index}"
         )
-    news = progress.acknowledge(index)
+    match_advanced = progress.acknowledge(index)
     if progress.state is PROBE:
         # Index 0 is also the reply to an append of an older term, which proves no match.
         if index == progress.match_index and (index or progress.next_index == 1):
             progress.become_replicate()
     elif progress.state is SNAPSHOT and progress.match_index >= log.offset:
         progress.become_replicate()
-    if news and index > log.committed:
+    if match_advanced and index > log.committed:
         maybe_commit(state)
     if progress.next_index <= log.last_index or (
         progress.sent_commit < log.committed

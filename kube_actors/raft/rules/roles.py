@@ -78,11 +78,11 @@ def add_progress(state: RaftState) -> None:
     These are the current members, and removed ones that have yet to learn of their removal.
     """
     config = state.config
-    who = state.config_state
-    before = state.progress
+    config_state = state.config_state
+    previous_progress = state.progress
     state.progress = {}
     for member in sorted({*state.members(), *state.departing}):
-        progress = before.get(member)
+        progress = previous_progress.get(member)
         if progress is None:
             progress = Progress(
                 state.log.last_index + 1,
@@ -94,5 +94,5 @@ def add_progress(state: RaftState) -> None:
             state.heard[member] = state.ticks
             if member == state.id:
                 progress.match_index = state.log.persisted
-        progress.is_learner = member in who.learners
+        progress.is_learner = member in config_state.learners
         state.progress[member] = progress

@@ -42,12 +42,14 @@ def settle_term(state: RaftState, message: Message) -> bool:
             return False
         if kind is PreVote or (kind is PreVoteReply and message.granted):  # type: ignore[union-attr]
             return True
-        waited, timeout, led = state.election_elapsed, state.timeout_ticks, state.is_leader
+        elapsed, timeout = state.election_elapsed, state.timeout_ticks
+        was_leader = state.is_leader
         become_follower(state, message.term, message.source if kind in _FROM_LEADER else 0)
-        if kind is Vote and not led:
+        if kind is Vote and not was_leader:
             # Only a granted vote resets the timer (§5.2): a candidate that cannot win must not
             # keep the one that can from campaigning.
-            state.election_elapsed, state.timeout_ticks = waited, timeout
+            state.election_elapsed = elapsed
+            state.timeout_ticks = timeout
         return True
     if kind in _FROM_LEADER:
         # The sender leads an older term; the reply tells it the current one.

@@ -111,12 +111,12 @@ class SnapshotBlocks:
         """
         end = min(offset + bytes_max, self.total_bytes)
         parts: list[bytes] = []
-        at = bisect_right(self._ends, offset)
+        block_index = bisect_right(self._ends, offset)
         while offset < end:
-            block = self._blocks[at]
-            begin = self._ends[at] - len(block)
-            part = block[offset - begin : end - begin]
+            block = self._blocks[block_index]
+            block_start = self._ends[block_index] - len(block)
+            part = block[offset - block_start : end - block_start]
             parts.append(part)
             offset += len(part)
-            at += 1
+            block_index += 1
         return parts[0] if len(parts) == 1 else b"".join(parts)

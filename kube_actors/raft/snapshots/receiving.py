@@ -31,12 +31,12 @@ class ReceivedChunk:
 @define
 class _Transfer:
     chunk: SnapshotChunk  # The first chunk received; gives sender, metadata and size.
-    arrived: int  # All bytes before it have arrived.
-    taken: int
-    pieces: list[ReceivedChunk]
-    early: dict[int, bytes]  # Out-of-order chunks, by offset.
+    received_bytes: int  # All bytes before it have arrived.
+    taken_bytes: int
+    ready_chunks: list[ReceivedChunk]
+    out_of_order: dict[int, bytes]  # Out-of-order chunks, by offset.
     digest: "hashlib._Hash"
-    refused: ChunkRejection = ChunkRejection.NO
+    rejection: ChunkRejection = ChunkRejection.NO
     installed: bool = False
 
 
@@ -77,8 +77,8 @@ class SnapshotReceiving:
         return (
             transfer is not None
             and not transfer.installed
-            and transfer.refused is ChunkRejection.NO
-            and transfer.taken == transfer.chunk.total_bytes
+            and transfer.rejection is ChunkRejection.NO
+            and transfer.taken_bytes == transfer.chunk.total_bytes
         )
 
     @property
@@ -94,24 +94,24 @@ class SnapshotReceiving:
         self._check(chunk)
         self._term = max(self._term, term)
         transfer = self._transfer
-        newest = (0, 0) if transfer is None else (transfer.chunk.term, transfer.chunk.attempt)
-        name = (chunk.term, chunk.attempt)
-        if chunk.term < self._term or name < newest:
+        newest_id = (0, 0) if transfer is None else (transfer.chunk.term, transfer.chunk.attempt)
+        transfer_id = (chunk.term, chunk.attempt)
+        if chunk.term < self._term or transfer_id < newest_id:
             return self._build_reply(chunk, 0, 0, ChunkRejection.SUPERSEDED)
-        if transfer is None or name > newest:
+        if transfer is None or transfer_id > newest_id:
             transfer = self._begin(chunk)
         elif not _is_same_snapshot(chunk, transfer.chunk):
             raise BadChunk(
-                f"chunk does not match the earlier chunks of attempt {name} from member "
+                f"chunk does not match the earlier chunks of attempt {transfer_id} from member "
                 f"{chunk.source}: {chunk!r}"
             )
-        if transfer.refused is ChunkRejection.NO and transfer.arrived < chunk.total_bytes:
+        if transfer.rejection is ChunkRejection.NO and transfer.received_bytes < chunk.total_bytes:
             if chunk.metadata.index <= commit_index:
-                transfer.arrived = transfer.taken = chunk.total_bytes
-                transfer.pieces.clear()
-                transfer.early.clear()
+                transfer.received_bytes = transfer.taken_bytes = chunk.total_bytes
+                transfer.ready_chunks.clear()
+                transfer.out_of_order.clear()
             else:
-                _store_chunk(transfer, chunk, transfer.taken + self._window_bytes)
+                _store_chunk(transfer, chunk, transfer.taken_bytes + self._window_bytes)
         return self._reply(transfer)
 
     def _check(self, chunk: SnapshotChunk) -> None:
@@ -138,16 +138,16 @@ class SnapshotReceiving:
 
     def _begin(self, chunk: SnapshotChunk) -> _Transfer:
         self._term = max(self._term, chunk.term)
-        before = self._transfer
-        if before is not None and _resumes(chunk, before):
+        previous = self._transfer
+        if previous is not None and _resumes(chunk, previous):
             # The same bytes from a new attempt or leader: keep what has already arrived.
-            before.chunk = chunk
-            return before
+            previous.chunk = chunk
+            return previous
         transfer = self._transfer = _Transfer(chunk, 0, 0, [], {}, hashlib.sha256())
         if chunk.total_bytes > self._total_bytes_max:
-            transfer.refused = ChunkRejection.TOO_LARGE
+            transfer.rejection = ChunkRejection.TOO_LARGE
         elif not chunk.total_bytes:
-            _verify(transfer)
+            _verify_checksum(transfer)
         return transfer
 
     def take(self) -> tuple[list[ReceivedChunk], SnapshotChunkReply | None]:
@@ -157,11 +157,11 @@ class SnapshotReceiving:
         None if there were no chunks.
         """
         transfer = self._transfer
-        if transfer is None or not transfer.pieces:
+        if transfer is None or not transfer.ready_chunks:
             return [], None
-        pieces, transfer.pieces = transfer.pieces, []
-        transfer.taken = transfer.arrived
-        return pieces, self._reply(transfer)
+        ready_chunks, transfer.ready_chunks = transfer.ready_chunks, []
+        transfer.taken_bytes = transfer.received_bytes
+        return ready_chunks, self._reply(transfer)
 
     def install(self, data: bytes) -> InstallSnapshot:
         """Build the ``InstallSnapshot`` for ``Raft.step``, once ``is_complete``.
@@ -178,58 +178,62 @@ class SnapshotReceiving:
         )
 
     def _reply(self, transfer: _Transfer) -> SnapshotChunkReply:
-        window = transfer.taken + self._window_bytes - transfer.arrived
-        return self._build_reply(transfer.chunk, transfer.arrived, window, transfer.refused)
+        window = transfer.taken_bytes + self._window_bytes - transfer.received_bytes
+        return self._build_reply(
+            transfer.chunk, transfer.received_bytes, window, transfer.rejection
+        )
 
     def _build_reply(
-        self, chunk: SnapshotChunk, offset: int, window: int, refused: ChunkRejection
+        self, chunk: SnapshotChunk, offset: int, window: int, rejection: ChunkRejection
     ) -> SnapshotChunkReply:
-        if refused is not ChunkRejection.NO:
+        if rejection is not ChunkRejection.NO:
             offset = window = 0
         return SnapshotChunkReply(
-            self._id, chunk.source, self._term, chunk.attempt, offset, window, refused
+            self._id, chunk.source, self._term, chunk.attempt, offset, window, rejection
         )
 
 
-def _content(chunk: SnapshotChunk) -> tuple[SnapshotMetadata, int, bytes]:
+def _snapshot_identity(chunk: SnapshotChunk) -> tuple[SnapshotMetadata, int, bytes]:
     return chunk.metadata, chunk.total_bytes, chunk.checksum
 
 
 def _is_same_snapshot(chunk: SnapshotChunk, other: SnapshotChunk) -> bool:
-    return chunk.source == other.source and _content(chunk) == _content(other)
+    return chunk.source == other.source and _snapshot_identity(chunk) == _snapshot_identity(other)
 
 
-def _resumes(chunk: SnapshotChunk, before: _Transfer) -> bool:
-    unfinished = before.refused is ChunkRejection.NO and not before.installed
-    return unfinished and _content(chunk) == _content(before.chunk)
+def _resumes(chunk: SnapshotChunk, previous: _Transfer) -> bool:
+    unfinished = previous.rejection is ChunkRejection.NO and not previous.installed
+    return unfinished and _snapshot_identity(chunk) == _snapshot_identity(previous.chunk)
 
 
 def _store_chunk(transfer: _Transfer, chunk: SnapshotChunk, limit: int) -> None:
     """Store the part of a chunk before offset ``limit``; the sender will resend the rest."""
     data = chunk.data[: max(limit - chunk.offset, 0)]
-    early = transfer.early
-    if chunk.offset > transfer.arrived:
-        held = sum(map(len, early.values()))
-        room = limit - transfer.arrived - held
-        if data and chunk.offset not in early and len(data) <= room:
-            early[chunk.offset] = data
+    out_of_order = transfer.out_of_order
+    if chunk.offset > transfer.received_bytes:
+        buffered_bytes = sum(map(len, out_of_order.values()))
+        free_bytes = limit - transfer.received_bytes - buffered_bytes
+        if data and chunk.offset not in out_of_order and len(data) <= free_bytes:
+            out_of_order[chunk.offset] = data
         return
     _append(transfer, chunk.offset, data)
-    while early and (first := min(early)) <= transfer.arrived:
-        _append(transfer, first, early.pop(first))
-    if transfer.arrived == chunk.total_bytes:
-        _verify(transfer)
+    while out_of_order and (first_offset := min(out_of_order)) <= transfer.received_bytes:
+        _append(transfer, first_offset, out_of_order.pop(first_offset))
+    if transfer.received_bytes == chunk.total_bytes:
+        _verify_checksum(transfer)
 
 
 def _append(transfer: _Transfer, offset: int, data: bytes) -> None:
-    data = data[transfer.arrived - offset :]
+    data = data[transfer.received_bytes - offset :]
     if data:
         transfer.digest.update(data)
-        transfer.pieces.append(ReceivedChunk(transfer.chunk.metadata, transfer.arrived, data))
-        transfer.arrived += len(data)
+        transfer.ready_chunks.append(
+            ReceivedChunk(transfer.chunk.metadata, transfer.received_bytes, data)
+        )
+        transfer.received_bytes += len(data)
 
 
-def _verify(transfer: _Transfer) -> None:
+def _verify_checksum(transfer: _Transfer) -> None:
     if transfer.digest.digest() != transfer.chunk.checksum:
-        transfer.refused = ChunkRejection.DAMAGED
-        transfer.pieces.clear()
+        transfer.rejection = ChunkRejection.DAMAGED
+        transfer.ready_chunks.clear()

@@ -41,13 +41,13 @@ class SnapshotSending:
         "_chunk_bytes",
         "_give_up_ticks",
         "_install",
-        "_knocking",
-        "_next",
+        "_next_offset",
+        "_probe_due",
+        "_receiver_window",
         "_resend_ticks",
         "_silent_ticks",
         "_source",
         "_stalled_ticks",
-        "_their_window",
         "_window_bytes",
         "reason",
         "state",
@@ -86,14 +86,14 @@ class SnapshotSending:
         self._attempt = attempt
         self._chunk_bytes = chunk_bytes
         self._window_bytes = window_bytes
-        self._their_window = chunk_bytes  # Until the receiver reports its window.
+        self._receiver_window = chunk_bytes  # Until the receiver reports its window.
         self._resend_ticks = resend_ticks
         self._give_up_ticks = give_up_ticks
         self._acknowledged = 0
-        self._next = 0
+        self._next_offset = 0
         self._silent_ticks = 0
         self._stalled_ticks = 0
-        self._knocking = True
+        self._probe_due = True
         self.state = SendingState.SENDING
         self.reason = ""
 
@@ -129,22 +129,23 @@ class SnapshotSending:
         """Return the chunks to send now, in order; none once the transfer has ended."""
         if self.state is not SendingState.SENDING:
             return []
-        if self._knocking:
+        if self._probe_due:
             # Probe with one chunk regardless of the window; the reply gives offset and window.
-            self._knocking = False
-            self._next = self._acknowledged
+            self._probe_due = False
+            self._next_offset = self._acknowledged
             return [self._next_chunk(self._chunk_bytes)]
-        end = self._acknowledged + min(self._window_bytes, self._their_window)
+        end = self._acknowledged + min(self._window_bytes, self._receiver_window)
         chunks = []
-        while self._next < min(end, self.total_bytes):
-            chunks.append(self._next_chunk(min(self._chunk_bytes, end - self._next)))
+        while self._next_offset < min(end, self.total_bytes):
+            chunks.append(self._next_chunk(min(self._chunk_bytes, end - self._next_offset)))
         return chunks
 
     def _next_chunk(self, bytes_max: int) -> SnapshotChunk:
-        install, source = self._install, self._source
-        offset = self._next
+        install = self._install
+        source = self._source
+        offset = self._next_offset
         data = source.read(offset, bytes_max)
-        self._next += len(data)
+        self._next_offset += len(data)
         return SnapshotChunk(
             install.source,
             install.target,
@@ -183,18 +184,19 @@ class SnapshotSending:
         if reply.refused is not ChunkRejection.NO:
             return self._fail(f"refused: {reply.refused.name.lower().replace('_', ' ')}")
         self._silent_ticks = 0
-        return self._move_to(reply.offset, reply.window_bytes)
+        return self._acknowledge(reply.offset, reply.window_bytes)
 
-    def _move_to(self, offset: int, window_bytes: int) -> bool:
+    def _acknowledge(self, offset: int, window_bytes: int) -> bool:
+        """Adopt the receiver's offset and window; return True if the offset changed."""
         if offset == self.total_bytes:
             self._acknowledged = offset
             self.state = SendingState.DONE
             return True
         if offset < self._acknowledged and self._stalled_ticks < self._resend_ticks:
             return False  # Stale reply. During a stall it means that the receiver lost data.
-        self._their_window = window_bytes
+        self._receiver_window = window_bytes
         # The receiver dropped whatever was sent beyond its window.
-        self._next = min(max(self._next, offset), offset + window_bytes)
+        self._next_offset = min(max(self._next_offset, offset), offset + window_bytes)
         if offset == self._acknowledged:
             return False
         self._acknowledged = offset
@@ -210,7 +212,7 @@ class SnapshotSending:
         if self._silent_ticks >= self._give_up_ticks:
             self._fail(f"no reply for {self._silent_ticks} ticks")
         elif self._stalled_ticks % self._resend_ticks == 0:
-            self._knocking = True
+            self._probe_due = True
 
     def _fail(self, reason: str) -> bool:
         self.state = SendingState.FAILED

@@ -83,7 +83,7 @@ STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
     "store: leases taken over": CoveragePoint(
         "a new leader starts the timers of existing leases",
         f"{_LESSOR}.begin",
-        lambda lessor: not lessor._begun and any(True for _ in lessor._leases().all()),
+        lambda lessor: not lessor._started and any(True for _ in lessor._leases().all()),
     ),
     "store: alarm raised": CoveragePoint(
         "an alarm is raised", f"{_STATE}.alarms:RaisedAlarms.activate", answered=_succeeded

@@ -49,7 +49,7 @@ class Accounts:
         self.token_key = access.token_key
         self._users = {user.name: user for user in access.users}
         self._roles = {role.name: role for role in access.roles}
-        self._reach: dict[tuple[str, PermissionKind], PermittedRanges] = {}
+        self._range_cache: dict[tuple[str, PermissionKind], PermittedRanges] = {}
 
     def freeze(self) -> Access:
         """Return an immutable copy of the users, roles and auth settings, for a snapshot."""
@@ -84,19 +84,19 @@ class Accounts:
         """Return a role. Raises AccessRefused."""
         return _lookup(self._roles, name, Refusal.ROLE_NOT_FOUND)
 
-    def reach(self, user: User, kind: PermissionKind) -> PermittedRanges:
+    def permitted_ranges(self, user: User, kind: PermissionKind) -> PermittedRanges:
         """Return the key ranges that a user's roles together allow for reading or for writing."""
-        known = self._reach.get((user.name, kind))
-        if known is None:
+        ranges = self._range_cache.get((user.name, kind))
+        if ranges is None:
             roles = [self._roles[name] for name in user.roles if name in self._roles]
-            held = [permission for role in roles for permission in role.permissions]
-            known = self._reach[user.name, kind] = PermittedRanges(held, kind)
-        return known
+            permissions = [permission for role in roles for permission in role.permissions]
+            ranges = self._range_cache[user.name, kind] = PermittedRanges(permissions, kind)
+        return ranges
 
     def apply(self, change: AccessChange) -> AuthStatus:
         """Apply a change, or raise AccessRefused and change nothing."""
         _CHANGES[type(change)](self, change)
-        self._reach.clear()
+        self._range_cache.clear()
         return self.status
 
     # -- changes
@@ -167,40 +167,42 @@ class Accounts:
         self.revision += 1
 
     def _grant_permission(self, change: RoleGrantPermission) -> None:
-        given = change.permission
-        if not is_range(given.key, given.range_end):
+        new_permission = change.permission
+        if not is_range(new_permission.key, new_permission.range_end):
             raise AccessRefused(Refusal.INVALID_MANAGEMENT)
         role = self.role(change.name)
         others = [
             granted
             for granted in role.permissions
-            if (granted.key, granted.range_end) != (given.key, given.range_end)
+            if (granted.key, granted.range_end) != (new_permission.key, new_permission.range_end)
         ]
-        permissions = sorted((*others, given), key=lambda one: (one.key, one.range_end))
+        permissions = sorted(
+            (*others, new_permission), key=lambda permission: (permission.key, permission.range_end)
+        )
         self._roles[role.name] = Role(role.name, tuple(permissions))
         self.revision += 1
 
     def _revoke_permission(self, change: RoleRevokePermission) -> None:
         role = self.role(change.name)
-        left = tuple(
+        remaining = tuple(
             granted
             for granted in role.permissions
             if (granted.key, granted.range_end) != (change.key, change.range_end)
         )
-        if len(left) == len(role.permissions):
+        if len(remaining) == len(role.permissions):
             raise AccessRefused(Refusal.PERMISSION_NOT_GRANTED)
-        self._roles[role.name] = Role(role.name, left)
+        self._roles[role.name] = Role(role.name, remaining)
         self.revision += 1
 
-    def _protect_root(self, is_roots: bool) -> None:
-        if self.enabled and is_roots:
+    def _protect_root(self, affects_root: bool) -> None:
+        if self.enabled and affects_root:
             raise AccessRefused(Refusal.INVALID_MANAGEMENT)
 
     def _set_roles(self, user: User, roles: tuple[str, ...]) -> None:
         self._users[user.name] = User(user.name, tuple(sorted(roles)), user.password, user.since)
 
     def _remove_role(self, user: User, role: str) -> None:
-        self._set_roles(user, tuple(held for held in user.roles if held != role))
+        self._set_roles(user, tuple(role_name for role_name in user.roles if role_name != role))
 
 
 _CHANGES: dict[type, Callable[[Accounts, Any], None]] = {
@@ -218,7 +220,7 @@ _CHANGES: dict[type, Callable[[Accounts, Any], None]] = {
 }
 
 
-def _lookup(known: dict[str, T], name: str, otherwise: Refusal) -> T:
-    if name not in known:
-        raise AccessRefused(otherwise)
-    return known[name]
+def _lookup(by_name: dict[str, T], name: str, reason: Refusal) -> T:
+    if name not in by_name:
+        raise AccessRefused(reason)
+    return by_name[name]

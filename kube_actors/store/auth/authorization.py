@@ -42,7 +42,7 @@ class Authorizer:
 
     def __init__(self, accounts: Accounts, user: str, revision: int, lease_keys: LeaseKeys) -> None:
         self._accounts = accounts
-        self._name = user
+        self._user_name = user
         self._revision = revision
         self._lease_keys = lease_keys
 
@@ -59,7 +59,7 @@ class Authorizer:
         elif isinstance(request, Range | MayRead):
             self._check_permission(READ, request.key, request.range_end)
         elif isinstance(request, LeaseGrant | MayEnter):
-            if not self._name:
+            if not self._user_name:
                 raise AccessRefused(Refusal.USER_EMPTY)
         elif isinstance(request, LeaseRevoke | LeaseKeepAlive):
             self._check_lease_permission(WRITE, request.id)
@@ -68,21 +68,21 @@ class Authorizer:
         elif isinstance(request, ListLeases):
             for lease in leases:
                 self._check_lease_permission(READ, lease)
-        elif not self._is_own(request):
-            self._administers()
+        elif not self._reads_own_account(request):
+            self._check_admin()
 
-    def _is_own(self, request: object) -> bool:
-        user = self._accounts.find(self._name)
+    def _reads_own_account(self, request: object) -> bool:
+        user = self._accounts.find(self._user_name)
         if user is None:
             return False
         return (isinstance(request, GetUser) and request.name == user.name) or (
             isinstance(request, GetRole) and request.name in user.roles
         )
 
-    def _administers(self) -> None:
-        if not self._name:
+    def _check_admin(self) -> None:
+        if not self._user_name:
             raise AccessRefused(Refusal.USER_EMPTY)
-        if ROOT not in self._accounts.user(self._name).roles:
+        if ROOT not in self._accounts.user(self._user_name).roles:
             raise AccessRefused(Refusal.PERMISSION_DENIED)
 
     def _authenticated_user(self) -> User:
@@ -90,22 +90,24 @@ class Authorizer:
             raise AccessRefused(Refusal.USER_EMPTY)
         if self._revision < self._accounts.revision:
             raise AccessRefused(Refusal.OLD_REVISION)
-        user = self._accounts.find(self._name)
+        user = self._accounts.find(self._user_name)
         if user is None:
             raise AccessRefused(Refusal.PERMISSION_DENIED)
         return user
 
     def _check_permission(self, kind: PermissionKind, key: bytes, range_end: bytes = b"") -> None:
         user = self._authenticated_user()
-        if ROOT not in user.roles and not self._accounts.reach(user, kind).covers(key, range_end):
+        if ROOT not in user.roles and not self._accounts.permitted_ranges(user, kind).covers(
+            key, range_end
+        ):
             raise AccessRefused(Refusal.PERMISSION_DENIED)
 
     def _check_lease_permission(self, kind: PermissionKind, lease: int) -> None:
         user = self._authenticated_user()
         if ROOT in user.roles:
             return
-        reach = self._accounts.reach(user, kind)
-        if not all(reach.covers(key, b"") for key in self._lease_keys(lease)):
+        permitted_ranges = self._accounts.permitted_ranges(user, kind)
+        if not all(permitted_ranges.covers(key, b"") for key in self._lease_keys(lease)):
             raise AccessRefused(Refusal.PERMISSION_DENIED)
 
     def _check_txn(self, txn: Txn) -> None:

@@ -18,20 +18,20 @@ UNUSABLE = b"!"
 
 def hash_password(password: str, salt: bytes) -> bytes:
     """Return the stored form of a password. ``salt`` must be 16 fresh random bytes."""
-    return _COST.pack(_LOG_N, _R, _P) + salt + _derived(password, salt, _LOG_N, _R, _P)
+    return _COST.pack(_LOG_N, _R, _P) + salt + _derive_key(password, salt, _LOG_N, _R, _P)
 
 
-def is_password(password: str, kept: bytes) -> bool:
+def is_password(password: str, stored_hash: bytes) -> bool:
     """Check a password against a stored hash. An empty or unusable hash matches nothing."""
-    if len(kept) <= _COST.size + SALT_BYTES:
+    if len(stored_hash) <= _COST.size + SALT_BYTES:
         return False
-    log_n, r, p = _COST.unpack_from(kept)
-    salt = kept[_COST.size : _COST.size + SALT_BYTES]
+    log_n, r, p = _COST.unpack_from(stored_hash)
+    salt = stored_hash[_COST.size : _COST.size + SALT_BYTES]
     return hmac.compare_digest(
-        _derived(password, salt, log_n, r, p), kept[_COST.size + SALT_BYTES :]
+        _derive_key(password, salt, log_n, r, p), stored_hash[_COST.size + SALT_BYTES :]
     )
 
 
-def _derived(password: str, salt: bytes, log_n: int, r: int, p: int) -> bytes:
+def _derive_key(password: str, salt: bytes, log_n: int, r: int, p: int) -> bytes:
     data = password.encode("utf-8", "surrogatepass")
     return hashlib.scrypt(data, salt=salt, n=1 << log_n, r=r, p=p, maxmem=_MEMORY_BYTES)

@@ -20,23 +20,23 @@ from kube_actors.store.messages import (
     User,
 )
 
-Question = AccessQuestion | GetAuthStatus | GetPassword
+AuthQuery = AccessQuestion | GetAuthStatus | GetPassword
 EVERYTHING = Permission(PermissionKind.READWRITE, b"", b"\0")
 
 
-def respond_to_query(accounts: Accounts, question: Question) -> User | Names | Role | AuthStatus:
+def respond_to_query(accounts: Accounts, query: AuthQuery) -> User | Names | Role | AuthStatus:
     """Respond to a query that has already been authorized. Raises AccessRefused."""
-    if isinstance(question, GetUser):
-        return User(question.name, accounts.user(question.name).roles)
-    if isinstance(question, ListUsers):
+    if isinstance(query, GetUser):
+        return User(query.name, accounts.user(query.name).roles)
+    if isinstance(query, ListUsers):
         return Names(accounts.user_names)
-    if isinstance(question, GetRole):
-        role = accounts.role(question.name)
+    if isinstance(query, GetRole):
+        role = accounts.role(query.name)
         return Role(ROOT, (EVERYTHING,)) if role.name == ROOT else role
-    if isinstance(question, ListRoles):
+    if isinstance(query, ListRoles):
         return Names(accounts.role_names)
-    if isinstance(question, GetPassword):
-        user = accounts.find(question.name)
+    if isinstance(query, GetPassword):
+        user = accounts.find(query.name)
         if not accounts.enabled:
             raise AccessRefused(Refusal.NOT_ENABLED)
         if user is None:

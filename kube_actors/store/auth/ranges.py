@@ -40,12 +40,12 @@ class PermittedRanges:
         self._starts: list[bytes] = []
         self._ends: list[bytes | None] = []
         kinds = (wanted, PermissionKind.READWRITE)
-        held = [
+        intervals = [
             interval_of(permission.key, permission.range_end)
             for permission in permissions
             if permission.kind in kinds
         ]
-        for start, end in sorted(held, key=lambda interval: interval[0]):
+        for start, end in sorted(intervals, key=lambda interval: interval[0]):
             if self._ends and _reaches(self._ends[-1], start):
                 if not _reaches(self._ends[-1], end):
                     self._ends[-1] = end
@@ -58,9 +58,10 @@ class PermittedRanges:
         start, end = interval_of(key, range_end)
         if end is not None and end <= start:
             end = start + b"\0"
-        at = bisect_right(self._starts, start) - 1
-        return at >= 0 and _reaches(self._ends[at], end)
+        index = bisect_right(self._starts, start) - 1
+        return index >= 0 and _reaches(self._ends[index], end)
 
 
-def _reaches(reached: bytes | None, end: bytes | None) -> bool:
-    return reached is None or (end is not None and reached >= end)
+def _reaches(interval_end: bytes | None, end: bytes | None) -> bool:
+    """Check whether ``interval_end`` is at least ``end``; None means unbounded."""
+    return interval_end is None or (end is not None and interval_end >= end)

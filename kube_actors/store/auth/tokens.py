@@ -25,7 +25,7 @@ class Tokens:
     """
 
     def __init__(self) -> None:
-        self._used_s: dict[str, float] = {}
+        self._last_used_s: dict[str, float] = {}
         self._sweep_at = SWEEP_AT
 
     def issue(self, accounts: Accounts, name: str, since: int, now_s: float) -> str:
@@ -41,9 +41,9 @@ class Tokens:
             raise AccessRefused(Refusal.WRONG_PASSWORD)
         if not accounts.token_key:
             raise AccessRefused(Refusal.INVALID_TOKEN)
-        return _signed(accounts.token_key, user, int(now_s))
+        return _sign_token(accounts.token_key, user, int(now_s))
 
-    def asker(self, accounts: Accounts, message: OnBehalf, now_s: float) -> tuple[str, int]:
+    def authenticate(self, accounts: Accounts, message: OnBehalf, now_s: float) -> tuple[str, int]:
         """Authenticate an etcd request, and return its user name and the current auth revision.
 
         The result is ``("", 0)`` for an anonymous request. A token takes precedence over a
@@ -53,31 +53,40 @@ class Tokens:
             return "", 0
         name = message.certified
         if message.token:
-            name = self.holder(accounts, message.token, now_s)
+            name = self.verify(accounts, message.token, now_s)
         return name, accounts.revision if name else 0
 
-    def holder(self, accounts: Accounts, token: str, now_s: float) -> str:
+    def verify(self, accounts: Accounts, token: str, now_s: float) -> str:
         """Verify a token and return its user's name. Raises AccessRefused."""
-        said, _, _ = token.rpartition(".")
-        issued, _, name = said.partition(".")
+        payload, _, _ = token.rpartition(".")
+        issue_time, _, name = payload.partition(".")
         user = accounts.find(_unhex(name))
-        if user is None or not issued.isdecimal() or len(issued) > 19 or not accounts.token_key:
+        if (
+            user is None
+            or not issue_time.isdecimal()
+            or len(issue_time) > 19
+            or not accounts.token_key
+        ):
             raise AccessRefused(Refusal.INVALID_TOKEN)
-        expected = _signed(accounts.token_key, user, int(issued))
-        alive_s = max(int(issued), self._used_s.get(token, 0)) + TTL_S
-        if not hmac.compare_digest(token.encode(), expected.encode()) or now_s > alive_s:
+        expected = _sign_token(accounts.token_key, user, int(issue_time))
+        expires_s = max(int(issue_time), self._last_used_s.get(token, 0)) + TTL_S
+        if not hmac.compare_digest(token.encode(), expected.encode()) or now_s > expires_s:
             raise AccessRefused(Refusal.INVALID_TOKEN)
-        self._used_s[token] = now_s
-        if len(self._used_s) >= self._sweep_at:
-            self._used_s = {token: at for token, at in self._used_s.items() if at + TTL_S > now_s}
-            self._sweep_at = 2 * len(self._used_s) + SWEEP_AT
+        self._last_used_s[token] = now_s
+        if len(self._last_used_s) >= self._sweep_at:
+            self._last_used_s = {
+                token: used_s
+                for token, used_s in self._last_used_s.items()
+                if used_s + TTL_S > now_s
+            }
+            self._sweep_at = 2 * len(self._last_used_s) + SWEEP_AT
         return user.name
 
 
-def _signed(key: bytes, user: User, issued_s: int) -> str:
-    said = f"{issued_s}.{user.name.encode().hex()}"
-    digest = hmac.new(key, f"{said}.{user.since}".encode(), hashlib.sha256)
-    return f"{said}.{digest.hexdigest()}"
+def _sign_token(key: bytes, user: User, issued_s: int) -> str:
+    payload = f"{issued_s}.{user.name.encode().hex()}"
+    digest = hmac.new(key, f"{payload}.{user.since}".encode(), hashlib.sha256)
+    return f"{payload}.{digest.hexdigest()}"
 
 
 def _unhex(name: str) -> str:

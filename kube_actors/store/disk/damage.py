@@ -13,11 +13,14 @@ def flip_bit(directory: Path, random: Random) -> None:
     """Invert one bit in the written part of the WAL, if there is one. Raises DiskInUse, OSError."""
     lock = lock_directory(directory)
     try:
-        if segments := sorted(p for p in directory.iterdir() if SEGMENT_NAME.fullmatch(p.name)):
+        segments = sorted(path for path in directory.iterdir() if SEGMENT_NAME.fullmatch(path.name))
+        if segments:
             with random.choice(segments).open("r+b") as file:
                 data = file.read()
-                file.seek(offset := random.randrange(written_bytes(data) or 1))
-                file.write(bytes([data[offset] ^ 1 << random.randrange(8)]))
+                offset = random.randrange(written_bytes(data) or 1)
+                bit_mask = 1 << random.randrange(8)
+                file.seek(offset)
+                file.write(bytes([data[offset] ^ bit_mask]))
     finally:
         unlock_directory(lock)
 

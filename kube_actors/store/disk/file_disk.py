@@ -28,7 +28,7 @@ from kube_actors.store.disk.protocol import (
     StateSnapshot,
 )
 from kube_actors.store.disk.records import Owner, SnapshotMark
-from kube_actors.store.disk.recovery import LogContents, covered_by
+from kube_actors.store.disk.recovery import LogContents, entries_after_snapshot
 from kube_actors.store.disk.snapshot_files import read_newest_snapshot, write_snapshot
 from kube_actors.store.disk.sync_policy import SyncPolicy
 from kube_actors.store.disk.wal import WriteAheadLog, failure
@@ -58,12 +58,12 @@ class FileDisk:
         loop_s: float = 0.0,
     ) -> None:
         self._path = Path(path)
-        self._pace = SyncPolicy(loop_s)
+        self._sync_policy = SyncPolicy(loop_s)
         self._segment_bytes = segment_bytes
         self._log: WriteAheadLog | None = None
-        self._writing = anyio.Lock(fast_acquire=True)
+        self._write_lock = anyio.Lock(fast_acquire=True)
         self._bytes = 0
-        self._failed: str | None = None
+        self._failure: str | None = None
         self.sync_seconds = Histogram(SYNC_SECONDS)
         self._time: Callable[[], float]
 
@@ -84,7 +84,7 @@ class FileDisk:
         member's, and DiskFailed (permanently, after a failed sync).
         """
         self._time = running_library().time
-        return await self._run(self._open)
+        return await self._run_in_thread(self._open)
 
     async def sign(self, identity: Identity) -> Identity:
         """Write into the WAL which member owns it, so that misplaced files can be detected.
@@ -92,10 +92,12 @@ class FileDisk:
         Then notes in the identity file that this was done, and returns the updated identity. Raises
         DiskFailed.
         """
-        log = self._opened()
+        log = self._require_log()
         if log.owner is None:
-            async with self._writing:
-                await self._run(lambda: log.sign(Owner(identity.place, identity.incarnation)))
+            async with self._write_lock:
+                await self._run_in_thread(
+                    lambda: log.sign(Owner(identity.place, identity.incarnation))
+                )
         if not identity.signed:
             identity = attrs.evolve(identity, signed=True)
             self.identity.keep(identity)
@@ -103,11 +105,11 @@ class FileDisk:
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
         """Write and ``fdatasync`` in a thread; return after that. Raises DiskFailed, DiskShort."""
-        log = self._opened()
+        log = self._require_log()
         size = sum(len(entry.data) for entry in entries)
-        async with self._writing:
+        async with self._write_lock:
             began_s = self._time()
-            await self._run(lambda: log.append(hard_state, entries))
+            await self._run_in_thread(lambda: log.append(hard_state, entries))
             self.sync_seconds.observe(self._time() - began_s)
         self._bytes += size
 
@@ -116,12 +118,12 @@ class FileDisk:
 
         Returns whether the data was saved. If not, the caller must use ``save``.
         """
-        log = self._opened()
+        log = self._require_log()
         size = 0
         for entry in entries:
             size += len(entry.data)
         began_s = self._time()
-        if not self._pace.in_loop(size, began_s) or self._writing.locked():
+        if not self._sync_policy.should_run_inline(size, began_s) or self._write_lock.locked():
             return False
         try:
             log.append(hard_state, entries)
@@ -129,15 +131,15 @@ class FileDisk:
             self._record_failure(error)
             raise
         ended_s = self._time()
-        self._pace.took(ended_s - began_s, ended_s)
+        self._sync_policy.record_duration(ended_s - began_s, ended_s)
         self.sync_seconds.observe(ended_s - began_s)
         self._bytes += size
         return True
 
     async def save_snapshot(self, snapshot: StateSnapshot) -> None:
         """Write the snapshot file, then record it in the WAL; both are synced."""
-        log = self._opened()
-        before = self._bytes
+        log = self._require_log()
+        covered_bytes = self._bytes
         metadata = snapshot.metadata
 
         def write() -> None:
@@ -146,18 +148,18 @@ class FileDisk:
             except OSError as error:
                 raise failure(self._path, error) from error
 
-        await self._run(write)
-        async with self._writing:
+        await self._run_in_thread(write)
+        async with self._write_lock:
             mark = SnapshotMark(metadata.index, metadata.term)
-            await self._run(lambda: log.mark_snapshot(mark))
-        self._bytes -= before
+            await self._run_in_thread(lambda: log.mark_snapshot(mark))
+        self._bytes -= covered_bytes
 
     async def close(self) -> None:
         """Wait for the write in progress, then release the directory lock."""
         log, self._log = self._log, None
         if log is not None:
-            async with self._writing:
-                await self._run(log.close)
+            async with self._write_lock:
+                await self._run_in_thread(log.close)
 
     def flip_bit(self, random: Random) -> None:
         """Fault injection: invert one stored bit of this closed disk. Blocks."""
@@ -168,8 +170,8 @@ class FileDisk:
         wipe(self._path)
 
     def _open(self) -> Recovered:
-        if self._failed is not None:
-            raise DiskFailed(self._failed)
+        if self._failure is not None:
+            raise DiskFailed(self._failure)
         try:
             return self._recover()
         except OSError as error:
@@ -193,7 +195,7 @@ class FileDisk:
             if snapshot is not None:
                 mark = SnapshotMark(snapshot.metadata.index, snapshot.metadata.term)
                 if contents is None or contents.mark != mark:
-                    entries = covered_by(entries, mark)
+                    entries = entries_after_snapshot(entries, mark)
                 entries = [entry for entry in entries if entry.index > mark.index]
             boots = log.begin(mark)
         except BaseException:
@@ -204,12 +206,12 @@ class FileDisk:
         hard_state = contents.hard_state if contents else HardState()
         return Recovered(boots, hard_state, snapshot, tuple(entries))
 
-    def _opened(self) -> WriteAheadLog:
+    def _require_log(self) -> WriteAheadLog:
         if self._log is None:
             raise DiskFailed(f"{self._path} is not open")
         return self._log
 
-    async def _run(self, work: Callable[[], T]) -> T:
+    async def _run_in_thread(self, work: Callable[[], T]) -> T:
         try:
             return await run_aside(work)
         except DiskFailed as error:
@@ -219,7 +221,7 @@ class FileDisk:
     def _record_failure(self, error: DiskFailed) -> None:
         if not isinstance(error, DiskShort):
             # From now on the page cache may return data that never reached the disk.
-            self._failed = str(error)
+            self._failure = str(error)
 
 
 def _check_snapshot(

@@ -17,7 +17,7 @@ def unreadable(file: str, offset: int, error: Exception) -> CorruptLog:
     ``BadFrame``, its file position is reported instead of ``offset``.
     """
     newer = isinstance(error, BadFrame | BadRecord | BadSnapshot) and error.newer
-    kind = NewerFormat if newer else CorruptLog
+    error_type = NewerFormat if newer else CorruptLog
     if isinstance(error, BadFrame):
-        return kind(file, error.offset, error.reason)
-    return kind(file, offset, str(error))
+        return error_type(file, error.offset, error.reason)
+    return error_type(file, offset, str(error))

@@ -21,7 +21,13 @@ from zlib import crc32
 from attrs import evolve, field
 
 from kube_actors._base.frozen import frozen
-from kube_actors.store.disk.sectors import SECTOR, BadList, blank_sectors, hide, reveal
+from kube_actors.store.disk.sectors import (
+    SECTOR,
+    BadSectorList,
+    blank_sectors,
+    escape_sectors,
+    unescape_sectors,
+)
 
 MAGIC = b"kaL"
 PLAIN = MAGIC + b"\x01"
@@ -35,8 +41,8 @@ ALIGNMENT = HEADER.size
 _HEADER_BODY = struct.Struct("<4sIIQQ")
 _ZERO_SECTOR = bytes(SECTOR)
 _ZERO_HEADER = bytes(ALIGNMENT)
-_SOME_ZEROS = 1 << 16
-_ZEROS = bytes(_SOME_ZEROS)
+_SCAN_BLOCK_BYTES = 1 << 16
+_ZEROS = bytes(_SCAN_BLOCK_BYTES)
 _PADDING = tuple(bytes(count) + b"\xff" for count in range(ALIGNMENT))
 
 
@@ -92,7 +98,7 @@ def pack_log_frame(log_id: int, sequence: int, payload: bytes, offset: int) -> b
     blank = blank_sectors(payload, begin)
     if blank:
         magic = HIDDEN
-        payload = hide(payload, begin, blank)
+        payload = escape_sectors(payload, begin, blank)
     length = len(payload)
     header = _header(magic, length, crc32(payload), sequence, log_id)
     return b"".join((header, payload, _padding(length)))
@@ -123,40 +129,41 @@ def read_frames(
     ``sequence`` is the expected first sequence number and ``log_id`` the expected log ID; None
     accepts the file's own. Raises BadFrame for any other irregularity.
     """
-    written = written_bytes(data)
+    written_end = written_bytes(data)
     offset = 0
-    while offset < written:
+    while offset < written_end:
         header = data[offset : offset + ALIGNMENT]
         if len(header) < ALIGNMENT:
             raise BadFrame(offset, "the file ends inside a header")
         if header == _ZERO_HEADER:
-            if last and not _has_later_frame(data, offset, written, sequence or 0, log_id):
+            if last and not _has_later_frame(data, offset, written_end, sequence or 0, log_id):
                 yield TornTail(offset)
                 return
             raise BadFrame(offset, "a record is missing: zeros before the end of the log")
-        if last and written <= offset + ALIGNMENT and not _is_header(header):
+        if last and written_end <= offset + ALIGNMENT and not _is_header(header):
             # Every frame ends in a byte that is not zero: no whole one was ever here.
             yield TornTail(offset)
             return
         frame, intact = _parse(data, offset, header, sequence, log_id)
         if not intact:
-            if last and written <= frame.end and _has_zero_sector(data, offset, frame.end):
+            if last and written_end <= frame.end and _has_zero_sector(data, offset, frame.end):
                 yield TornTail(offset)
                 return
             raise BadFrame(offset, "a record is damaged: its checksum does not match")
         if header.startswith(HIDDEN):
-            frame = _revealed(frame)
+            frame = _unescape_sectors(frame)
         yield frame
-        sequence, log_id = frame.sequence + 1, frame.log_id
+        sequence = frame.sequence + 1
+        log_id = frame.log_id
         offset = frame.end
 
 
 def written_bytes(data: bytes) -> int:
     """Return the length of a WAL file's contents without the preallocated zeros at its end."""
     end = len(data)
-    while end >= _SOME_ZEROS and data.endswith(_ZEROS, 0, end):
-        end -= _SOME_ZEROS
-    first = max(0, end - _SOME_ZEROS)
+    while end >= _SCAN_BLOCK_BYTES and data.endswith(_ZEROS, 0, end):
+        end -= _SCAN_BLOCK_BYTES
+    first = max(0, end - _SCAN_BLOCK_BYTES)
     return first + len(data[first:end].rstrip(b"\0"))
 
 
@@ -167,7 +174,8 @@ def _is_header(header: bytes) -> bool:
 def _parse(
     data: bytes, offset: int, header: bytes, sequence: int | None, log_id: int | None
 ) -> tuple[LogFrame, bool]:
-    magic, length, crc, number, identity, header_crc = HEADER.unpack(header)
+    """Return the frame at ``offset`` and whether its payload is intact. Raises BadFrame."""
+    magic, length, crc, frame_sequence, frame_log_id, header_crc = HEADER.unpack(header)
     if crc32(header[:-4]) != header_crc:
         raise BadFrame(offset, "a record's header is damaged: its checksum does not match")
     if magic not in (PLAIN, FULL, HIDDEN):
@@ -175,47 +183,48 @@ def _parse(
             reason = f"frame format version {magic[-1]}; this release reads up to {HIDDEN[-1]}"
             raise BadFrame(offset, reason, newer=True)
         raise BadFrame(offset, f"unknown format {magic!r}")
-    if log_id is not None and identity != log_id:
-        raise BadFrame(offset, f"a record of another log, {identity:016x}")
-    if sequence is not None and number != sequence:
-        raise BadFrame(offset, f"record {number} where record {sequence} was expected")
-    ends = offset + ALIGNMENT + length
+    if log_id is not None and frame_log_id != log_id:
+        raise BadFrame(offset, f"a record of another log, {frame_log_id:016x}")
+    if sequence is not None and frame_sequence != sequence:
+        raise BadFrame(offset, f"record {frame_sequence} where record {sequence} was expected")
+    payload_end = offset + ALIGNMENT + length
     padding = _padding(length)
-    end = ends + len(padding)
+    end = payload_end + len(padding)
     if end > len(data):
         raise BadFrame(offset, "the file is truncated inside a record")
-    payload = data[offset + ALIGNMENT : ends]
-    intact = crc32(payload) == crc and data[ends:end] == padding
-    return LogFrame(offset, end, number, identity, payload), intact
+    payload = data[offset + ALIGNMENT : payload_end]
+    intact = crc32(payload) == crc and data[payload_end:end] == padding
+    return LogFrame(offset, end, frame_sequence, frame_log_id, payload), intact
 
 
-def _revealed(frame: LogFrame) -> LogFrame:
+def _unescape_sectors(frame: LogFrame) -> LogFrame:
     try:
-        payload = reveal(frame.payload, frame.offset + ALIGNMENT)
-    except BadList as error:
+        payload = unescape_sectors(frame.payload, frame.offset + ALIGNMENT)
+    except BadSectorList as error:
         raise BadFrame(frame.offset, str(error)) from error
     return evolve(frame, payload=payload)
 
 
 def _has_zero_sector(data: bytes, offset: int, end: int) -> bool:
     """Check whether any whole sector, or the final partial one, was never written."""
-    first = offset + -offset % SECTOR
-    return any(
-        data[at : min(at + SECTOR, end)] == _ZERO_SECTOR[: min(at + SECTOR, end) - at]
-        for at in range(first, end, SECTOR)
-    )
+    first_boundary = offset + -offset % SECTOR  # Rounded up to a multiple of ``SECTOR``.
+    for start in range(first_boundary, end, SECTOR):
+        length = min(SECTOR, end - start)
+        if data[start : start + length] == _ZERO_SECTOR[:length]:
+            return True
+    return False
 
 
 def _has_later_frame(
-    data: bytes, offset: int, written: int, sequence: int, log_id: int | None
+    data: bytes, offset: int, written_end: int, sequence: int, log_id: int | None
 ) -> bool:
     """Check for a valid header after ``sequence`` later in the file: then the gap was durable."""
-    at = data.find(MAGIC, offset, written)
-    while at >= 0:
-        header = data[at : at + ALIGNMENT]
-        if at % ALIGNMENT == 0 and len(header) == ALIGNMENT:
-            _, _, _, number, identity, _ = HEADER.unpack(header)
-            if _is_header(header) and identity == log_id and number > sequence:
+    position = data.find(MAGIC, offset, written_end)
+    while position >= 0:
+        header = data[position : position + ALIGNMENT]
+        if position % ALIGNMENT == 0 and len(header) == ALIGNMENT:
+            _, _, _, frame_sequence, frame_log_id, _ = HEADER.unpack(header)
+            if _is_header(header) and frame_log_id == log_id and frame_sequence > sequence:
                 return True
-        at = data.find(MAGIC, at + 1, written)
+        position = data.find(MAGIC, position + 1, written_end)
     return False

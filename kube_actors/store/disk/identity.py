@@ -32,7 +32,7 @@ from kube_actors.serialization import (
 from kube_actors.store.disk.protocol import CorruptLog
 
 FILE_NAME = "identity.json"
-_BOUNDARY = StrictConverter()
+_CONVERTER = StrictConverter()
 
 
 @frozen
@@ -143,13 +143,13 @@ class IdentityFile:
         except FileNotFoundError:
             return Identity()
         try:
-            return _BOUNDARY.read_json(Identity, data)
+            return _CONVERTER.read_json(Identity, data)
         except Malformed as error:
             raise CorruptLog(str(self._path), 0, f"not an identity: {error}") from error
 
     def keep(self, identity: Identity) -> None:
         """Replace the file atomically: write a temporary file, sync, rename, sync the directory."""
-        write_private(self._path, json.dumps(_BOUNDARY.write(identity)).encode() + b"\n")
+        write_private(self._path, json.dumps(_CONVERTER.write(identity)).encode() + b"\n")
         sync_directory(self._directory)
 
     def set_aside(self) -> None:
@@ -161,9 +161,9 @@ class IdentityFile:
         ]
         if not names:
             return
-        aside = self._create_damaged_directory()
+        damaged_directory = self._create_damaged_directory()
         for name in names:
-            (self._directory / name).rename(aside / name)
+            (self._directory / name).rename(damaged_directory / name)
         sync_directory(self._directory)
 
     def draw(self, random: Random) -> int:
@@ -174,6 +174,6 @@ class IdentityFile:
         number = 1
         while (self._directory / f"damaged-{number}").exists():
             number += 1
-        aside = self._directory / f"damaged-{number}"
-        make_private_directory(aside)
-        return aside
+        damaged_directory = self._directory / f"damaged-{number}"
+        make_private_directory(damaged_directory)
+        return damaged_directory

@@ -44,7 +44,7 @@ class MemoryDisk:
         self.syncs = 0
         self._boots = 0
         self._open = False
-        self._failing = False
+        self._fail_next_sync = False
         self._failed = False
         self._hard_state = hard_state or HardState()
         self._snapshot = snapshot
@@ -88,7 +88,7 @@ class MemoryDisk:
         self._bytes = 0
         self._unsynced.clear()
         self._checksum = None
-        self._corrupt = self._failing = self._failed = False
+        self._corrupt = self._fail_next_sync = self._failed = False
 
     def damage(self) -> None:
         """Make the next ``open`` raise CorruptLog."""
@@ -102,11 +102,13 @@ class MemoryDisk:
         """
         if self._checksum is None:
             self._checksum = self._log_checksum()
-        if places := [at for at, entry in enumerate(self._entries) if entry.data]:
-            entry = self._entries[at := random.choice(places)]
+        positions = [position for position, entry in enumerate(self._entries) if entry.data]
+        if positions:
+            position = random.choice(positions)
+            entry = self._entries[position]
             data = bytearray(_stored_bytes(entry))
             data[random.randrange(len(data))] ^= 1 << random.randrange(8)
-            self._entries[at] = evolve(entry, data=bytes(data))
+            self._entries[position] = evolve(entry, data=bytes(data))
         else:
             self._hard_state = evolve(self._hard_state, term=self._hard_state.term ^ 1)
 
@@ -123,11 +125,11 @@ class MemoryDisk:
 
     def fail_syncs(self) -> None:
         """Make the next sync fail, and with it everything after it until ``repair``."""
-        self._failing = True
+        self._fail_next_sync = True
 
     def repair(self) -> None:
         """Clear an injected failure. Data that was durable before it is kept."""
-        self._failing = self._failed = False
+        self._fail_next_sync = self._failed = False
 
     async def open(self) -> Recovered:
         """Return what was synced. Raises DiskInUse, DiskFailed (until repaired), CorruptLog."""
@@ -147,7 +149,7 @@ class MemoryDisk:
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
         """Store the data after ``sync_s``; an earlier crash loses it. Raises DiskFailed."""
-        self._check()
+        self._check_usable()
         self._unsynced.append((hard_state, entries))
         await self._sync()
         for durable_state, durable_entries in self._unsynced:
@@ -158,25 +160,27 @@ class MemoryDisk:
 
     async def save_snapshot(self, snapshot: StateSnapshot) -> None:
         """Wait ``sync_s``, then store the snapshot unless a newer one exists. Raises DiskFailed."""
-        self._check()
+        self._check_usable()
         await self._sync()
         metadata = snapshot.metadata
         if self._snapshot is not None and metadata.index < self._snapshot.metadata.index:
             return
         self._snapshot = snapshot
-        kept = [entry for entry in self._entries if entry.index > metadata.index]
-        at = next((entry for entry in self._entries if entry.index == metadata.index), None)
-        if at is None or at.term != metadata.term:
-            kept = []
-        self._entries = kept
-        self._bytes = sum(len(entry.data) for entry in kept)
+        remaining = [entry for entry in self._entries if entry.index > metadata.index]
+        snapshot_entry = next(
+            (entry for entry in self._entries if entry.index == metadata.index), None
+        )
+        if snapshot_entry is None or snapshot_entry.term != metadata.term:
+            remaining = []
+        self._entries = remaining
+        self._bytes = sum(len(entry.data) for entry in remaining)
 
     async def close(self) -> None:
         """Close the disk so that it can be reopened. Unsynced data is lost."""
         self._open = False
         self._unsynced.clear()
 
-    def _check(self) -> None:
+    def _check_usable(self) -> None:
         if self._failed or not self._open:
             raise DiskFailed("this memory disk has failed" if self._failed else "it is not open")
 
@@ -186,8 +190,8 @@ class MemoryDisk:
         else:
             await anyio.lowlevel.checkpoint()
         self.syncs += 1
-        if self._failing:
-            self._failing = False
+        if self._fail_next_sync:
+            self._fail_next_sync = False
             self._failed = True
             raise DiskFailed("the sync was made to fail")
 
@@ -196,9 +200,9 @@ class MemoryDisk:
             return
         stored = self._entries
         if stored and entries[0].index <= stored[-1].index:
-            keep = max(0, entries[0].index - stored[0].index)
-            self._bytes -= sum(len(entry.data) for entry in stored[keep:])
-            del stored[keep:]
+            keep_count = max(0, entries[0].index - stored[0].index)
+            self._bytes -= sum(len(entry.data) for entry in stored[keep_count:])
+            del stored[keep_count:]
         stored.extend(entries)
         self._bytes += sum(len(entry.data) for entry in entries)
 

@@ -24,16 +24,17 @@ def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
 
     Raises ForeignDisk if a WAL or snapshot file names an owner that differs from ``identity``.
     """
-    own, found = Owner(identity.place, identity.incarnation), None
+    expected_owner = Owner(identity.place, identity.incarnation)
+    log_owner = None
     for path in sorted(directory.iterdir()):
         is_segment = SEGMENT_NAME.fullmatch(path.name) is not None
         if is_segment or SNAPSHOT_NAME.fullmatch(path.name):
             owner = _read_owner(path, is_segment=is_segment)
-            if owner not in (None, own):
+            if owner not in (None, expected_owner):
                 raise foreign(path, f"was written by {owner}", identity)
             if is_segment:
-                found = owner or found
-    return found
+                log_owner = owner or log_owner
+    return log_owner
 
 
 def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
@@ -41,9 +42,9 @@ def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
 
     ``fact`` is the part of the message that says what is wrong with the file.
     """
-    whose = Owner(identity.place, identity.incarnation) if identity.incarnation else "nobody"
+    owner = Owner(identity.place, identity.incarnation) if identity.incarnation else "nobody"
     return ForeignDisk(
-        f"{path} {fact}, but {FILE_NAME} in the same directory belongs to {whose}: restore the "
+        f"{path} {fact}, but {FILE_NAME} in the same directory belongs to {owner}: restore the "
         f"log, snapshots and {FILE_NAME} that belong together, or run `kube-actors store rebuild` "
         "with this directory"
     )
@@ -52,11 +53,12 @@ def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
 def _read_owner(path: Path, *, is_segment: bool) -> Owner | None:
     with path.open("rb") as file:
         data = file.read(OWNER_WITHIN_BYTES)
+    read_records = unpack_records if is_segment else records_in_head
     # This partial read may truncate a frame. Recovery reports real corruption.
     with suppress(BadFrame, BadRecord):
         for frame in read_frames(data, sequence=None, log_id=None, last=False):
             assert isinstance(frame, LogFrame)
-            for record in (unpack_records if is_segment else records_in_head)(frame.payload):
+            for record in read_records(frame.payload):
                 if isinstance(record, Owner):
                     return record
             if not is_segment:

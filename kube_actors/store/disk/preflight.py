@@ -40,8 +40,9 @@ def reject_newer_files(directory: Path) -> None:
                 ):
                     check(payload)
         except (BadFrame, BadRecord, BadSnapshot, struct.error, OSError) as error:
-            if isinstance(found := unreadable(str(path), 0, error), NewerFormat):
-                raise found from error
+            log_error = unreadable(str(path), 0, error)
+            if isinstance(log_error, NewerFormat):
+                raise log_error from error
 
 
 def _payloads(path: Path, limit_bytes: int) -> Iterator[bytes]:

@@ -15,7 +15,7 @@ from kube_actors.raft import Entry, EntryType, HardState
 from kube_actors.store.messages import flat_parts, parts_within
 
 FORMAT_VERSION = 1
-_HEAD = struct.Struct("<BI")
+_HEADER = struct.Struct("<BI")
 _SEGMENT = struct.Struct("<IQQ")
 _HARD_STATE = struct.Struct("<QQQ")
 _ENTRY = struct.Struct("<QQB")
@@ -113,61 +113,61 @@ def pack_records(records: Iterable[Record]) -> list[bytes]:
             _pack_entry(record, parts)
         elif isinstance(record, HardState):
             body = _HARD_STATE.pack(record.term, record.vote, record.commit)
-            parts.append(_HEAD.pack(Kind.HARD_STATE, len(body)) + body)
+            parts.append(_HEADER.pack(Kind.HARD_STATE, len(body)) + body)
         elif isinstance(record, SegmentHead):
             body = _SEGMENT.pack(FORMAT_VERSION, record.number, record.size)
-            parts.append(_HEAD.pack(Kind.SEGMENT, len(body)) + body)
+            parts.append(_HEADER.pack(Kind.SEGMENT, len(body)) + body)
         elif isinstance(record, SnapshotMark):
             body = _SNAPSHOT.pack(record.index, record.term)
-            parts.append(_HEAD.pack(Kind.SNAPSHOT, len(body)) + body)
+            parts.append(_HEADER.pack(Kind.SNAPSHOT, len(body)) + body)
         elif isinstance(record, Continued):
-            parts.append(_HEAD.pack(Kind.CONTINUED, _BOOT.size) + _BOOT.pack(record.number))
+            parts.append(_HEADER.pack(Kind.CONTINUED, _BOOT.size) + _BOOT.pack(record.number))
         elif isinstance(record, Owner):
             body = _BOOT.pack(record.incarnation) + record.place.encode()
-            parts.append(_HEAD.pack(Kind.OWNER, len(body)) + body)
+            parts.append(_HEADER.pack(Kind.OWNER, len(body)) + body)
         else:
-            parts.append(_HEAD.pack(Kind.BOOT, _BOOT.size) + _BOOT.pack(record.count))
+            parts.append(_HEADER.pack(Kind.BOOT, _BOOT.size) + _BOOT.pack(record.count))
     return parts
 
 
 def _pack_entry(entry: Entry, parts: list[bytes]) -> None:
-    head = _ENTRY.pack(entry.index, entry.term, entry.type)
+    header = _ENTRY.pack(entry.index, entry.term, entry.type)
     if not entry.data:
-        parts.append(_HEAD.pack(Kind.ENTRY, _ENTRY.size) + head)
+        parts.append(_HEADER.pack(Kind.ENTRY, _ENTRY.size) + header)
         return
     data = flat_parts(entry.data) if entry.type is EntryType.NORMAL else (entry.data,)
     length = _ENTRY.size + sum(map(len, data))
-    parts.append(_HEAD.pack(Kind.ENTRY, length) + head)
+    parts.append(_HEADER.pack(Kind.ENTRY, length) + header)
     parts.extend(data)
 
 
 def unpack_records(payload: bytes) -> list[Record]:
     """Read the records of an intact frame. Raises BadRecord."""
     records: list[Record] = []
-    at = 0
+    offset = 0
     try:
-        while at < len(payload):
-            kind, length = _HEAD.unpack_from(payload, at)
-            at += _HEAD.size
-            if at + length > len(payload):
+        while offset < len(payload):
+            kind, length = _HEADER.unpack_from(payload, offset)
+            offset += _HEADER.size
+            if offset + length > len(payload):
                 raise BadRecord("a record is longer than its frame")
-            end = at + length
+            end = offset + length
             if kind == _ENTRY_KIND:
-                records.append(_unpack_entry(payload, at, end))
+                records.append(_unpack_entry(payload, offset, end))
             else:
-                records.append(_unpack(kind, payload[at:end]))
-            at = end
+                records.append(_unpack(kind, payload[offset:end]))
+            offset = end
     except (struct.error, MalformedMessage) as error:
         raise BadRecord(str(error)) from error
     return records
 
 
-def _unpack_entry(payload: bytes, at: int, end: int) -> Entry:
+def _unpack_entry(payload: bytes, offset: int, end: int) -> Entry:
     """Decode an entry, splitting its data once so that its values are shared from here on."""
-    start = at + _ENTRY.size
+    start = offset + _ENTRY.size
     if start > end:
         raise BadRecord("an entry is shorter than its header")
-    index, term, entry_type = _ENTRY.unpack_from(payload, at)
+    index, term, entry_type = _ENTRY.unpack_from(payload, offset)
     if entry_type == _NORMAL:
         parts: object = parts_within(payload, start, end) if start < end else b""
         return Entry(index, term, cast(bytes, parts))

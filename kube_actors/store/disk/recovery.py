@@ -102,7 +102,7 @@ class _Replay:
 
     def read_segment(self, path: Path, number: int, *, last: bool) -> None:
         data = path.read_bytes()
-        highest = 0
+        highest_index = 0
         self.offset = 0
         try:
             for frame in read_frames(data, sequence=self.sequence, log_id=self.log_id, last=last):
@@ -114,26 +114,26 @@ class _Replay:
                 records = unpack_records(frame.payload)
                 if frame.offset == 0:
                     _check_head(records, number, len(data))
-                highest = max(highest, self._accept(frame, records))
+                highest_index = max(highest_index, self._apply_frame(frame, records))
         except (BadFrame, BadRecord) as error:
             raise unreadable(str(path), self.offset, error) from error
         if self.offset == 0:
             raise CorruptLog(str(path), 0, "the segment is empty")
-        self.segments.append(Segment(number, path, len(data), highest))
+        self.segments.append(Segment(number, path, len(data), highest_index))
 
-    def _accept(self, frame: LogFrame, records: Iterable[Record]) -> int:
+    def _apply_frame(self, frame: LogFrame, records: Iterable[Record]) -> int:
         """Apply a frame's records and return the highest entry index among them, 0 for none."""
-        highest = 0
+        highest_index = 0
         for record in records:
             if isinstance(record, Entry):
                 self._append(frame.offset, record)
-                highest = max(highest, record.index)
+                highest_index = max(highest_index, record.index)
             elif isinstance(record, HardState):
                 self.hard_state = record
             elif isinstance(record, SnapshotMark) and record != self.mark:
                 # Every segment repeats the mark; only a new one replaces entries.
                 self.mark = record
-                self.entries = covered_by(self.entries, record)
+                self.entries = entries_after_snapshot(self.entries, record)
             elif isinstance(record, Boot):
                 self.boots = record.count
             elif isinstance(record, Continued):
@@ -141,7 +141,7 @@ class _Replay:
         self.log_id = frame.log_id
         self.sequence = frame.sequence + 1
         self.offset = frame.end
-        return highest
+        return highest_index
 
     def _append(self, offset: int, entry: Entry) -> None:
         entries = self.entries
@@ -179,14 +179,16 @@ class _Replay:
         )
 
 
-def covered_by(entries: list[Entry], mark: SnapshotMark) -> list[Entry]:
+def entries_after_snapshot(entries: list[Entry], mark: SnapshotMark) -> list[Entry]:
     """Return the log entries that remain after a snapshot is installed.
 
     ``mark`` gives the snapshot's last index and term. If the log has that entry, the entries after
     it remain. Otherwise none do.
     """
-    same = any(entry.index == mark.index and entry.term == mark.term for entry in entries)
-    return [entry for entry in entries if entry.index > mark.index] if same else []
+    has_snapshot_entry = any(
+        entry.index == mark.index and entry.term == mark.term for entry in entries
+    )
+    return [entry for entry in entries if entry.index > mark.index] if has_snapshot_entry else []
 
 
 def _check_head(records: list[Record], number: int, size: int) -> None:

@@ -22,7 +22,7 @@ _MARK = 0xA0000000
 _NUMBER = struct.Struct("<I")
 
 
-class BadList(Exception):
+class BadSectorList(Exception):
     """The list of inverted sectors after the payload is missing or invalid."""
 
 
@@ -37,16 +37,16 @@ def blank_sectors(payload: bytes, begin: int) -> list[int]:
     size = len(payload)
     if size >= _LARGE and _RUN not in payload:
         return []
-    first = -(-shift // SECTOR)
-    found: list[int] = []
+    first = (shift + SECTOR - 1) // SECTOR  # The first whole sector.
+    sector_numbers: list[int] = []
     for number, start in enumerate(range(first * SECTOR - shift, size - SECTOR + 1, SECTOR), first):
         sector = payload[start : start + SECTOR]
         if sector == _BLANK or len(sector.strip(b"\0")) <= 1:
-            found.append(number)
-    return found
+            sector_numbers.append(number)
+    return sector_numbers
 
 
-def hide(payload: bytes, begin: int, sectors: list[int]) -> bytes:
+def escape_sectors(payload: bytes, begin: int, sectors: list[int]) -> bytes:
     """Escape the blank sectors of a WAL payload, so that they do not look like a torn write.
 
     Inverts the bits of the sectors numbered in ``sectors`` and appends those numbers. ``begin`` is
@@ -57,45 +57,46 @@ def hide(payload: bytes, begin: int, sectors: list[int]) -> bytes:
     return _invert(payload, begin, sectors) + _GUARD + marked
 
 
-def hidden_bytes_max(length: int) -> int:
-    """Return the most bytes that escaping blank sectors (``hide``) adds to a payload this long."""
+def escape_overhead_max(length: int) -> int:
+    """Return the most bytes that ``escape_sectors`` adds to a payload this long."""
     return len(_GUARD) + _NUMBER.size * (length // SECTOR + 1)
 
 
-def reveal(written: bytes, begin: int) -> bytes:
-    """Undo ``hide``: restore the inverted sectors and return the original payload.
+def unescape_sectors(written: bytes, begin: int) -> bytes:
+    """Undo ``escape_sectors``: restore the inverted sectors and return the original payload.
 
     ``begin`` is the payload's file offset. Raises BadList.
     """
     if len(written) < len(_GUARD) + _NUMBER.size:
-        raise BadList("the list of blank sectors is missing")
+        raise BadSectorList("the list of blank sectors is missing")
     count = _NUMBER.unpack_from(written, len(written) - _NUMBER.size)[0] ^ _MARK
     size = len(written) - len(_GUARD) - _NUMBER.size * (count + 1)
     if size < 0 or written[size : size + len(_GUARD)] != _GUARD:
-        raise BadList("the list of blank sectors is missing")
+        raise BadSectorList("the list of blank sectors is missing")
     marked = struct.unpack_from(f"<{count}I", written, size + len(_GUARD))
     sectors = [number ^ _MARK for number in marked]
     shift = begin % SECTOR
     if any(not shift <= number * SECTOR <= size + shift - SECTOR for number in sectors):
-        raise BadList("the list of blank sectors has a sector outside the record")
+        raise BadSectorList("the list of blank sectors has a sector outside the record")
     return _invert(written[:size], begin, sectors)
 
 
 def _invert(payload: bytes, begin: int, sectors: list[int]) -> bytes:
-    changed = bytearray(payload)
+    inverted = bytearray(payload)
     shift = begin % SECTOR
     for low, high in _runs(sectors):
-        start, end = low * SECTOR - shift, high * SECTOR - shift
-        changed[start:end] = payload[start:end].translate(_INVERTED)
-    return bytes(changed)
+        start = low * SECTOR - shift
+        end = high * SECTOR - shift
+        inverted[start:end] = payload[start:end].translate(_INVERTED)
+    return bytes(inverted)
 
 
 def _runs(sectors: list[int]) -> Iterator[tuple[int, int]]:
     """Yield the half-open bounds of each run of consecutive sectors."""
-    place = 0
-    while place < len(sectors):
-        low = high = sectors[place]
-        while place < len(sectors) and sectors[place] == high:
+    index = 0
+    while index < len(sectors):
+        low = high = sectors[index]
+        while index < len(sectors) and sectors[index] == high:
             high += 1
-            place += 1
+            index += 1
         yield low, high

@@ -51,7 +51,7 @@ def write_snapshot(
         os.close(file)
     os.replace(temporary, path)
     sync_directory(directory)
-    for index in _indexes(directory):
+    for index in _snapshot_indexes(directory):
         if index < snapshot.metadata.index:
             snapshot_path(directory, index).unlink()
     return offset
@@ -59,7 +59,7 @@ def write_snapshot(
 
 def read_newest_snapshot(directory: Path, log_id: int) -> StateSnapshot | None:
     """Read the newest snapshot, None if there is none. Raises CorruptLog."""
-    indexes = _indexes(directory)
+    indexes = _snapshot_indexes(directory)
     if not indexes:
         return None
     path = snapshot_path(directory, indexes[-1])
@@ -91,9 +91,9 @@ def records_in_head(payload: bytes) -> list[Record]:
         raise BadRecord(str(error)) from error
 
 
-def _indexes(directory: Path) -> list[int]:
-    names = (SNAPSHOT_NAME.fullmatch(name) for name in os.listdir(directory))
-    return sorted(int(match[1], 16) for match in names if match)
+def _snapshot_indexes(directory: Path) -> list[int]:
+    matches = (SNAPSHOT_NAME.fullmatch(name) for name in os.listdir(directory))
+    return sorted(int(match[1], 16) for match in matches if match)
 
 
 def _pack_metadata(metadata: SnapshotMetadata) -> bytes:

@@ -18,16 +18,16 @@ VERY_SLOW = 8
 
 PENALTY_S = 1.0
 PENALTY_MAX_S = 60.0
-QUICK_IN_A_ROW = 1000
+FAST_STREAK_MIN = 1000
 """Number of consecutive fast saves that resets the penalty period."""
 
 SMALL_BYTES = 16 << 10
 """A save larger than this is assumed to come from many clients."""
-BRISK = 0.4
+LARGE_SAVE_FRACTION = 0.4
 """Large saves run on the loop only while the average save time is within this part of the limit."""
-REMEMBERED = 16
+AVERAGE_WINDOW = 16
 """Approximate window, in saves, of the moving average of save time."""
-DOUBT = 0.01
+AVERAGE_DECAY = 0.01
 """Decay of the average for each save sent to a thread, so that the loop is eventually retried."""
 
 
@@ -42,30 +42,30 @@ class SyncPolicy:
         self._bytes_max = bytes_max
         self._threads_until_s = 0.0
         self._penalty_s = PENALTY_S
-        self._quick = 0
+        self._fast_streak = 0
         self._debt_s = 0.0
-        self._usual_s = 0.0
+        self._average_s = 0.0
 
-    def in_loop(self, size: int, now_s: float) -> bool:
+    def should_run_inline(self, size: int, now_s: float) -> bool:
         """Return whether a save of ``size`` bytes should run on the event loop."""
         if self._limit_s <= 0 or size > self._bytes_max or now_s < self._threads_until_s:
             return False
-        if size > SMALL_BYTES and self._usual_s > BRISK * self._limit_s:
-            self._usual_s *= 1 - DOUBT
+        if size > SMALL_BYTES and self._average_s > LARGE_SAVE_FRACTION * self._limit_s:
+            self._average_s *= 1 - AVERAGE_DECAY
             return False
         return True
 
-    def took(self, seconds: float, now_s: float) -> None:
+    def record_duration(self, seconds: float, now_s: float) -> None:
         """Record the duration of a save that ran on the event loop."""
         limit_s = self._limit_s
-        self._usual_s += (seconds - self._usual_s) / REMEMBERED
+        self._average_s += (seconds - self._average_s) / AVERAGE_WINDOW
         if seconds <= limit_s:
-            self._quick += 1
+            self._fast_streak += 1
             self._debt_s = max(0.0, self._debt_s - VERY_SLOW * limit_s / FORGIVEN_AFTER)
-            if self._quick >= QUICK_IN_A_ROW:
+            if self._fast_streak >= FAST_STREAK_MIN:
                 self._penalty_s = PENALTY_S
             return
-        self._quick = 0
+        self._fast_streak = 0
         self._debt_s += min(seconds - limit_s, VERY_SLOW * limit_s)
         if self._debt_s <= (SLOW_MAX - 0.5) * VERY_SLOW * limit_s:
             return

@@ -47,7 +47,7 @@ from kube_actors.store.disk.recovery import (
     read_log,
     segment_path,
 )
-from kube_actors.store.disk.sectors import hidden_bytes_max
+from kube_actors.store.disk.sectors import escape_overhead_max
 
 IOV_MAX = 512
 OWNER_WITHIN_BYTES = 1 << 14
@@ -67,9 +67,9 @@ class WriteAheadLog:
         self.directory = directory
         self._segment_bytes = segment_bytes
         self._file = -1
-        self._failed: str | None = None
+        self._failure: str | None = None
         self._segments: list[Segment] = []
-        self._highest = 0
+        self._highest_index = 0
         """The highest entry index in the current segment."""
         self._offset = 0
         self._sequence = 1
@@ -99,13 +99,13 @@ class WriteAheadLog:
                 (self.directory / name).unlink()
         if contents is None:
             status = os.fstat(self._lock)
-            self.log_id = (status.st_ctime_ns ^ (status.st_ino << 40)) & (1 << 64) - 1
+            self.log_id = (status.st_ctime_ns ^ (status.st_ino << 40)) & ((1 << 64) - 1)
             return None
         self.log_id = contents.log_id
         self._sequence = contents.sequence
         self._offset = contents.offset
         self._segments = list(contents.segments)
-        self._highest = self._segments[-1].last_index
+        self._highest_index = self._segments[-1].last_index
         self._boots = contents.boots
         self._hard_state = contents.hard_state
         self._mark = contents.mark
@@ -145,8 +145,8 @@ class WriteAheadLog:
         if hard_state is not None:
             records.append(hard_state)
         self._write(records)
-        if entries and entries[-1].index > self._highest:
-            self._highest = entries[-1].index
+        if entries and entries[-1].index > self._highest_index:
+            self._highest_index = entries[-1].index
         # Not before: the head of a new segment must not commit what is still to be written.
         self._hard_state = hard_state or self._hard_state
 
@@ -159,15 +159,15 @@ class WriteAheadLog:
             return
         self._mark = mark
         self._write([mark])
-        superfluous = []
+        obsolete_segments = []
         for segment in self._segments[:-1]:
             if segment.last_index >= mark.index:
                 break
-            superfluous.append(segment)
-        for segment in superfluous:
+            obsolete_segments.append(segment)
+        for segment in obsolete_segments:
             segment.path.unlink()
             self._segments.remove(segment)
-        if superfluous:
+        if obsolete_segments:
             self._write_or_fail(lambda: sync_directory(self.directory))
 
     def close(self) -> None:
@@ -181,12 +181,12 @@ class WriteAheadLog:
     # -- one frame
 
     def _write(self, records: Sequence[Record]) -> None:
-        if self._failed is not None:
-            raise DiskFailed(self._failed)
+        if self._failure is not None:
+            raise DiskFailed(self._failure)
         payload = b"".join(pack_records(records))
         frame = self._frame(payload)
         if self._file < 0 or self._offset + len(frame) + CLOSING_BYTES > self._segments[-1].size:
-            size = frame_size(len(payload) + hidden_bytes_max(len(payload)))
+            size = frame_size(len(payload) + escape_overhead_max(len(payload)))
             self._write_or_fail(lambda: self._roll(size))
             frame = self._frame(payload)
         self._write_or_fail(lambda: self._put(frame))
@@ -212,11 +212,11 @@ class WriteAheadLog:
         """Start a new segment, whose head repeats the state that must outlive older segments."""
         number = self._segments[-1].number + 1 if self._segments else 1
         path = segment_path(self.directory, number)
-        room = frame_size(4096)
-        total = max(self._segment_bytes, size + room)
-        total += -total % ALIGNMENT
+        reserved_bytes = frame_size(4096)
+        file_bytes = max(self._segment_bytes, size + reserved_bytes)
+        file_bytes += -file_bytes % ALIGNMENT
         head: list[Record] = [
-            SegmentHead(number, total),
+            SegmentHead(number, file_bytes),
             Boot(self._boots),
             self._mark,
             self._hard_state,
@@ -224,18 +224,18 @@ class WriteAheadLog:
         if self.owner is not None:
             head.append(self.owner)
         payload = b"".join(pack_records(head))
-        closing = self._closing_frame(number)
+        closing_frame = self._closing_frame(number)
         temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
         file = private_opener(temporary, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
         try:
-            allocate(file, total)
-            sequence = self._sequence + bool(closing)
-            first = pack_log_frame(self.log_id, sequence, payload, 0)
-            write_all(file, (first,), 0)
+            allocate(file, file_bytes)
+            sequence = self._sequence + 1 if closing_frame else self._sequence
+            head_frame = pack_log_frame(self.log_id, sequence, payload, 0)
+            write_all(file, (head_frame,), 0)
             sync_file(file)
-            if closing:
+            if closing_frame:
                 sync_directory(self.directory)
-                self._put(closing)
+                self._put(closing_frame)
                 self._sequence += 1
             rename_open(file, temporary, path)
             sync_directory(self.directory)
@@ -245,11 +245,11 @@ class WriteAheadLog:
         if self._file >= 0:
             os.close(self._file)
             last = self._segments[-1]
-            self._segments[-1] = Segment(last.number, last.path, last.size, self._highest)
+            self._segments[-1] = Segment(last.number, last.path, last.size, self._highest_index)
         self._file = file
-        self._highest = 0
-        self._segments.append(Segment(number, path, total, 0))
-        self._offset = len(first)
+        self._highest_index = 0
+        self._segments.append(Segment(number, path, file_bytes, 0))
+        self._offset = len(head_frame)
         self._sequence += 1
 
     def _closing_frame(self, number: int) -> bytes:
@@ -266,13 +266,14 @@ class WriteAheadLog:
             self._write_or_fail(lambda: self._put(bytes(len(tail))))
 
     def _write_or_fail(self, write: Callable[[], None]) -> None:
+        """Run a file operation; if it fails, mark the WAL as failed and raise DiskFailed."""
         try:
             write()
         except (OSError, DiskFailed) as error:
-            self._failed = str(error)
+            self._failure = str(error)
             if isinstance(error, DiskFailed):
                 raise
-            self._failed = f"{self.directory}: {error}"
+            self._failure = f"{self.directory}: {error}"
             raise failure(self.directory, error) from error
 
 
@@ -281,22 +282,22 @@ def failure(directory: Path, error: OSError) -> DiskFailed:
 
     Do not use this for a failed WAL sync, after which the disk must never be reopened.
     """
-    kind = DiskShort if shortage(error) else DiskFailed
+    error_type = DiskShort if shortage(error) else DiskFailed
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
-        kind = DiskFull
-    return kind(f"{directory}: {error}")
+        error_type = DiskFull
+    return error_type(f"{directory}: {error}")
 
 
 def write_all(file: int, parts: Sequence[bytes], offset: int) -> None:
     """Write ``parts`` consecutively at ``offset``, retrying short writes."""
     for first in range(0, len(parts), IOV_MAX):
-        some = parts[first : first + IOV_MAX]
-        size = sum(map(len, some))
-        written = write_at(file, some, offset)
+        batch = parts[first : first + IOV_MAX]
+        size = sum(map(len, batch))
+        written = write_at(file, batch, offset)
         if written < size:
-            rest = b"".join(some)
+            data = b"".join(batch)
             while written < size:
-                written += write_at(file, [rest[written:]], offset + written)
+                written += write_at(file, [data[written:]], offset + written)
         offset += size
 
 

@@ -7,14 +7,14 @@ core (``Replica``) and the components that it uses, never the whole member: noth
 """
 
 from kube_actors.store.group.address_book import AddressBook
-from kube_actors.store.group.corruption import CorruptionCheck, answer_hash
+from kube_actors.store.group.corruption import CorruptionCheck, serve_hash
 from kube_actors.store.group.guards import check_caught_up, check_majority
 from kube_actors.store.group.handshake import PeerHandshakes
 from kube_actors.store.group.incarnation import Incarnation, join, new_run_id, resume, signed
 from kube_actors.store.group.leader_watch import LeaderWatch, WatchLeader
 from kube_actors.store.group.membership import Change, Membership, Relayed
 from kube_actors.store.group.peers import Greeted, Greeting, Peers
-from kube_actors.store.group.rebuild import CannotRebuild, assume_number, seek_promotion
+from kube_actors.store.group.rebuild import CannotRebuild, resolve_member_id, seek_promotion
 from kube_actors.store.group.replica import Replica
 from kube_actors.store.group.status import describe_member
 
@@ -33,14 +33,14 @@ __all__ = [
     "Relayed",
     "Replica",
     "WatchLeader",
-    "answer_hash",
-    "assume_number",
     "check_caught_up",
     "check_majority",
     "describe_member",
     "join",
     "new_run_id",
+    "resolve_member_id",
     "resume",
     "seek_promotion",
+    "serve_hash",
     "signed",
 ]

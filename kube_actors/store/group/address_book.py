@@ -18,30 +18,31 @@ class AddressBook:
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
-        self._known: dict[int, Address] = {}
-        self._met_at: dict[int, Address] = {}
+        self._registered: dict[int, Address] = {}
+        self._handshake_sources: dict[int, Address] = {}
 
-    def address(self, number: int) -> Address:
-        """Return the address of the member with the ID ``number``.
+    def address(self, member_id: int) -> Address:
+        """Return the address of the member with the ID ``member_id``.
 
         A joining member knows no addresses until it has the group's state, and rebuilt members are
         not at their default address. Until then it uses the address that the peer's handshake came
         from.
         """
-        known = self._known.get(number)
-        if known is None:
-            met = self._met_at.get(number) if self._replica.roster.identity < 0 else None
-            known = met or self._replica.config.address(number)
-        return known
+        address = self._registered.get(member_id)
+        if address is not None:
+            return address
+        is_joining = self._replica.roster.identity < 0
+        handshake_source = self._handshake_sources.get(member_id) if is_joining else None
+        return handshake_source or self._replica.config.address(member_id)
 
     @property
-    def met_at(self) -> tuple[Address, ...]:
+    def handshake_sources(self) -> tuple[Address, ...]:
         """The addresses that handshake messages from other members came from."""
-        return tuple(self._met_at.values())
+        return tuple(self._handshake_sources.values())
 
-    def met(self, number: int, source: Address) -> None:
+    def record_source(self, member_id: int, source: Address) -> None:
         """Record the address that a member's handshake message came from."""
-        self._met_at[number] = source
+        self._handshake_sources[member_id] = source
 
     def refresh(self) -> None:
         """Reload the addresses from the member list and from unapplied configuration entries."""
@@ -50,7 +51,7 @@ class AddressBook:
         changes = [change_of(entry)[1] for entry in entries if entry.type is EntryType.CONFIG]
         added = [change.info for change in changes if change is not None and change.info]
         members = roster.members().members
-        self._known = {info.id: self._replica.config.address(info.id) for info in members}
-        self._known |= {
+        self._registered = {info.id: self._replica.config.address(info.id) for info in members}
+        self._registered |= {
             info.id: Address(info.address) for info in (*members, *added) if info.address
         }

@@ -38,17 +38,17 @@ async def hash_in_slices(keyspace: Keyspace, revision: int) -> Hashed:
     revision = revision or keyspace.revision
     await run_cooperatively(keyspace.trimming())
     compact_revision = keyspace.compact_revision
-    digest, name = keyspace.hash_slice(b"", revision, SLICE_KEYS)
-    while name is not None:
+    digest, next_key = keyspace.hash_slice(b"", revision, SLICE_KEYS)
+    while next_key is not None:
         await anyio.lowlevel.checkpoint()
-        keyspace.pace.begin()
+        keyspace.work_budget.begin()
         if keyspace.compact_revision != compact_revision:
             raise Compacted(keyspace.compact_revision)
-        digest, name = keyspace.hash_slice(name, revision, SLICE_KEYS, digest)
+        digest, next_key = keyspace.hash_slice(next_key, revision, SLICE_KEYS, digest)
     return Hashed(revision, compact_revision, digest)
 
 
-async def answer_hash(applied: Applied, delivery: Delivery) -> None:
+async def serve_hash(applied: Applied, delivery: Delivery) -> None:
     """Respond to a ``GetHash`` request."""
     request: GetHash = delivery.message
     for _ in range(ATTEMPTS):
@@ -70,13 +70,13 @@ def corrupt_members(hashes: dict[int, int]) -> list[int]:
 
     ``hashes`` maps member IDs to hashes. If no hash has a majority, all members are returned.
     """
-    count: dict[int, int] = {}
+    counts: dict[int, int] = {}
     for digest in hashes.values():
-        count[digest] = count.get(digest, 0) + 1
-    right = max(count, key=lambda digest: count[digest])
-    if 2 * count[right] <= len(hashes):
-        return sorted(hashes) if len(count) > 1 else []
-    return sorted(member for member, digest in hashes.items() if digest != right)
+        counts[digest] = counts.get(digest, 0) + 1
+    most_common = max(counts, key=lambda digest: counts[digest])
+    if 2 * counts[most_common] <= len(hashes):
+        return sorted(hashes) if len(counts) > 1 else []
+    return sorted(member for member, digest in hashes.items() if digest != most_common)
 
 
 class CorruptionCheck:
@@ -94,17 +94,19 @@ class CorruptionCheck:
         self._addresses = addresses
         self._propose = propose
         self._due_tick = 0
-        self._led = False
+        self._was_leader = False
         self._checking = False
 
     def tick(self) -> None:
         """Start comparing the members' hashes if this member leads and a comparison is due."""
-        replica, config, now = self._replica, self._replica.config, self._peers.ticks
-        leads = replica.raft.is_leader
-        if leads and not self._led:
+        replica = self._replica
+        config = replica.config
+        now = self._peers.ticks
+        is_leader = replica.raft.is_leader
+        if is_leader and not self._was_leader:
             self._due_tick = now + 2 * config.election_ticks
-        self._led = leads
-        due = leads and config.corrupt_check_ticks and now >= self._due_tick
+        self._was_leader = is_leader
+        due = is_leader and config.corrupt_check_ticks and now >= self._due_tick
         if due and not self._checking and len(replica.roster.members().members) > 1:
             self._checking = True
             self._due_tick = now + config.corrupt_check_ticks
@@ -112,7 +114,9 @@ class CorruptionCheck:
 
     def is_due(self, within_ticks: int) -> bool:
         """Check whether this member has to start a comparison within so many ticks."""
-        if not (self._led and self._replica.config.corrupt_check_ticks and self._peers.voters > 1):
+        if not (
+            self._was_leader and self._replica.config.corrupt_check_ticks and self._peers.voters > 1
+        ):
             return False
         return self._peers.ticks + within_ticks >= self._due_tick
 
@@ -126,34 +130,37 @@ class CorruptionCheck:
 
     async def _compare(self) -> None:
         replica = self._replica
-        own = await hash_in_slices(replica.applied.state.keyspace, 0)
-        hashes = {replica.number: own.hash}
+        own_hash = await hash_in_slices(replica.applied.state.keyspace, 0)
+        hashes = {replica.number: own_hash.hash}
         for info in replica.roster.members().members:
-            if info.id != replica.number and self._peers.answers(info.id):
-                other = await self._request_hash(info.id, own.revision)
-                if other is not None and other.compact_revision == own.compact_revision:
-                    hashes[info.id] = other.hash
-        for number in corrupt_members(hashes):
-            if replica.applied.state.alarms.is_raised(AlarmKind.CORRUPT, number):
+            if info.id != replica.number and self._peers.is_reachable(info.id):
+                peer_hash = await self._request_hash(info.id, own_hash.revision)
+                if (
+                    peer_hash is not None
+                    and peer_hash.compact_revision == own_hash.compact_revision
+                ):
+                    hashes[info.id] = peer_hash.hash
+        for member_id in corrupt_members(hashes):
+            if replica.applied.state.alarms.is_raised(AlarmKind.CORRUPT, member_id):
                 continue
-            text = (
-                f"its hash at revision {own.revision} is {hashes[number]:08x}, which differs from "
-                "that of other members"
+            reason = (
+                f"its hash at revision {own_hash.revision} is {hashes[member_id]:08x}, which "
+                "differs from that of other members"
             )
-            self._propose(ActivateAlarm(number, AlarmKind.CORRUPT, text))
+            self._propose(ActivateAlarm(member_id, AlarmKind.CORRUPT, reason))
 
-    async def _request_hash(self, number: int, revision: int) -> Hashed | None:
+    async def _request_hash(self, member_id: int, revision: int) -> Hashed | None:
         config = self._replica.config
         wait_s = config.tick_s * config.election_ticks
         for _ in range(ATTEMPTS):
             try:
-                answer = await self._replica.actor.call(
-                    self._addresses.address(number), GetHash(revision), timeout_s=20 * wait_s
+                response = await self._replica.actor.call(
+                    self._addresses.address(member_id), GetHash(revision), timeout_s=20 * wait_s
                 )
             except FutureRevision:
                 await anyio.sleep(wait_s)
             except ActorError:
                 return None
             else:
-                return answer if isinstance(answer, Hashed) else None
+                return response if isinstance(response, Hashed) else None
         return None

@@ -25,15 +25,15 @@ logger = logging.getLogger(__name__)
 HELD_MAX = 256
 """Maximum number of Raft messages held until their sender completes the handshake."""
 
-_OTHER = (
+_DIFFERENT_DISK = (
     "store/{} knows {} by a different disk: this disk is a copy, or another cluster's; put the "
     "right directory back, or run `kube-actors store rebuild` with this one"
 )
-_RESTORED = (
+_LATER_RUN_KNOWN = (
     "store/{} has heard from a later run of {}: this disk is an outdated copy, or a second copy "
     "is running; run `kube-actors store rebuild` with its directory"
 )
-_SHORTER = (
+_LOG_TOO_SHORT = (
     "store/{} knows that {} has acknowledged entry {}, but its log ends at {}: this disk is an "
     "outdated copy; run `kube-actors store rebuild` with its directory"
 )
@@ -66,12 +66,12 @@ class PeerHandshakes:
         self._fail = fail
         self._config = replica.raft.config_state
         self._foreign: dict[Address, None] = {}
-        self._answered: dict[Address, int] = {}
+        self._verified_peers: dict[Address, int] = {}
         """Member IDs by address of the peers that replied to a greeting of this run."""
-        self._asked: dict[Address, int] = {}
+        self._last_greeted_tick: dict[Address, int] = {}
         """The tick at which each unverified sender was last greeted."""
-        self._held: deque[Delivery] = deque(maxlen=HELD_MAX)
-        self._founding = True
+        self._held_messages: deque[Delivery] = deque(maxlen=HELD_MAX)
+        self._bootstrapping = True
         """True until a first election: the first voter may campaign without waiting."""
 
     def follow_config(self) -> None:
@@ -87,105 +87,111 @@ class PeerHandshakes:
 
     def accepts_peer(self, address: Address) -> bool:
         """Check whether Raft messages may be exchanged with this address."""
-        return address in self._answered and self._incarnation.begun
+        return address in self._verified_peers and self._incarnation.begun
 
-    def holds_back(self, delivery: Delivery) -> bool:
+    def defer_if_unverified(self, delivery: Delivery) -> bool:
         """Return whether a Raft message must wait for a handshake, and queue it if so.
 
         To Raft this looks like a slow network. On overflow the oldest messages are dropped.
         Messages from another group are never queued.
         """
         source = delivery.source
-        if source in self._answered and self._incarnation.begun:
+        if source in self._verified_peers and self._incarnation.begun:
             return False
         if source not in self._foreign:
-            self._held.append(delivery)
+            self._held_messages.append(delivery)
             self._request_handshake(source)
         return True
 
     def _request_handshake(self, source: Address) -> None:
         """Greet a sender that has not completed the handshake, at most once per tick."""
         tick = self._peers.ticks
-        if source not in self._answered and self._asked.get(source) != tick:
-            self._asked[source] = tick
+        if source not in self._verified_peers and self._last_greeted_tick.get(source) != tick:
+            self._last_greeted_tick[source] = tick
             self._replica.actor.tell(source, self._greeting())
 
     def release(self) -> None:
         """Pass to Raft the messages that waited for a handshake, if that is now complete."""
-        held, self._held = self._held, deque(maxlen=HELD_MAX)
-        for delivery in held:
+        deliveries = self._held_messages
+        self._held_messages = deque(maxlen=HELD_MAX)
+        for delivery in deliveries:
             self._step(delivery)
 
     def accept(self, delivery: Delivery, message: Greeting | Greeted) -> None:
         """Handle a peer's handshake request (``Greeting``) or reply (``Greeted``)."""
         if self._check_foreign(delivery.source, message.group):
             return
-        self._addresses.met(message.member, delivery.source)
-        self._peers.greeted(message.member, message.leader)
+        self._addresses.record_source(message.member, delivery.source)
+        self._peers.record_handshake(message.member, message.leader)
         if isinstance(message, Greeting):
             self._reply(delivery.source, message)
             self._request_handshake(delivery.source)
-        elif (message.asker, message.life) == (self._replica.number, self._incarnation.life):
+        elif (message.asker, message.life) == (self._replica.number, self._incarnation.run_id):
             self._on_reply(delivery.source, message)
         self._campaign_early()
 
-    def _on_reply(self, source: Address, answer: Greeted) -> None:
+    def _on_reply(self, source: Address, reply: Greeted) -> None:
         """Use a reply to verify that this member's disk is the one that the group knows."""
-        own, address, raft = self._incarnation, self._replica.actor.address, self._replica.raft
-        if answer.removed:
+        incarnation = self._incarnation
+        address = self._replica.actor.address
+        raft = self._replica.raft
+        if reply.removed:
             self._membership.ended = True
-        elif own.knows_otherwise(answer.known):
-            if own.begun:
-                self._fail(ForeignDisk(_OTHER.format(answer.member, address)))
+        elif incarnation.conflicts_with(reply.known):
+            if incarnation.begun:
+                self._fail(ForeignDisk(_DIFFERENT_DISK.format(reply.member, address)))
             else:
                 self._fail(LostLog(LOST.format(address)))
-        elif is_restored(own.life, answer.lived):
-            self._fail(ForeignDisk(_RESTORED.format(answer.member, address)))
+        elif is_restored(incarnation.run_id, reply.lived):
+            self._fail(ForeignDisk(_LATER_RUN_KNOWN.format(reply.member, address)))
         # Only the leader of a later term may have cut off what was acknowledged.
-        elif answer.acknowledged > raft.last_index and answer.term >= raft.term:
-            text = _SHORTER.format(answer.member, address, answer.acknowledged, raft.last_index)
+        elif reply.acknowledged > raft.last_index and reply.term >= raft.term:
+            text = _LOG_TOO_SHORT.format(reply.member, address, reply.acknowledged, raft.last_index)
             self._fail(ForeignDisk(text))
         else:
-            self._answered[source] = answer.member
-            own.agreed(answer.member, answer.incarnation)
-            if own.begun:
+            self._verified_peers[source] = reply.member
+            incarnation.agreed(reply.member, reply.incarnation)
+            if incarnation.begun:
                 self.release()
 
     def _reply(self, source: Address, greeting: Greeting) -> None:
-        replica, state, number = self._replica, self._replica.applied.state, greeting.member
-        greeted = Greeted(
+        replica = self._replica
+        state = replica.applied.state
+        member_id = greeting.member
+        reply = Greeted(
             replica.number,
             replica.raft.leader,
             replica.raft.term,
-            asker=number,
+            asker=member_id,
             life=greeting.life,
             incarnation=self._incarnation.number,
-            known=self._incarnation.known(number, state.roster.started.get(number, 0)),
+            known=self._incarnation.known(member_id, state.roster.started.get(member_id, 0)),
             group=state.roster.identity,
-            lived=state.sessions.incarnation(number),
-            removed=state.roster.was_removed(number),
-            acknowledged=replica.raft.match_index(number),
+            lived=state.sessions.incarnation(member_id),
+            removed=state.roster.was_removed(member_id),
+            acknowledged=replica.raft.match_index(member_id),
         )
-        replica.actor.tell(source, greeted)
+        replica.actor.tell(source, reply)
 
     def _check_foreign(self, source: Address, group: int) -> bool:
         """Record and return whether a sender belongs to a different group."""
-        own = self._replica.roster.identity
-        if -1 in (group, own) or group == own:
+        own_group = self._replica.roster.identity
+        if -1 in (group, own_group) or group == own_group:
             self._foreign.pop(source, None)
             return False
-        self._answered.pop(source, None)
+        self._verified_peers.pop(source, None)
         self._foreign[source] = None
         return True
 
     def greet(self) -> None:
         """Send a handshake request to the peers that have been silent."""
-        missing, config = self._incarnation.missing, self._replica.config
+        missing = self._incarnation.missing
+        config = self._replica.config
         # During bootstrap only the initial members count, and each must reply to this run.
-        for number in missing or self._peers.due_for_probe():
-            self._replica.actor.tell(self._addresses.address(number), self._greeting())
+        for member_id in missing or self._peers.due_for_probe():
+            self._replica.actor.tell(self._addresses.address(member_id), self._greeting())
         if missing and 0 <= self._peers.ticks - config.election_ticks < config.heartbeat_ticks:
-            names = ", ".join(f"store/{number}" for number in missing)
+            names = ", ".join(f"store/{member_id}" for member_id in missing)
             logger.warning(
                 "%s is waiting for %s to bootstrap the group: all initial members must be "
                 "running at the first start",
@@ -199,27 +205,28 @@ class PeerHandshakes:
             replica.number,
             replica.raft.leader,
             replica.raft.term,
-            self._incarnation.life,
+            self._incarnation.run_id,
             replica.roster.identity,
         )
 
-    def end_founding(self) -> None:
+    def end_bootstrap(self) -> None:
         """Disable the early first election of a new group, once an election timeout has passed.
 
         Until then, the voter with the lowest ID may campaign without waiting for Raft's timer.
         """
         if self._peers.ticks > self._replica.config.election_ticks:
-            self._founding = False
+            self._bootstrapping = False
 
     def _campaign_early(self) -> None:
         """Campaign at once after startup if this is the first voter and no peer knows a leader."""
-        peers, raft = self._peers, self._replica.raft
+        peers = self._peers
+        raft = self._replica.raft
         if (
-            self._founding
+            self._bootstrapping
             and self._incarnation.begun
             and peers.is_first
             and not raft.leader
-            and peers.quorum_without_leader(self._answered.values())
+            and peers.quorum_without_leader(self._verified_peers.values())
         ):
-            self._founding = False
+            self._bootstrapping = False
             raft.campaign()

@@ -30,7 +30,7 @@ from kube_actors.store.disk import (
     SignsFiles,
 )
 from kube_actors.store.group.address_book import AddressBook
-from kube_actors.store.group.rebuild import AGAIN_S, ATTEMPT_S, peers_of
+from kube_actors.store.group.rebuild import ATTEMPT_S, RETRY_S, peers_of
 from kube_actors.store.group.replica import Replica
 from kube_actors.store.messages import MemberRemoved, MemberRestarted
 
@@ -40,7 +40,7 @@ LOST = (
     "the disk of {} is empty, but its group knows that it had a log: it cannot rejoin under the "
     "same member ID; run `kube-actors store rebuild` with its directory"
 )
-LIFE_BITS = 24
+RUN_ID_RANDOM_BITS = 24
 
 
 def new_run_id(actor: Actor, recovered: Recovered) -> int:
@@ -48,45 +48,50 @@ def new_run_id(actor: Actor, recovered: Recovered) -> int:
 
     It is unique, and greater than the IDs of all earlier starts from this disk.
     """
-    return recovered.boots << LIFE_BITS | actor.random.getrandbits(LIFE_BITS)
+    return recovered.boots << RUN_ID_RANDOM_BITS | actor.random.getrandbits(RUN_ID_RANDOM_BITS)
 
 
-def is_restored(own: int, lived: int) -> bool:
+def is_restored(own_run_id: int, known_run_id: int) -> bool:
     """Check whether this member's disk must be a copy or a restored backup.
 
-    Each start of a member has a run ID that includes the disk's count of starts. ``own`` is the
-    current one and ``lived`` is the newest that a peer knows. The disk is a copy if the peer knows
-    a different run with at least the same count.
+    Each start of a member has a run ID that includes the disk's count of starts. ``own_run_id`` is
+    the current one and ``known_run_id`` is the newest that a peer knows. The disk is a copy if the
+    peer knows a different run with at least the same count.
     """
-    return lived != own and lived >> LIFE_BITS >= own >> LIFE_BITS
+    return (
+        known_run_id != own_run_id
+        and known_run_id >> RUN_ID_RANDOM_BITS >= own_run_id >> RUN_ID_RANDOM_BITS
+    )
 
 
 def resume(
-    actor: Actor, config: MemberConfig, keeper: IdentityKeeper, recovered: Recovered
+    actor: Actor, config: MemberConfig, identity_store: IdentityKeeper, recovered: Recovered
 ) -> Identity:
     """Load a disk's identity at startup, fill in what is missing, store it and return it.
 
     Raises ForeignDisk if the disk is another member's, and LostLog if the identity shows that the
     member had a log which is now gone.
     """
-    before = identity = keeper.load()
-    place = str(actor.address)
-    if identity.place not in ("", place):
+    stored_identity = identity = identity_store.load()
+    address = str(actor.address)
+    if identity.place not in ("", address):
         raise ForeignDisk(
-            f"this is the disk of {identity.place}, not of {place}: put each directory back in its "
-            "place, or run `kube-actors store rebuild` with this one"
+            f"this is the disk of {identity.place}, not of {address}: put each directory back in "
+            "its place, or run `kube-actors store rebuild` with this one"
         )
     if identity.begun and recovered.boots == 1 and not recovered.promised:
-        raise LostLog(LOST.format(place))
-    incarnation = identity.incarnation or keeper.draw(actor.random)
+        raise LostLog(LOST.format(address))
+    incarnation = identity.incarnation or identity_store.draw(actor.random)
     # A disk of an older release has a log and no incarnation.
     begun = identity.begun or recovered.promised
-    alone = config.founders == (config.member,)
-    if alone and not begun:
+    is_sole_member = config.founders == (config.member,)
+    if is_sole_member and not begun:
         identity = attrs.evolve(identity, founders=(incarnation,))
-    identity = attrs.evolve(identity, place=place, incarnation=incarnation, begun=begun or alone)
-    if identity != before:
-        keeper.keep(identity)
+    identity = attrs.evolve(
+        identity, place=address, incarnation=incarnation, begun=begun or is_sole_member
+    )
+    if identity != stored_identity:
+        identity_store.keep(identity)
     return identity
 
 
@@ -102,17 +107,17 @@ class Incarnation:
     """Keeps a member from voting until its peers confirm that it has not lost an earlier disk.
 
     Peers recognize a disk by its incarnation ID, a random number generated when it started empty.
-    ``life`` is an ID for this start of the member. ``keeper`` stores ``identity`` on the disk.
+    ``run_id`` identifies this start of the member. ``identity_store`` persists ``identity``.
     """
 
     def __init__(
-        self, config: MemberConfig, keeper: IdentityKeeper, identity: Identity, life: int
+        self, config: MemberConfig, identity_store: IdentityKeeper, identity: Identity, run_id: int
     ) -> None:
-        self._keeper = keeper
+        self._identity_store = identity_store
         self._identity = identity
         self._member = config.member
-        self._said: dict[int, int] = {}
-        self.life = life
+        self._confirmations: dict[int, int] = {}
+        self.run_id = run_id
         self.founders = config.founders
 
     @property
@@ -131,7 +136,9 @@ class Incarnation:
         if self.begun:
             return ()
         return tuple(
-            founder for founder in self.founders if founder not in (*self._said, self._member)
+            founder
+            for founder in self.founders
+            if founder not in (*self._confirmations, self._member)
         )
 
     def known(self, member: int, started: int) -> int:
@@ -142,17 +149,21 @@ class Incarnation:
         """
         if not self.begun:
             return 0
+        if started:
+            return started
         founders = self._identity.founders
-        return started or (founders[member - 1] if 0 < member <= len(founders) else 0) or -1
+        if 0 < member <= len(founders):
+            return founders[member - 1] or -1
+        return -1
 
-    def knows_otherwise(self, known: int) -> bool:
+    def conflicts_with(self, known: int) -> bool:
         """Check whether a peer knows this member by a different disk.
 
         ``known`` is the incarnation ID (disk ID) that the peer's handshake reply gives for this
         member.
         """
-        founding = bool(self.founders) and not self.begun
-        return known not in (0, self.number) and (known > 0 or founding)
+        is_bootstrapping = bool(self.founders) and not self.begun
+        return known not in (0, self.number) and (known > 0 or is_bootstrapping)
 
     def agreed(self, founder: int, incarnation: int) -> None:
         """Record that another initial member has confirmed that this member may bootstrap.
@@ -163,17 +174,17 @@ class Incarnation:
         """
         if self.begun or founder not in self.founders:
             return
-        self._said[founder] = incarnation
+        self._confirmations[founder] = incarnation
         if not self.missing:
-            said = {**self._said, self._member: self.number}
-            founders = tuple(said[founder] for founder in self.founders)
+            incarnations = {**self._confirmations, self._member: self.number}
+            founders = tuple(incarnations[founder] for founder in self.founders)
             self._identity = attrs.evolve(self._identity, begun=True, founders=founders)
-            self._keeper.keep(self._identity)
+            self._identity_store.keep(self._identity)
 
-    def let_in(self) -> None:
+    def allow_voting(self) -> None:
         """Record durably that this member may vote, as the group has committed its disk ID."""
         self._identity = attrs.evolve(self._identity, begun=True)
-        self._keeper.keep(self._identity)
+        self._identity_store.keep(self._identity)
 
 
 async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnation) -> bool:
@@ -184,11 +195,11 @@ async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnatio
     LostLog.
     """
     actor, config = replica.actor, replica.config
-    told = peers_of(actor, config).known
-    said = ""
+    configured_peers = peers_of(actor, config).known
+    last_error = ""
     while True:
-        everybody = dict.fromkeys((*addresses.met_at, *told))
-        client = StoreClient(actor, tuple(everybody), timeout_s=ATTEMPT_S)
+        peer_addresses = dict.fromkeys((*addresses.handshake_sources, *configured_peers))
+        client = StoreClient(actor, tuple(peer_addresses), timeout_s=ATTEMPT_S)
         try:
             await client.member_started(config.member, incarnation.number)
         except MemberRestarted:
@@ -196,10 +207,10 @@ async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnatio
         except MemberRemoved:
             return False
         except ActorError as error:
-            if str(error) != said:
-                said = str(error)
+            if str(error) != last_error:
+                last_error = str(error)
                 logger.warning("%s is waiting to join the group: %s", actor.address, error)
         else:
-            incarnation.let_in()
+            incarnation.allow_voting()
             return True
-        await anyio.sleep(AGAIN_S)
+        await anyio.sleep(RETRY_S)

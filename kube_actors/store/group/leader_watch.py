@@ -15,10 +15,10 @@ from kube_actors.actor import ActorCrashed, ActorError, DeadlineExceeded, messag
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.replica import Replica
 
-CALL_S = 3600.0
+LONG_POLL_S = 3600.0
 """Timeout of one long-poll call, after which the next is made."""
 
-HASTE = 0.25
+CAMPAIGN_DELAY_MAX = 0.25
 """Maximum delay before campaigning, in election timeouts. It is random to avoid split votes."""
 
 
@@ -57,12 +57,13 @@ class LeaderWatch:
             self._replica.spawn(self._watch_leader, leader, self._scope)
 
     async def _watch_leader(self, leader: int, scope: anyio.CancelScope) -> None:
-        actor, request = self._replica.actor, WatchLeader(self._replica.number)
+        actor = self._replica.actor
+        request = WatchLeader(self._replica.number)
         with scope:
             while True:
                 try:
                     address = self._addresses.address(leader)
-                    await actor.call(address, request, timeout_s=CALL_S)
+                    await actor.call(address, request, timeout_s=LONG_POLL_S)
                 except DeadlineExceeded:
                     continue
                 except ActorCrashed:
@@ -80,8 +81,8 @@ class LeaderWatch:
             return
         term = raft.term
         self._pump()
-        part = self._replica.actor.random.random() * HASTE
-        await anyio.sleep(part * config.election_ticks * config.tick_s)
+        fraction = self._replica.actor.random.random() * CAMPAIGN_DELAY_MAX
+        await anyio.sleep(fraction * config.election_ticks * config.tick_s)
         if (raft.leader, raft.term) == (0, term):
             raft.campaign()
             self._pump()

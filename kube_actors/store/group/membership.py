@@ -43,7 +43,7 @@ from kube_actors.store.messages import (
 )
 from kube_actors.store.state import RosterChange, encode_change
 
-_REFUSALS = (LearnerNotReady, MemberNotFound, MembershipRefused, NoQuorum, OutcomeUnknown)
+_REJECTIONS = (LearnerNotReady, MemberNotFound, MembershipRefused, NoQuorum, OutcomeUnknown)
 
 Change = AddMember | RemoveMember | PromoteMember | MoveLeader
 
@@ -85,7 +85,7 @@ class Membership:
         self._status = status
         self._waiting: deque[_PendingRequest] = deque()
         self._proposed: dict[int, tuple[int, _PendingRequest]] = {}
-        self._moving: list[_PendingRequest] = []
+        self._transfers: list[_PendingRequest] = []
         self.ended = False
 
     def accept(self, delivery: Delivery, request: Change | Relayed) -> None:
@@ -93,63 +93,68 @@ class Membership:
         replica = self._replica
         relayed = isinstance(request, Relayed)
         change = request.request if isinstance(request, Relayed) else request
-        asked = _PendingRequest(change, delivery, relayed, self._peers.ticks)
+        pending = _PendingRequest(change, delivery, relayed, self._peers.ticks)
         if replica.raft.is_leader:
-            self._waiting.append(asked)
+            self._waiting.append(pending)
         elif relayed:
             delivery.fail(NotLeader(replica.raft.leader))
         else:
-            replica.spawn(self._relay, asked)
+            replica.spawn(self._relay, pending)
 
     def advance(self) -> None:
         """Process the queued requests as far as possible. Called after every state change."""
-        if self._moving:
-            self._moving = [transfer for transfer in self._moving if not self._has_moved(transfer)]
+        if self._transfers:
+            self._transfers = [
+                transfer for transfer in self._transfers if not self._finish_transfer(transfer)
+            ]
         while self._waiting:
-            asked = self._waiting[0]
+            pending = self._waiting[0]
             if not self._replica.raft.is_leader:
                 self._forward(self._waiting.popleft())
                 continue
             try:
-                if not self._begin(asked):
+                if not self._begin(pending):
                     return
             except ActorError as error:
-                asked.delivery.fail(error)
+                pending.delivery.fail(error)
             self._waiting.popleft()
 
     @property
     def is_idle(self) -> bool:
         """True if no request is in progress and no learner waits to be promoted."""
-        busy = self._waiting or self._proposed or self._moving
+        busy = self._waiting or self._proposed or self._transfers
         return not (busy or self._replica.roster.to_promote)
 
     def tick(self) -> None:
         """Auto-promote learners that have caught up, and time out old requests."""
-        self._promote_ready()
+        self._promote_ready_learners()
         if not self._waiting and not self._proposed:
             return
         replica = self._replica
-        late = self._peers.ticks - replica.config.request_timeout_ticks
-        while self._waiting and self._waiting[0].tick <= late:
-            text = "another change is not committed yet; nothing was changed"
-            self._waiting.popleft().delivery.fail(MembershipRefused(text))
-        for index in [i for i, (_, asked) in self._proposed.items() if asked.tick <= late]:
-            _, asked = self._proposed.pop(index)
-            asked.delivery.fail(OutcomeUnknown("the change was not committed in time"))
+        cutoff_tick = self._peers.ticks - replica.config.request_timeout_ticks
+        while self._waiting and self._waiting[0].tick <= cutoff_tick:
+            reason = "another change is not committed yet; nothing was changed"
+            self._waiting.popleft().delivery.fail(MembershipRefused(reason))
+        timed_out = [
+            index for index, (_, pending) in self._proposed.items() if pending.tick <= cutoff_tick
+        ]
+        for index in timed_out:
+            _, pending = self._proposed.pop(index)
+            pending.delivery.fail(OutcomeUnknown("the change was not committed in time"))
 
     def applied(self, entry: Entry) -> None:
         """Handle an applied configuration entry and respond to the client that requested it."""
         replica = self._replica
         roster = replica.roster
-        term, asked = self._proposed.pop(entry.index, (0, None))
-        if asked is not None:
+        term, pending = self._proposed.pop(entry.index, (0, None))
+        if pending is not None:
             if term == entry.term:
-                asked.delivery.reply(roster.members())
+                pending.delivery.reply(roster.members())
             else:
-                text = (
+                reason = (
                     "another leader took over before the change was committed; nothing was changed"
                 )
-                asked.delivery.fail(MembershipRefused(text))
+                pending.delivery.fail(MembershipRefused(reason))
         self.check()
 
     def check(self) -> None:
@@ -158,43 +163,43 @@ class Membership:
         if replica.roster.was_removed(replica.number):
             self.ended = True
 
-    def _forward(self, asked: _PendingRequest) -> None:
-        if asked.relayed:
-            asked.delivery.fail(NotLeader(self._replica.raft.leader))
+    def _forward(self, pending: _PendingRequest) -> None:
+        if pending.relayed:
+            pending.delivery.fail(NotLeader(self._replica.raft.leader))
         else:
-            self._replica.spawn(self._relay, asked)
+            self._replica.spawn(self._relay, pending)
 
-    async def _relay(self, asked: _PendingRequest) -> None:
+    async def _relay(self, pending: _PendingRequest) -> None:
         """Forward a request to the current leader. Retry only if it certainly had no effect."""
         replica = self._replica
         timeout_s = replica.config.request_timeout_ticks * replica.config.tick_s
-        while self._peers.ticks - asked.tick < replica.config.request_timeout_ticks:
+        while self._peers.ticks - pending.tick < replica.config.request_timeout_ticks:
             leader = replica.raft.leader
             if not self._peers.has_quorum:
-                asked.delivery.fail(NoQuorum(self._peers.answering, self._peers.voters))
+                pending.delivery.fail(NoQuorum(self._peers.answering, self._peers.voters))
                 return
             if leader == replica.number:
-                self._waiting.append(asked)
+                self._waiting.append(pending)
                 return
             if leader:
                 try:
-                    request = Relayed(asked.request)
-                    answer = await replica.actor.call(
+                    request = Relayed(pending.request)
+                    response = await replica.actor.call(
                         self._addresses.address(leader), request, timeout_s=timeout_s
                     )
                 except (NotLeader, Unreachable, Overloaded):
                     pass
-                except _REFUSALS as error:
-                    asked.delivery.fail(error.with_traceback(None))
+                except _REJECTIONS as error:
+                    pending.delivery.fail(error.with_traceback(None))
                     return
                 except ActorError as error:
-                    asked.delivery.fail(OutcomeUnknown(f"store/{leader}: {error}"))
+                    pending.delivery.fail(OutcomeUnknown(f"store/{leader}: {error}"))
                     return
                 else:
-                    asked.delivery.reply(answer)
+                    pending.delivery.reply(response)
                     return
             await anyio.sleep(replica.config.tick_s)
-        asked.delivery.fail(NotLeader(replica.raft.leader))
+        pending.delivery.fail(NotLeader(replica.raft.leader))
 
     # -- at the leader
 
@@ -203,14 +208,14 @@ class Membership:
         config = self._replica.roster.config
         return config == self._replica.raft.config_state and not config.voters_outgoing
 
-    def _begin(self, asked: _PendingRequest) -> bool:
+    def _begin(self, pending: _PendingRequest) -> bool:
         """Propose the change; return False if another must commit first. Raises ActorError."""
         replica = self._replica
-        request = asked.request
+        request = pending.request
         if not self._peers.has_quorum:
             raise NoQuorum(self._peers.answering, self._peers.voters)
         if isinstance(request, MoveLeader):
-            self._move(asked, request)
+            self._begin_transfer(pending, request)
             return True
         if not replica.config.quorum.is_majority:
             raise MembershipRefused(
@@ -219,11 +224,11 @@ class Membership:
         if not self._is_settled():
             return False
         if isinstance(request, AddMember):
-            change, context = self._add(request)
+            change, context = self._plan_addition(request)
         elif isinstance(request, RemoveMember):
-            change, context = self._remove(request)
+            change, context = self._plan_removal(request)
         else:
-            change, context = self._promote(request)
+            change, context = self._plan_promotion(request)
         try:
             index = replica.raft.propose_change(
                 ConfigChange((change,), context=encode_change(context))
@@ -234,25 +239,27 @@ class Membership:
             if error.reason is DropReason.NOT_CAUGHT_UP:
                 raise LearnerNotReady(change.member, str(error)) from error
             return False
-        self._proposed[index] = (replica.raft.term, asked)
+        self._proposed[index] = (replica.raft.term, pending)
         return True
 
-    def _add(self, request: AddMember) -> tuple[MemberChange, RosterChange]:
+    def _plan_addition(self, request: AddMember) -> tuple[MemberChange, RosterChange]:
         roster = self._replica.roster
-        for other in roster.members().members:
-            if request.name and other.name == request.name:
-                raise MembershipRefused(f"store/{other.id} is called {request.name!r} already")
-            shared = [url for url in request.peer_urls if url in other.peer_urls]
-            if shared:
-                raise MembershipRefused(f"store/{other.id} has the peer url {shared[0]} already")
-            address = str(self._addresses.address(other.id))
+        for member in roster.members().members:
+            if request.name and member.name == request.name:
+                raise MembershipRefused(f"store/{member.id} is called {request.name!r} already")
+            shared_urls = [url for url in request.peer_urls if url in member.peer_urls]
+            if shared_urls:
+                raise MembershipRefused(
+                    f"store/{member.id} has the peer url {shared_urls[0]} already"
+                )
+            address = str(self._addresses.address(member.id))
             if request.address and address == request.address:
                 raise MembershipRefused(
-                    f"store/{other.id} is at {address} already: remove it first"
+                    f"store/{member.id} is at {address} already: remove it first"
                 )
-        number = roster.highest + 1
+        member_id = roster.highest + 1
         info = MemberInfo(
-            number,
+            member_id,
             request.name,
             request.peer_urls,
             request.client_urls,
@@ -261,28 +268,28 @@ class Membership:
         )
         # A future voter starts as a learner: a voter that cannot vote yet endangers the
         # quorum, and its incarnation must be registered before it counts.
-        return MemberChange(ChangeType.ADD_LEARNER, number), RosterChange(number, info)
+        return MemberChange(ChangeType.ADD_LEARNER, member_id), RosterChange(member_id, info)
 
-    def _remove(self, request: RemoveMember) -> tuple[MemberChange, RosterChange]:
+    def _plan_removal(self, request: RemoveMember) -> tuple[MemberChange, RosterChange]:
         roster = self._replica.roster
         info = roster.info(request.id)
         if not info.learner:
-            rest = tuple(voter for voter in roster.config.voters if voter != request.id)
-            check_majority(rest, self._peers.answers)
+            remaining_voters = tuple(voter for voter in roster.config.voters if voter != request.id)
+            check_majority(remaining_voters, self._peers.is_reachable)
         return MemberChange(ChangeType.REMOVE, request.id), RosterChange(roster.highest)
 
-    def _promote_ready(self) -> None:
+    def _promote_ready_learners(self) -> None:
         raft, roster = self._replica.raft, self._replica.roster
         if not raft.is_leader or not roster.to_promote or not self._is_settled():
             return
-        for number in roster.to_promote:
+        for member_id in roster.to_promote:
             # No client is waiting: a rejected promotion is retried at a later tick.
             with suppress(ActorError, InvalidChange, ProposalDropped):
-                change, context = self._promote(PromoteMember(number))
+                change, context = self._plan_promotion(PromoteMember(member_id))
                 raft.propose_change(ConfigChange((change,), context=encode_change(context)))
                 return
 
-    def _promote(self, request: PromoteMember) -> tuple[MemberChange, RosterChange]:
+    def _plan_promotion(self, request: PromoteMember) -> tuple[MemberChange, RosterChange]:
         replica = self._replica
         roster = replica.roster
         if not roster.info(request.id).learner:
@@ -290,32 +297,32 @@ class Membership:
         if request.id not in roster.started:
             # Should it lose its log once it votes, the others must know that it had one.
             raise LearnerNotReady(request.id, "it has not yet confirmed that it has a log")
-        if not self._peers.answers(request.id):
+        if not self._peers.is_reachable(request.id):
             raise LearnerNotReady(request.id, "it does not answer")
         check_caught_up(replica.raft.status(), request.id, replica.config.promote_lag_max)
-        check_majority((*roster.config.voters, request.id), self._peers.answers)
+        check_majority((*roster.config.voters, request.id), self._peers.is_reachable)
         return MemberChange(ChangeType.ADD_VOTER, request.id), RosterChange(roster.highest)
 
-    def _move(self, asked: _PendingRequest, request: MoveLeader) -> None:
+    def _begin_transfer(self, pending: _PendingRequest, request: MoveLeader) -> None:
         replica = self._replica
         if replica.roster.info(request.target).learner:
             raise MembershipRefused(f"store/{request.target} is a learner and cannot lead")
         if request.target != replica.number:
-            if not self._peers.answers(request.target):
+            if not self._peers.is_reachable(request.target):
                 raise MembershipRefused(f"store/{request.target} does not answer")
             replica.raft.transfer_leadership(request.target)
-        asked.tick = self._peers.ticks
-        self._moving.append(asked)
+        pending.tick = self._peers.ticks
+        self._transfers.append(pending)
 
-    def _has_moved(self, asked: _PendingRequest) -> bool:
+    def _finish_transfer(self, pending: _PendingRequest) -> bool:
         """Respond to a leader transfer that succeeded or timed out; return whether it is over."""
         replica = self._replica
-        assert isinstance(asked.request, MoveLeader)
-        if replica.raft.leader == asked.request.target:
-            asked.delivery.reply(self._status())
+        assert isinstance(pending.request, MoveLeader)
+        if replica.raft.leader == pending.request.target:
+            pending.delivery.reply(self._status())
             return True
-        if self._peers.ticks - asked.tick <= 2 * replica.config.election_ticks:
+        if self._peers.ticks - pending.tick <= 2 * replica.config.election_ticks:
             return False
-        text = f"store/{asked.request.target} did not take over in time"
-        asked.delivery.fail(MembershipRefused(text))
+        reason = f"store/{pending.request.target} did not take over in time"
+        pending.delivery.fail(MembershipRefused(reason))
         return True

@@ -68,24 +68,29 @@ class Peers:
         self._system = system
         self._member = member
         self._lost_ticks = lost_ticks
-        self._greet_ticks = max(1, lost_ticks // 2)
+        self._probe_interval_ticks = max(1, lost_ticks // 2)
         self.ticks = 0
         """The member's time since its start, in ticks of its own."""
-        self._heard: dict[int, int] = {}
-        self._asked: dict[int, int] = {}
-        self._greeted: dict[int, int] = {}
+        self._last_heard_tick: dict[int, int] = {}
+        self._last_probe_tick: dict[int, int] = {}
+        self._reported_leaders: dict[int, int] = {}
         self.follow(config)
 
     def follow(self, config: ConfigState) -> None:
         """Track the members of a new Raft configuration from now on."""
         self._quorum = quorum_of(config, self._system)
-        self._met_until_tick = -1
+        self._quorum_until_tick = -1
         others = [member for member in belonging(config) if member != self._member]
         # A new peer counts as reachable until it has had time to reply once.
-        self._heard = {member: self._heard.get(member, self.ticks) for member in others}
-        self._asked = {member: self._asked.get(member, -self._greet_ticks) for member in others}
-        self._greeted = {
-            member: leader for member, leader in self._greeted.items() if member in others
+        self._last_heard_tick = {
+            member: self._last_heard_tick.get(member, self.ticks) for member in others
+        }
+        self._last_probe_tick = {
+            member: self._last_probe_tick.get(member, -self._probe_interval_ticks)
+            for member in others
+        }
+        self._reported_leaders = {
+            member: leader for member, leader in self._reported_leaders.items() if member in others
         }
 
     def tick(self) -> None:
@@ -95,23 +100,23 @@ class Peers:
     def skip(self, ticks: int) -> None:
         """Advance by ticks during which all peers are known to have been reachable."""
         self.ticks += ticks
-        self._heard = dict.fromkeys(self._heard, self.ticks)
+        self._last_heard_tick = dict.fromkeys(self._last_heard_tick, self.ticks)
 
     @property
     def voters(self) -> int:
         """The number of voters."""
         return len(self._quorum.members)
 
-    def hear(self, member: int) -> None:
+    def record_contact(self, member: int) -> None:
         """Record that a member was just heard from. Non-members are ignored."""
-        if member in self._heard:
-            self._heard[member] = self.ticks
+        if member in self._last_heard_tick:
+            self._last_heard_tick[member] = self.ticks
 
-    def greeted(self, member: int, leader: int) -> None:
+    def record_handshake(self, member: int, leader: int) -> None:
         """Record that a member sent a handshake message, and which leader it named (0 for none)."""
-        self.hear(member)
-        if member in self._heard:
-            self._greeted[member] = leader
+        self.record_contact(member)
+        if member in self._last_heard_tick:
+            self._reported_leaders[member] = leader
 
     def due_for_probe(self) -> list[int]:
         """Return the peers that are due for a liveness probe, and note that they were probed.
@@ -120,41 +125,46 @@ class Peers:
         In each pair of members, the one with the lower ID probes first. Its probe shows that it is
         alive, so the other need not probe.
         """
-        wait = self._greet_ticks if self.has_quorum else 1
-        due = [
-            member
-            for member, heard in self._heard.items()
-            if self.ticks - max(heard, self._asked[member])
-            >= wait + (wait // 2 if member < self._member else 0)
-            or self._asked[member] < 0
-        ]
+        interval_ticks = self._probe_interval_ticks if self.has_quorum else 1
+        due = []
+        for member, heard_tick in self._last_heard_tick.items():
+            probe_tick = self._last_probe_tick[member]
+            never_probed = probe_tick < 0
+            silent_ticks = self.ticks - max(heard_tick, probe_tick)
+            extra_ticks = interval_ticks // 2 if member < self._member else 0
+            if never_probed or silent_ticks >= interval_ticks + extra_ticks:
+                due.append(member)
         for member in due:
-            self._asked[member] = self.ticks
+            self._last_probe_tick[member] = self.ticks
         return due
 
-    def answers(self, member: int) -> bool:
+    def is_reachable(self, member: int) -> bool:
         """Check whether a member is the local one, or was heard within an election timeout."""
         if member == self._member:
             return True
-        heard = self._heard.get(member)
-        return heard is not None and self.ticks - heard <= self._lost_ticks
+        heard_tick = self._last_heard_tick.get(member)
+        return heard_tick is not None and self.ticks - heard_tick <= self._lost_ticks
 
     @property
     def answering(self) -> int:
         """The number of reachable voters."""
-        return sum(1 for voter in self._quorum.members if self.answers(voter))
+        return sum(1 for voter in self._quorum.members if self.is_reachable(voter))
 
     @property
     def has_quorum(self) -> bool:
         """True if a commit quorum is reachable (of both sets in a joint configuration)."""
-        if self._met_until_tick < self.ticks:
-            since = self.ticks - self._lost_ticks
-            answering = {member: heard for member, heard in self._heard.items() if heard >= since}
-            answering[self._member] = self.ticks
-            if not self._quorum.members or not self._quorum.is_met(answering):
+        if self._quorum_until_tick < self.ticks:
+            cutoff_tick = self.ticks - self._lost_ticks
+            reachable = {
+                member: heard_tick
+                for member, heard_tick in self._last_heard_tick.items()
+                if heard_tick >= cutoff_tick
+            }
+            reachable[self._member] = self.ticks
+            if not self._quorum.members or not self._quorum.is_met(reachable):
                 return False
             # The quorum holds at least until the first of these peers times out.
-            self._met_until_tick = min(answering.values()) + self._lost_ticks
+            self._quorum_until_tick = min(reachable.values()) + self._lost_ticks
         return True
 
     def quorum_without_leader(self, answered: Iterable[int]) -> bool:
@@ -162,7 +172,9 @@ class Peers:
 
         ``answered`` lists the peers that have completed it.
         """
-        return not any(self._greeted.values()) and self._quorum.is_met([self._member, *answered])
+        return not any(self._reported_leaders.values()) and self._quorum.is_met(
+            [self._member, *answered]
+        )
 
     @property
     def is_first(self) -> bool:

@@ -20,7 +20,7 @@ from kube_actors.store.state import belonging
 
 logger = logging.getLogger(__name__)
 
-AGAIN_S = 0.25
+RETRY_S = 0.25
 ATTEMPT_S = 5.0
 
 
@@ -28,18 +28,20 @@ class CannotRebuild(DiskError):
     """There is no other member to rebuild from. The message gives the remedy."""
 
 
-async def assume_number(actor: Actor, config: MemberConfig, keeper: IdentityKeeper) -> MemberConfig:
+async def resolve_member_id(
+    actor: Actor, config: MemberConfig, identity_store: IdentityKeeper
+) -> MemberConfig:
     """Return the configuration with the member ID replaced by the one stored on disk, if any.
 
     If the disk is marked for a rebuild, first obtains a new ID from the group, waiting while the
     other members are unavailable. Raises CorruptLog, CannotRebuild.
     """
-    identity = keeper.load()
+    identity = identity_store.load()
     if identity.replacing or identity.rebuild:
-        keeper.set_aside()
-        number = await _replace(actor, config, identity.replacing or config.member)
-        identity = Identity(number, promote=True)
-        keeper.keep(identity)
+        identity_store.set_aside()
+        member_id = await _replace(actor, config, identity.replacing or config.member)
+        identity = Identity(member_id, promote=True)
+        identity_store.keep(identity)
     if identity.member:
         config = attrs.evolve(config, member=identity.member, joining=True)
     return config
@@ -50,9 +52,9 @@ def peers_of(actor: Actor, config: MemberConfig) -> StoreClient:
 
     These are the group's initial members and those listed in ``config.addresses``.
     """
-    numbers = dict.fromkeys((*range(1, config.members + 1), *config.addresses))
-    everybody = (config.address(number) for number in numbers)
-    others = [address for address in everybody if address != actor.address]
+    member_ids = dict.fromkeys((*range(1, config.members + 1), *config.addresses))
+    addresses = (config.address(member_id) for member_id in member_ids)
+    others = [address for address in addresses if address != actor.address]
     if not others:
         raise CannotRebuild(
             f"{actor.address} is a group of one: there is no other member to rebuild it from;"
@@ -61,54 +63,60 @@ def peers_of(actor: Actor, config: MemberConfig) -> StoreClient:
     return StoreClient(actor, others, timeout_s=ATTEMPT_S)
 
 
-async def _replace(actor: Actor, config: MemberConfig, old: int) -> int:
+async def _replace(actor: Actor, config: MemberConfig, old_id: int) -> int:
+    """Obtain a new member ID in place of ``old_id``, retrying until the group can commit."""
     client = peers_of(actor, config)
-    said = ""
+    last_error = ""
     while True:
         try:
-            return await _try_replace(actor, config, client, old)
+            return await _try_replace(actor, config, client, old_id)
         except ActorError as error:
             # The change may have been applied, so the next attempt lists the members first.
-            if str(error) != said:
-                said = str(error)
+            if str(error) != last_error:
+                last_error = str(error)
                 logger.warning("%s is waiting to be rebuilt: %s", actor.address, error)
-        await anyio.sleep(AGAIN_S)
+        await anyio.sleep(RETRY_S)
 
 
-async def _try_replace(actor: Actor, config: MemberConfig, client: StoreClient, old: int) -> int:
+async def _try_replace(actor: Actor, config: MemberConfig, client: StoreClient, old_id: int) -> int:
     """Remove every member ID registered for this address, then add and return a new one."""
-    before = MemberInfo(old)
+    old_member = MemberInfo(old_id)
     for info in await client.members():
         address = info.address or str(config.address(info.id))
-        if info.id == old or address == actor.address:
-            before = info
+        if info.id == old_id or address == actor.address:
+            old_member = info
             try:
                 await client.remove_member(info.id)
             except MemberNotFound:
                 continue
     added = await client.add_member(
-        before.name,
-        before.peer_urls,
-        before.client_urls,
+        old_member.name,
+        old_member.peer_urls,
+        old_member.client_urls,
         learner=True,
         address=str(actor.address),
     )
-    logger.warning("%s is rebuilt as member %d instead of %d", actor.address, added.id, before.id)
+    logger.warning(
+        "%s is rebuilt as member %d instead of %d", actor.address, added.id, old_member.id
+    )
     return added.id
 
 
-async def seek_promotion(replica: Replica, addresses: AddressBook, keeper: IdentityKeeper) -> None:
+async def seek_promotion(
+    replica: Replica, addresses: AddressBook, identity_store: IdentityKeeper
+) -> None:
     """Request promotion to voter until it succeeds, then record that the rebuild is complete."""
-    number, raft = replica.number, replica.raft
-    while number not in (config := replica.roster.config).voters:
-        await anyio.sleep(AGAIN_S)
-        others = [member for member in belonging(config) if member != number]
+    member_id, raft = replica.number, replica.raft
+    while member_id not in replica.roster.config.voters:
+        config = replica.roster.config
+        await anyio.sleep(RETRY_S)
+        others = [member for member in belonging(config) if member != member_id]
         if others and replica.applied.index and raft.leader:
-            others.sort(key=lambda one: one != raft.leader)
-            known = [addresses.address(member) for member in others]
-            client = StoreClient(replica.actor, known, timeout_s=ATTEMPT_S)
+            others.sort(key=lambda member: member != raft.leader)  # The leader first.
+            peer_addresses = [addresses.address(member) for member in others]
+            client = StoreClient(replica.actor, peer_addresses, timeout_s=ATTEMPT_S)
             try:
-                await client.promote_member(number)
+                await client.promote_member(member_id)
             except ActorError:
                 continue
-    keeper.keep(attrs.evolve(keeper.load(), promote=False))
+    identity_store.keep(attrs.evolve(identity_store.load(), promote=False))

@@ -8,10 +8,11 @@ from kube_actors.store.messages import MemberStatus
 
 def describe_member(replica: Replica, peers: Peers, disk: Disk) -> MemberStatus:
     """Return this member's status from local state, without contacting any peer."""
-    raft, state, number = replica.raft, replica.applied.state, replica.number
+    raft = replica.raft
+    state = replica.applied.state
     keyspace = state.keyspace
     return MemberStatus(
-        member=number,
+        member=replica.number,
         members=peers.voters,
         leader=raft.leader,
         term=raft.term,
@@ -25,8 +26,8 @@ def describe_member(replica: Replica, peers: Peers, disk: Disk) -> MemberStatus:
         size_in_use_bytes=keyspace.live_bytes,
         quota_bytes=replica.config.quota_bytes,
         alarms=state.alarms.all(),
-        learner=number not in raft.config_state.voters,
+        learner=replica.number not in raft.config_state.voters,
         log_bytes=disk.size_bytes,
         group=state.roster.group,
-        step_versions=keyspace.pace.most,
+        step_versions=keyspace.work_budget.most,
     )

@@ -18,7 +18,7 @@ from attrs import field
 from kube_actors._base.frozen import define, frozen
 from kube_actors.actor import ActorError, Delivery
 from kube_actors.raft import Entry, EntryType
-from kube_actors.store.auth import Question, respond_to_query
+from kube_actors.store.auth import AuthQuery, respond_to_query
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.gc_pause import without_collecting
@@ -41,7 +41,7 @@ from kube_actors.store.messages import (
     Range,
     decode_batch,
 )
-from kube_actors.store.state import Applied, State, Steps, read_page, run_cooperatively
+from kube_actors.store.state import Applied, State, Steps, read_page, run_cooperatively, run_step
 from kube_actors.store.watch import Watches
 
 ReadRequest = (
@@ -52,7 +52,7 @@ ReadRequest = (
     | ListMembers
     | ListLeases
     | ListAlarms
-    | Question
+    | AuthQuery
     | IssueToken
 )
 """Requests that are served from the local state once it is known to be recent enough."""
@@ -108,14 +108,14 @@ class Applier:
         self._config = config
         self._config_applied = config_applied
         self._proposals = proposals
-        self._leads = False
+        self._is_leader = False
         self._proposed_batches: dict[int, tuple[int, Batch]] = {}
         self._freezing = freezing
         self._spawn = spawn
         self._pump = pump
         self._queue: deque[Entry | _Read | _SnapshotRequest] = deque()
-        self._working: Steps[None] | None = None
-        self._reads: deque[_Read] = deque()
+        self._apply_steps: Steps[None] | None = None
+        self._deferred_reads: deque[_Read] = deque()
 
     def proposed(self, index: int, term: int, batch: Batch) -> None:
         """Cache a batch that this member just proposed, so that applying it needs no decoding."""
@@ -128,56 +128,56 @@ class Applier:
         ``self.applied.index`` shows how far it has got.
         """
         self._queue.extend(entries)
-        self._begin()
+        self._start_draining()
 
     async def freeze(self) -> StateSnapshot:
         """Return a consistent snapshot of the state, taken between two entries."""
-        freezing = _SnapshotRequest()
-        self._queue.append(freezing)
-        self._begin()
-        await freezing.done.wait()
-        assert freezing.snapshot is not None
-        return freezing.snapshot
+        request = _SnapshotRequest()
+        self._queue.append(request)
+        self._start_draining()
+        await request.done.wait()
+        assert request.snapshot is not None
+        return request.snapshot
 
-    def rested(self) -> None:
+    def reset_work_budget(self) -> None:
         """Reset the budget that limits how much is applied without yielding to the event loop.
 
         Call it when other tasks have just had a chance to run.
         """
-        self.applied.state.keyspace.pace.begin()
+        self.applied.state.keyspace.work_budget.begin()
 
-    def _begin(self) -> None:
+    def _start_draining(self) -> None:
         """Start draining the queue, unless that is already in progress."""
-        if self._working is None:
-            self._working = working = self._drain_queue()
-            if self._step(working):
-                self._spawn(self._continue_applying, working)
+        if self._apply_steps is None:
+            self._apply_steps = steps = self._drain_queue()
+            if self._step(steps):
+                self._spawn(self._continue_applying, steps)
 
-    async def _continue_applying(self, working: Steps[None]) -> None:
+    async def _continue_applying(self, steps: Steps[None]) -> None:
         has_more = True
         while has_more:
             await anyio.lowlevel.checkpoint()
-            self.rested()
-            has_more = self._working is working and self._step(working)
+            self.reset_work_budget()
+            has_more = self._apply_steps is steps and self._step(steps)
             self._pump()
 
-    def _step(self, working: Steps[None]) -> bool:
+    def _step(self, steps: Steps[None]) -> bool:
         """Run one step and return whether work remains."""
         if len(self._queue) < MANY_ENTRIES:
-            has_more = next(working, self) is not self
+            has_more = run_step(steps)
         else:
             with without_collecting():
-                has_more = next(working, self) is not self
+                has_more = run_step(steps)
         if not has_more:
-            self._working = None
+            self._apply_steps = None
         self.watches.publish()
-        self._trim()
+        self._free_compacted()
         return has_more
 
     def _drain_queue(self) -> Steps[None]:
-        pace = self.applied.state.keyspace.pace
+        budget = self.applied.state.keyspace.work_budget
         while self._queue:
-            if pace.is_over():
+            if budget.is_exhausted():
                 yield
             queued = self._queue.popleft()
             if isinstance(queued, Entry):
@@ -194,53 +194,54 @@ class Applier:
         """Send periodic watch progress notifications and free compacted history."""
         if self._config.comes_round(self._config.progress_ticks, tick):
             self.watches.progress()
-        self._trim()
+        self._free_compacted()
 
-    def _trim(self) -> None:
+    def _free_compacted(self) -> None:
         keyspace = self.applied.state.keyspace
         if keyspace.untrimmed and not self.watches.busy:
             next(keyspace.trimming(), None)
 
     def _apply_entry(self, entry: Entry) -> Steps[None]:
         applied = self.applied
-        own = self._proposed_batches.pop(entry.index, None)
+        proposed_term, batch = self._proposed_batches.pop(entry.index, (0, None))
         if entry.type is EntryType.CONFIG:
             applied.state.roster.apply(entry)
             self._config_applied(entry)
         elif entry.data:
-            known = own is not None and own[0] == entry.term
-            batch = own[1] if own is not None and known else decode_batch(entry.data)
+            if batch is None or proposed_term != entry.term:
+                batch = decode_batch(entry.data)
             for command in batch.commands:
-                self._send_result(command, (yield from applied.state.applying(command)))
-                if applied.state.keyspace.pace.is_over():
+                result = yield from applied.state.applying(command)
+                self._send_result(command, result)
+                if applied.state.keyspace.work_budget.is_exhausted():
                     yield
         applied.index = entry.index
         applied.term = entry.term
 
-    def _send_result(self, command: Command, answer: object) -> None:
+    def _send_result(self, command: Command, result: object) -> None:
         """Send a command's result to the client that waits for it, if any."""
-        if self._leads:
-            self.lessor.applied(command, answer)
+        if self._is_leader:
+            self.lessor.applied(command, result)
             if command.member != self._config.member:
                 self.remote_proposers[command.member] = None
         pending = self._proposals.resolve(command)
         if pending is None or pending.delivery is None:
             return
-        if answer is None:
+        if result is None:
             pending.delivery.fail(
                 OutcomeUnknown("the request was skipped as a duplicate, so its result is unknown")
             )
-        elif isinstance(answer, ActorError):
-            pending.delivery.fail(answer)
+        elif isinstance(result, ActorError):
+            pending.delivery.fail(result)
         else:
-            pending.delivery.reply(answer)
+            pending.delivery.reply(result)
 
     def lead(self, leads: bool) -> list[Delivery]:
         """Record whether this member is the leader, and restart lease tracking accordingly.
 
         Returns the pending lease keep-alive requests, which the new leader must serve.
         """
-        self._leads = leads
+        self._is_leader = leads
         self.remote_proposers.clear()
         self._proposed_batches.clear()
         return self.lessor.stop()
@@ -248,28 +249,30 @@ class Applier:
     @property
     def leads(self) -> bool:
         """True if this member was last told that it is the leader, and so serves lease requests."""
-        return self._leads
+        return self._is_leader
 
     def answer(self, delivery: Delivery, request: ReadRequest) -> None:
         """Serve a read from the current state. Key reads see only committed revisions."""
         read = _Read(delivery, request)
-        if self._working is not None and isinstance(request, LeaseTimeToLive | ListLeases):
+        if self._apply_steps is not None and isinstance(request, LeaseTimeToLive | ListLeases):
             self._queue.append(read)
-        elif self._reads:
-            self._reads.append(read)
-        elif self.applied.state.keyspace.pace.is_over():
-            # Many large ones that came together would be one long step.
-            self._reads.append(read)
+        elif self._deferred_reads:
+            self._deferred_reads.append(read)
+        elif self.applied.state.keyspace.work_budget.is_exhausted():
+            # Defer the read: many large reads in a row would block the event loop.
+            self._deferred_reads.append(read)
             self._spawn(self._drain_reads)
         else:
             self._reply(read)
 
     async def _drain_reads(self) -> None:
-        while self._reads:
+        while self._deferred_reads:
             await anyio.lowlevel.checkpoint()
-            self.rested()
-            while self._reads and not self.applied.state.keyspace.pace.is_over():
-                self._reply(self._reads.popleft())
+            self.reset_work_budget()
+            while (
+                self._deferred_reads and not self.applied.state.keyspace.work_budget.is_exhausted()
+            ):
+                self._reply(self._deferred_reads.popleft())
 
     def _reply(self, read: _Read) -> None:
         try:
@@ -289,20 +292,21 @@ class Applier:
             return Leases(tuple(lease.id for lease in state.leases.all()))
         if isinstance(request, CurrentRevision):
             return AtRevision(state.keyspace.revision)
-        if isinstance(request, Question):
+        if isinstance(request, AuthQuery):
             return respond_to_query(state.accounts, request)
         assert isinstance(request, LeaseTimeToLive)
         return state.time_to_live(request, self.lessor.remaining_s(request))
 
-    def restore(self, snapshot: StateSnapshot, ready: State | None = None) -> None:
+    def restore(self, snapshot: StateSnapshot, restored_state: State | None = None) -> None:
         """Replace the state with a newer snapshot. Watchers resume from their current revision.
 
-        ``ready`` is a state already built from the snapshot for this member's exclusive use.
+        ``restored_state`` is a state already built from the snapshot for this member's exclusive
+        use.
         """
-        state = ready or State.restore(snapshot.state)
-        if self._working is not None:
-            self._working.close()
-            self._working = None
+        state = restored_state or State.restore(snapshot.state)
+        if self._apply_steps is not None:
+            self._apply_steps.close()
+            self._apply_steps = None
         self._spawn(run_cooperatively, self.applied.state.keyspace.discarding())
         self.applied.replace(state, snapshot.metadata)
         # The snapshot covers the entries that are still queued.
@@ -310,4 +314,4 @@ class Applier:
         self._proposed_batches.clear()
         self._proposals.settle(state.sessions.has_applied)
         self.watches.restart(state.keyspace)
-        self._begin()
+        self._start_draining()

@@ -23,9 +23,9 @@ class CommitNotices:
         self._raft = raft
         self._wait_s = wait_s
         self._pump = pump
-        self._commits = 0
-        self._quiet = False
-        self._news = anyio.Event()
+        self._commit_count = 0
+        self._is_idle = False
+        self._new_commit = anyio.Event()
 
     def committed(self, waiting: dict[int, None]) -> None:
         """Record that entries were committed, and send the commit index to waiting followers now.
@@ -34,23 +34,23 @@ class CommitNotices:
         requests. The dictionary is cleared.
         """
         if waiting:
-            for number in waiting:
-                self._raft.tell_commit(number)
+            for member_id in waiting:
+                self._raft.tell_commit(member_id)
             waiting.clear()
-        self._commits += 1
-        if self._quiet:
-            self._quiet = False
-            self._news.set()
+        self._commit_count += 1
+        if self._is_idle:
+            self._is_idle = False
+            self._new_commit.set()
 
     async def run(self) -> None:
         """Run forever, sending the commit index to all followers whenever writes pause."""
         while True:
-            self._quiet = True
-            self._news = anyio.Event()
-            await self._news.wait()
-            told = 0
-            while told != self._commits:
-                told = self._commits
+            self._is_idle = True
+            self._new_commit = anyio.Event()
+            await self._new_commit.wait()
+            seen_count = 0
+            while seen_count != self._commit_count:
+                seen_count = self._commit_count
                 await anyio.sleep(self._wait_s)
             self._raft.tell_commit()
             self._pump()

@@ -16,7 +16,7 @@ from kube_actors.store.member.proposals import size_of
 from kube_actors.store.messages import Command, LeaseKeepAlive, LeaseTimeToLive, OutcomeUnknown
 
 FORWARD_TIMEOUT_S = 5.0
-_SWEPT_MIN = 64
+_SWEEP_MIN = 64
 """Minimum number of tracked command IDs before applied ones are swept."""
 
 
@@ -38,21 +38,25 @@ class Forwarded:
         self.commands: list[Command] = []
         self._commands_max = commands_max
         self._has_applied = has_applied
-        self._taken: dict[tuple[int, int, int], None] = {}
-        self._sweep_at = _SWEPT_MIN
+        self._accepted_ids: dict[tuple[int, int, int], None] = {}
+        self._sweep_at = _SWEEP_MIN
 
     def accept(self, commands: Sequence[Command]) -> None:
         """Queue the commands not seen before, unless the queue is full."""
         if len(self.commands) >= self._commands_max:
             return
         for command in commands:
-            name = (command.member, command.incarnation, command.sequence)
-            if name not in self._taken and not self._has_applied(*name):
-                self._taken[name] = None
+            command_id = (command.member, command.incarnation, command.sequence)
+            if command_id not in self._accepted_ids and not self._has_applied(*command_id):
+                self._accepted_ids[command_id] = None
                 self.commands.append(command)
-        if len(self._taken) >= self._sweep_at:
-            self._taken = {name: None for name in self._taken if not self._has_applied(*name)}
-            self._sweep_at = 2 * len(self._taken) + _SWEPT_MIN
+        if len(self._accepted_ids) >= self._sweep_at:
+            self._accepted_ids = {
+                command_id: None
+                for command_id in self._accepted_ids
+                if not self._has_applied(*command_id)
+            }
+            self._sweep_at = 2 * len(self._accepted_ids) + _SWEEP_MIN
 
     def next_batch(self, count_max: int, bytes_max: int) -> list[Command]:
         """Remove and return the next batch: at least one command unless the queue is empty."""
@@ -69,7 +73,7 @@ class Forwarded:
     def clear(self) -> None:
         """Drop everything after a leader change; the senders will resend it."""
         self.commands.clear()
-        self._taken.clear()
+        self._accepted_ids.clear()
 
 
 async def forward_call(
@@ -77,10 +81,10 @@ async def forward_call(
 ) -> None:
     """Forward a lease request to the leader and relay its response or error."""
     try:
-        answer = await actor.call(leader, request, timeout_s=FORWARD_TIMEOUT_S)
+        response = await actor.call(leader, request, timeout_s=FORWARD_TIMEOUT_S)
     except (Unreachable, DeadlineExceeded, ActorCrashed) as error:
         delivery.fail(OutcomeUnknown(f"{leader}: {error}"))
-    except ActorError as refusal:
-        delivery.fail(refusal.with_traceback(None))
+    except ActorError as rejection:
+        delivery.fail(rejection.with_traceback(None))
     else:
-        delivery.reply(answer)
+        delivery.reply(response)

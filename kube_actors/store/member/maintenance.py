@@ -11,7 +11,7 @@ from kube_actors.store.group import (
     Incarnation,
     Peers,
     Replica,
-    answer_hash,
+    serve_hash,
 )
 from kube_actors.store.member.proposals import Proposals, size_of
 from kube_actors.store.member.writer import Writer
@@ -33,7 +33,7 @@ from kube_actors.store.messages import (
 from kube_actors.store.saved import encode_saved
 from kube_actors.store.state import grows, run_cooperatively
 
-Chore = Defragment | GetSnapshot | GetHash
+MaintenanceRequest = Defragment | GetSnapshot | GetHash
 
 
 class Maintenance:
@@ -69,9 +69,11 @@ class Maintenance:
         Alarms are checked again at apply time; checking here only saves a log entry. The first
         write over quota activates the NOSPACE alarm for the whole group.
         """
-        config, state = self._replica.config, self._replica.applied.state
+        config = self._replica.config
+        state = self._replica.applied.state
         state.alarms.check(request)
-        quota, size = config.quota_bytes, state.keyspace.size_bytes
+        quota = config.quota_bytes
+        size = state.keyspace.size_bytes
         if not quota or size + config.request_bytes_max <= quota or not grows(request):
             return
         if size + size_of(request) > quota:
@@ -99,24 +101,24 @@ class Maintenance:
 
     def _is_registered(self) -> bool:
         sessions = self._replica.applied.state.sessions
-        return sessions.incarnation(self._replica.number) == self._incarnation.life
+        return sessions.incarnation(self._replica.number) == self._incarnation.run_id
 
     def _register_start(self) -> None:
         """Propose ``MemberStarted`` once per run, so that peers can recognize this disk."""
-        replica, number, own = self._replica, self._replica.number, self._incarnation
+        replica = self._replica
         state = replica.applied.state
         if (
             replica.config.comes_round(replica.config.election_ticks, self._peers.ticks)
             and replica.raft.leader
-            and number in state.roster
+            and replica.number in state.roster
             and not self._is_registered()
         ):
-            self._propose(MemberStarted(number, own.number))
+            self._propose(MemberStarted(replica.number, self._incarnation.number))
 
-    def accept(self, delivery: Delivery, request: Chore) -> None:
+    def accept(self, delivery: Delivery, request: MaintenanceRequest) -> None:
         """Start a maintenance request in its own task."""
         if isinstance(request, GetHash):
-            self._replica.spawn(answer_hash, self._replica.applied, delivery)
+            self._replica.spawn(serve_hash, self._replica.applied, delivery)
         elif isinstance(request, Defragment):
             self._replica.spawn(self._defragment, delivery)
         else:

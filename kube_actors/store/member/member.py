@@ -34,10 +34,10 @@ from kube_actors.store.group import (
     Relayed,
     Replica,
     WatchLeader,
-    assume_number,
     describe_member,
     join,
     new_run_id,
+    resolve_member_id,
     resume,
     seek_promotion,
     signed,
@@ -45,12 +45,12 @@ from kube_actors.store.group import (
 from kube_actors.store.member.apply_loop import Applier, ReadRequest
 from kube_actors.store.member.commit_notices import CommitNotices
 from kube_actors.store.member.forwarding import Forward
-from kube_actors.store.member.maintenance import Chore, Maintenance
+from kube_actors.store.member.maintenance import Maintenance, MaintenanceRequest
 from kube_actors.store.member.metrics import MemberMetrics
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.proposer import Proposer
 from kube_actors.store.member.quiescence import Quiesce, Quiescence, Unquiesce
-from kube_actors.store.member.raft_wire import carry, is_rafts, received
+from kube_actors.store.member.raft_wire import carry, is_raft_message, received
 from kube_actors.store.member.reads import Reads
 from kube_actors.store.member.requests import Requests
 from kube_actors.store.member.retention import history_bytes
@@ -98,16 +98,16 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
         DiskError: The disk cannot be trusted.
         RaftError: A Raft invariant was violated.
     """
-    keeper = disk.identity if isinstance(disk, KeepsIdentity) else ForgetfulKeeper()
-    config = await assume_number(actor, config, keeper)
+    identity_store = disk.identity if isinstance(disk, KeepsIdentity) else ForgetfulKeeper()
+    config = await resolve_member_id(actor, config, identity_store)
     # Shielded: if the open were cancelled halfway, the disk would never be closed.
     with anyio.CancelScope(shield=True):
         recovered = await disk.open()
     failure: BaseException | None = None
     member = None
     try:
-        identity = await signed(disk, resume(actor, config, keeper, recovered))
-        incarnation = Incarnation(config, keeper, identity, new_run_id(actor, recovered))
+        identity = await signed(disk, resume(actor, config, identity_store, recovered))
+        incarnation = Incarnation(config, identity_store, identity, new_run_id(actor, recovered))
         async with anyio.create_task_group() as tasks:
             member = Member(actor, config, disk, recovered, incarnation, tasks)
             # Otherwise the recovered snapshot and log would stay in memory for the whole run.
@@ -119,14 +119,14 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
             if config.joining and not identity.begun:
                 tasks.start_soon(member.join)
             if identity.promote:
-                tasks.start_soon(seek_promotion, member.replica, member.addresses, keeper)
+                tasks.start_soon(seek_promotion, member.replica, member.addresses, identity_store)
             await member.receive()
         assert member is not None
         failure = member.failure
     except BaseExceptionGroup as group:
         # A disk that fails does so for the log and a snapshot at once; the first says why.
-        of_disk = all(isinstance(cause, DiskError) for cause in group.exceptions)
-        failure = group.exceptions[0] if of_disk else unwrap_single(group)
+        only_disk_errors = all(isinstance(cause, DiskError) for cause in group.exceptions)
+        failure = group.exceptions[0] if only_disk_errors else unwrap_single(group)
     finally:
         if member is not None:
             member.release()
@@ -192,8 +192,9 @@ class Member:
         self._tasks = tasks
         self.failure: DiskError | None = None
         self.incarnation = incarnation
-        self._seen, self._ended = (0, 0), False
-        self._reviewed = self._history_bytes = 0
+        self._leader_and_term = (0, 0)
+        self._stopping = False
+        self._reviewed_index = self._history_bytes = 0
         # The shared core, and the peers.
         applied = recovered_state(config, recovered)
         self._raft = recovered_raft(actor, config, recovered)
@@ -204,7 +205,7 @@ class Member:
         self._status = partial(describe_member, replica, peers, disk)
         # The group.
         self.membership = Membership(replica, peers, addresses, self._status)
-        self.greetings = PeerHandshakes(
+        self.handshakes = PeerHandshakes(
             replica,
             peers,
             addresses,
@@ -215,10 +216,9 @@ class Member:
         )
         self.leader_watch = LeaderWatch(replica, addresses, self.pump)
         # Pending requests, the applier and the writer.
-        life = incarnation.life
-        self.proposals = Proposals(config.member, life, config.pending_max)
-        self.reads = Reads(life)
-        self.numbers = MemberMetrics(self._status, self.proposals, disk)
+        self.proposals = Proposals(config.member, incarnation.run_id, config.pending_max)
+        self.reads = Reads(incarnation.run_id)
+        self.metrics = MemberMetrics(self._status, self.proposals, disk)
         self.applier = Applier(
             config,
             applied,
@@ -235,13 +235,13 @@ class Member:
         if config.commit_notice_s:
             self.notices = CommitNotices(self._raft, config.commit_notice_s, self.pump)
         # Client request handling.
-        waiting = (self.proposals, self.reads, self.applier)
-        self.upkeep = Maintenance(
+        request_queues = (self.proposals, self.reads, self.applier)
+        self.maintenance = Maintenance(
             replica, peers, addresses, incarnation, self.proposals, self.writer, self._status
         )
-        self.requests = Requests(replica, peers, addresses, *waiting, self.upkeep)
-        self.proposer = Proposer(replica, peers, addresses, *waiting, self.writer)
-        self.quiescence = Quiescence(replica, peers, addresses, self.greetings, self._is_idle)
+        self.requests = Requests(replica, peers, addresses, *request_queues, self.maintenance)
+        self.proposer = Proposer(replica, peers, addresses, *request_queues, self.writer)
+        self.quiescence = Quiescence(replica, peers, addresses, self.handshakes, self._is_idle)
         self.ticker = self._build_ticker()
         self.restored()
 
@@ -252,12 +252,12 @@ class Member:
     def _heartbeat_callbacks(self) -> Sequence[Callable[[], None]]:
         """Return the components' periodic callbacks, in the order they run at each heartbeat."""
         return (
-            self.applier.rested,
-            self.greetings.greet,
+            self.applier.reset_work_budget,
+            self.handshakes.greet,
             self.membership.tick,
-            self.upkeep.tick,
+            self.maintenance.tick,
             self.transfers.tick,
-            self.greetings.end_founding,
+            self.handshakes.end_bootstrap,
             self.requests.tick,
             self.proposer.tick,
             lambda: self.applier.tick(self.peers.ticks),
@@ -274,26 +274,27 @@ class Member:
             and not (len(self.proposals) or self.reads.count or self.writer.busy)
             and self.membership.is_idle
             and self.transfers.is_idle
-            and not self.upkeep.is_due(self.ticker.sleep_ticks_max)
+            and not self.maintenance.is_due(self.ticker.sleep_ticks_max)
             and not self._needs_maintenance()
         )
 
     def _needs_maintenance(self) -> bool:
         """Check for a lease that expires soon, and for history to compact or to free."""
-        config, keyspace = self.replica.config, self.replica.applied.state.keyspace
-        grown = history_bytes(keyspace) - self._history_bytes
+        config = self.replica.config
+        keyspace = self.replica.applied.state.keyspace
+        growth_bytes = history_bytes(keyspace) - self._history_bytes
         return (
             bool(keyspace.untrimmed)
-            or 0 < config.history_bytes_max // HISTORY_STEPS < grown
+            or 0 < config.history_bytes_max // HISTORY_STEPS < growth_bytes
             or self.applier.lessor.is_due(self.ticker.sleep_ticks_max * config.tick_s)
         )
 
-    # -- what comes in
+    # -- input
 
     async def receive(self) -> None:
         """Receive and dispatch messages in batches, forever."""
         actor = self.replica.actor
-        self.greetings.greet()
+        self.handshakes.greet()
         if self.incarnation.begun and self._raft.config_state.voters == (self.replica.number,):
             self._raft.campaign()
         self.pump()
@@ -301,21 +302,21 @@ class Member:
             delivery = await actor.receive()
             if self.quiescence.active:
                 self.ticker.catch_up()
-            self._accept(delivery)
-            taken = 1
-            while taken < RECEIVE_MAX:
+            self._dispatch(delivery)
+            batch_size = 1
+            while batch_size < RECEIVE_MAX:
                 try:
                     delivery = actor.receive_nowait()
                 except anyio.WouldBlock:
                     break
-                self._accept(delivery)
-                taken += 1
+                self._dispatch(delivery)
+                batch_size += 1
             self.pump()
-            if taken == RECEIVE_MAX:
+            if batch_size == RECEIVE_MAX:
                 # The mailbox may overflow, and only heartbeats repair the loss of a message.
                 self.quiescence.wake()
                 await anyio.lowlevel.checkpoint()
-            self.applier.rested()
+            self.applier.reset_work_budget()
 
     async def join(self) -> None:
         """Register this new member's disk ID in the group's log, then start to take part in Raft.
@@ -327,12 +328,12 @@ class Member:
         except DiskError as error:
             self.fail(error)
         else:
-            self.greetings.release()
+            self.handshakes.release()
             self.pump()
 
-    def _accept(self, delivery: Delivery) -> None:
+    def _dispatch(self, delivery: Delivery) -> None:
         message = delivery.message
-        if is_rafts(message):
+        if is_raft_message(message):
             if type(message) in (raft.PreVote, raft.Vote):
                 self.quiescence.wake()
             self._step(delivery)
@@ -343,7 +344,7 @@ class Member:
         elif isinstance(message, OnBehalf):
             self.requests.on_behalf(delivery, message)
         elif isinstance(message, Forward):
-            if self.greetings.accepts_peer(delivery.source):
+            if self.handshakes.accepts_peer(delivery.source):
                 self.proposer.accept(message)
         elif isinstance(message, Watch):
             self.requests.watch(delivery, message)
@@ -352,16 +353,16 @@ class Member:
         elif isinstance(message, GetStatus):
             delivery.reply(self._status())
         elif isinstance(message, ReadMetrics):
-            delivery.reply(self.numbers.read())
-        elif isinstance(message, Chore):
-            self.upkeep.accept(delivery, message)
+            delivery.reply(self.metrics.read())
+        elif isinstance(message, MaintenanceRequest):
+            self.maintenance.accept(delivery, message)
         elif isinstance(message, Greeting | Greeted):
-            self.greetings.accept(delivery, message)
+            self.handshakes.accept(delivery, message)
         elif isinstance(message, Change | Relayed):
             self.quiescence.wake()
             self.membership.accept(delivery, message)
         elif isinstance(message, raft.SnapshotChunk | raft.SnapshotChunkReply):
-            if self.greetings.accepts_peer(delivery.source):
+            if self.handshakes.accepts_peer(delivery.source):
                 self.transfers.accept(message)
         elif isinstance(message, Quiesce | Unquiesce):
             self.quiescence.accept(delivery.source, message)
@@ -371,48 +372,48 @@ class Member:
     def _step(self, delivery: Delivery) -> None:
         """Pass a Raft message to the Raft node; reject any other message."""
         message = delivery.message
-        found = received(message)
-        if found is None:
+        raft_message = received(message)
+        if raft_message is None:
             delivery.fail(InvalidRequest(f"{type(message).__name__} is not a store request"))
             return
-        if self.greetings.holds_back(delivery):
+        if self.handshakes.defer_if_unverified(delivery):
             return
-        self.peers.hear(found.source)
+        self.peers.record_contact(raft_message.source)
         try:
-            self._raft.step(found)
+            self._raft.step(raft_message)
         except raft.UnknownMessage:
             return
 
-    # -- what goes out
+    # -- output
 
     def pump(self) -> None:
         """Process all pending work: submit proposals, handle Raft's Readys and serve reads."""
-        own = self._raft
+        node = self._raft
         while True:
-            if (own.leader, own.term) != self._seen:
+            if (node.leader, node.term) != self._leader_and_term:
                 self._leader_changed()
             self.proposer.submit()
             self.membership.advance()
-            self.greetings.follow_config()
-            if not own.has_ready():
+            self.handshakes.follow_config()
+            if not node.has_ready():
                 break
-            ready = own.ready()
+            ready = node.ready()
             if ready.messages:
                 self.send(ready.messages)
-            for state in ready.read_states:
-                self.reads.confirm(state.context, state.index)
+            for read_state in ready.read_states:
+                self.reads.confirm(read_state.context, read_state.index)
             self.writer.accept(ready)
-            if self.notices is not None and ready.committed_entries and own.is_leader:
+            if self.notices is not None and ready.committed_entries and node.is_leader:
                 self.notices.committed(self.applier.remote_proposers)
         if self.reads.count:
             self.requests.serve()
         self.writer.snapshot_if_due()
-        if self.quiescence.active and self._reviewed != self.replica.applied.index:
-            self._reviewed = self.replica.applied.index
+        if self.quiescence.active and self._reviewed_index != self.replica.applied.index:
+            self._reviewed_index = self.replica.applied.index
             if self._needs_maintenance():
                 self.quiescence.wake()
-        if self.membership.ended and not own.is_leader and not self._ended:
-            self._ended = True
+        if self.membership.ended and not node.is_leader and not self._stopping:
+            self._stopping = True
             logger.warning(
                 "%s was removed from its group and is stopping", self.replica.actor.address
             )
@@ -420,10 +421,11 @@ class Member:
 
     def send(self, messages: Sequence[raft.Message]) -> None:
         """Send Raft messages to their targets. Snapshots use a separate chunked transfer."""
-        tell, address = self.replica.actor.tell, self.addresses.address
+        tell = self.replica.actor.tell
+        address = self.addresses.address
         for message in carry(messages):
             target = address(message.target)
-            if not self.greetings.accepts_peer(target):
+            if not self.handshakes.accepts_peer(target):
                 continue
             if isinstance(message, InstallSnapshot):
                 self.transfers.begin(message)
@@ -432,7 +434,7 @@ class Member:
 
     def restored(self) -> None:
         """Refresh peers and membership at startup or after a snapshot was installed."""
-        self.greetings.refresh()
+        self.handshakes.refresh()
         self.membership.check()
 
     def fail(self, error: DiskError) -> None:
@@ -453,17 +455,19 @@ class Member:
     def _leader_changed(self) -> None:
         """Handle a new leader or term: resend pending requests, which still apply only once."""
         self.quiescence.wake()
-        own, now = self._raft, self.peers.ticks
-        self.numbers.follow(own.leader, self._seen[0])
-        self._seen = (own.leader, own.term)
+        node = self._raft
+        now = self.peers.ticks
+        previous_leader, _ = self._leader_and_term
+        self.metrics.follow(node.leader, previous_leader)
+        self._leader_and_term = (node.leader, node.term)
         self.proposer.forget_forwarded()
         self.leader_watch.follow()
-        if own.is_leader:
+        if node.is_leader:
             address = str(self.replica.actor.address)
-            log_event(logger, logging.INFO, address, "leader-elected", term=own.term)
-        if own.is_leader or self.applier.leads:
-            for delivery in self.applier.lead(own.is_leader):
+            log_event(logger, logging.INFO, address, "leader-elected", term=node.term)
+        if node.is_leader or self.applier.leads:
+            for delivery in self.applier.lead(node.is_leader):
                 self.reads.add(delivery, now)
-        if own.leader:
+        if node.leader:
             self.proposals.resend(now)
-            self.reads.ask_again(now)
+            self.reads.retry_overdue(now)

@@ -7,7 +7,7 @@ from kube_actors.store.disk import Disk, TimesSyncs
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.messages import MemberStatus
 
-MEANINGS = read_help_texts("""\
+HELP_TEXTS = read_help_texts("""\
 etcd_debugging_mvcc_compact_revision Revision of the last compaction.
 etcd_debugging_mvcc_current_revision Current revision of the store.
 etcd_disk_wal_fsync_duration_seconds Time to write entries to the log and sync it.
@@ -33,19 +33,21 @@ class MemberMetrics:
         self._status = status
         self._proposals = proposals
         self._disk = disk
-        self._leaders_seen = 0
+        self._leader_changes = 0
 
-    def follow(self, leader: int, before: int) -> None:
-        """Count a leader change from ``before`` to ``leader`` (0: no leader)."""
-        self._leaders_seen += leader not in (0, before)
+    def follow(self, leader: int, previous_leader: int) -> None:
+        """Count a leader change from ``previous_leader`` to ``leader`` (0: no leader)."""
+        if leader not in (0, previous_leader):
+            self._leader_changes += 1
 
     def read(self) -> MetricsText:
         """Build the response to ``ReadMetrics``."""
-        metrics, status = Metrics(MEANINGS), self._status()
+        metrics = Metrics(HELP_TEXTS)
+        status = self._status()
         metrics.gauge("etcd_server_has_leader", int(bool(status.leader)))
         metrics.gauge("etcd_server_is_leader", int(status.leader == status.member))
         metrics.gauge("etcd_server_is_learner", int(status.learner))
-        metrics.counted("etcd_server_leader_changes_seen_total", self._leaders_seen)
+        metrics.counted("etcd_server_leader_changes_seen_total", self._leader_changes)
         metrics.gauge("etcd_server_proposals_committed_total", status.commit_index)
         metrics.gauge("etcd_server_proposals_applied_total", status.applied_index)
         metrics.gauge("etcd_server_proposals_pending", len(self._proposals))

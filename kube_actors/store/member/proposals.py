@@ -18,8 +18,13 @@ from kube_actors.store.messages import (
     Proposal,
     Put,
     Txn,
-    asked,
+    without_user,
 )
+
+# Estimated encoded sizes, apart from keys and values.
+_REQUEST_BYTES = 64
+_OPERATION_BYTES = 32
+_CHECKPOINT_BYTES = 18
 
 
 @define(eq=False)
@@ -34,7 +39,7 @@ class Pending:
     request: Proposal
     delivery: Delivery | None
     size: int
-    taken_tick: int
+    accepted_tick: int
     sent_tick: int = -1
     queued: bool = True
 
@@ -77,7 +82,7 @@ class Proposals:
         self._queue.append(pending)
         return pending
 
-    def awaits(self, pending: Pending) -> bool:
+    def is_pending(self, pending: Pending) -> bool:
         """Check whether a proposal is still pending: neither applied nor abandoned."""
         return pending.sequence in self._pending
 
@@ -121,7 +126,8 @@ class Proposals:
 
         They were applied on other members, so this member never saw their results.
         """
-        member, incarnation = self._member, self._incarnation
+        member = self._member
+        incarnation = self._incarnation
         applied = [
             sequence for sequence in self._pending if has_applied(member, incarnation, sequence)
         ]
@@ -139,52 +145,54 @@ class Proposals:
                 pending.queued = True
                 self._queue.append(pending)
 
-    def expire(self, taken_before: int) -> Iterator[tuple[Pending, bool]]:
-        """Remove and yield the pending writes accepted at or before tick ``taken_before``.
+    def expire(self, cutoff_tick: int) -> Iterator[tuple[Pending, bool]]:
+        """Remove and yield the pending writes accepted at or before tick ``cutoff_tick``.
 
         Each comes with a flag that says whether it had been sent to Raft or the leader.
         """
         while self._pending:
             pending = next(iter(self._pending.values()))
-            if pending.taken_tick > taken_before:
+            if pending.accepted_tick > cutoff_tick:
                 return
             del self._pending[pending.sequence]
             self.failed += 1
             yield pending, pending.sent_tick >= 0
 
-    def give_up(self, taken_before: int, answering: int, members: int) -> None:
-        """Fail the proposals that were accepted at or before the tick ``taken_before``.
+    def give_up(self, cutoff_tick: int, answering: int, members: int) -> None:
+        """Fail the proposals that were accepted at or before the tick ``cutoff_tick``.
 
         A proposal that was already sent fails with OutcomeUnknown, any other with NoQuorum.
         ``answering`` and ``members`` are the numbers of reachable voters and of all voters.
         """
-        for pending, sent in self.expire(taken_before):
+        for pending, was_sent in self.expire(cutoff_tick):
             if pending.delivery is None:
                 continue
             error: ActorError = NoQuorum(answering, members)
-            if sent:
-                lost = answering <= members // 2
-                why = (
-                    "the store lost its majority before" if lost else "the request timed out before"
+            if was_sent:
+                lost_majority = answering <= members // 2
+                reason = (
+                    "the store lost its majority before"
+                    if lost_majority
+                    else "the request timed out before"
                 )
-                error = OutcomeUnknown(f"{why} the write was known to be committed")
+                error = OutcomeUnknown(f"{reason} the write was known to be committed")
             pending.delivery.fail(error)
 
 
 def size_of(request: Proposal) -> int:
     """Estimate the bytes of a request in the log."""
-    request = asked(request)
+    request = without_user(request)
     if isinstance(request, LeaseCheckpoint):
-        return 64 + 18 * len(request.leases)
+        return _REQUEST_BYTES + _CHECKPOINT_BYTES * len(request.leases)
     if not isinstance(request, Txn):
-        return 64
-    size = 64
+        return _REQUEST_BYTES
+    size = _REQUEST_BYTES
     for operations in (request.success, request.failure):
         for operation in operations:
             if isinstance(operation, Put):
-                size += len(operation.key) + len(operation.value) + 32
+                size += len(operation.key) + len(operation.value) + _OPERATION_BYTES
             elif isinstance(operation, Txn):
                 size += size_of(operation)
             else:
-                size += len(operation.key) + 32
+                size += len(operation.key) + _OPERATION_BYTES
     return size

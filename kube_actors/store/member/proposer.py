@@ -54,17 +54,17 @@ class Proposer:
 
     def submit(self) -> None:
         """Submit queued requests to Raft or to the leader. Does nothing without a leader."""
-        if not (self._proposals.queued or self._forwarded.commands or self._reads.unasked):
+        if not (self._proposals.queued or self._forwarded.commands or self._reads.needs_read_index):
             return
         leader = self._replica.raft.leader
         if not leader:
             return
-        if self._reads.unasked:
+        if self._reads.needs_read_index:
             self._request_read_index()
         if leader != self._replica.number:
             self._forward_to_leader(leader)
             return
-        # What comes while the disk is busy waits and travels together.
+        # Requests that arrive while the disk is busy wait, and are proposed as one batch.
         while (self._proposals.queued or self._forwarded.commands) and self._writer.is_free:
             if not self._propose():
                 return
@@ -77,7 +77,8 @@ class Proposer:
             self._reads.abandon(context)
 
     def _forward_to_leader(self, leader: int) -> None:
-        replica, config = self._replica, self._replica.config
+        replica = self._replica
+        config = self._replica.config
         while self._proposals.queued:
             commands = self._proposals.next_batch(
                 config.batch_requests_max, config.batch_bytes_max, self._peers.ticks
@@ -86,7 +87,8 @@ class Proposer:
 
     def _propose(self) -> bool:
         """Propose one entry. Return False if nothing is queued or Raft drops the proposal."""
-        raft, commands = self._replica.raft, self._next_batch()
+        raft = self._replica.raft
+        commands = self._next_batch()
         if not commands:
             return False
         batch = Batch(tuple(commands))
@@ -102,25 +104,29 @@ class Proposer:
     def _next_batch(self) -> list[Command]:
         config = self._replica.config
         commands = self._forwarded.next_batch(config.batch_requests_max, config.batch_bytes_max)
-        room = config.batch_requests_max - len(commands)
-        if room:
-            commands += self._proposals.next_batch(room, config.batch_bytes_max, self._peers.ticks)
+        capacity = config.batch_requests_max - len(commands)
+        if capacity:
+            commands += self._proposals.next_batch(
+                capacity, config.batch_bytes_max, self._peers.ticks
+            )
         return commands
 
     def tick(self) -> None:
         """As leader, expire leases and auto-compact; as follower, resend overdue proposals."""
-        replica, now = self._replica, self._peers.ticks
-        compacted_at = self._retention.due(replica.applied.state.keyspace, now)
+        replica = self._replica
+        now = self._peers.ticks
+        compact_revision = self._retention.due(replica.applied.state.keyspace, now)
         if replica.raft.is_leader:
-            self._run_leader_duties(compacted_at)
+            self._run_leader_duties(compact_revision)
         else:
             self._proposals.resend(now - replica.config.election_ticks)
 
-    def _run_leader_duties(self, compacted_at: int) -> None:
+    def _run_leader_duties(self, compact_revision: int) -> None:
         """Run the leader's duties: expire leases and auto-compact history."""
-        replica, now = self._replica, self._peers.ticks
+        replica = self._replica
+        now = self._peers.ticks
         if replica.applied.term == replica.raft.term:
             self._applier.lessor.begin()
         self._applier.lessor.tick(now)
-        if compacted_at and self._retention.asked(compacted_at):
-            self._proposals.add(Compact(compacted_at), None, now)
+        if compact_revision and self._retention.mark_proposed(compact_revision):
+            self._proposals.add(Compact(compact_revision), None, now)

@@ -58,7 +58,7 @@ class Quiescence:
         self._handshakes = handshakes
         self._is_idle = is_idle
         self._links = replica.actor.runtime.links
-        self._others: list[Address] = []
+        self._peer_addresses: list[Address] = []
         self._woke_tick = 0
         self.active = False
         """True while the timers are stopped."""
@@ -74,14 +74,15 @@ class Quiescence:
             raft.is_leader
             and self._peers.ticks - self._woke_tick >= SETTLE_TIMEOUTS * config.election_ticks
         ):
-            if self._begin():
+            if self._try_quiesce():
                 self._broadcast(Quiesce(raft.term, raft.commit_index))
             else:
                 self._woke_tick = self._peers.ticks - config.election_ticks
 
     def accept(self, source: Address, request: Quiesce | Unquiesce) -> None:
         """Stop or restart the idle group's timers as a peer asks, or tell it to stay awake."""
-        raft, tell = self._replica.raft, self._replica.actor.tell
+        raft = self._replica.raft
+        tell = self._replica.actor.tell
         if isinstance(request, Unquiesce):
             self.wake()
         elif raft.is_leader:
@@ -91,7 +92,7 @@ class Quiescence:
             raft.leader
             and source == self._addresses.address(raft.leader)
             and (request.term, request.commit) == (raft.term, raft.commit_index)
-            and (self.active or self._begin())
+            and (self.active or self._try_quiesce())
         ):
             tell(source, request)
         else:
@@ -106,20 +107,20 @@ class Quiescence:
             self._woke_tick = self._peers.ticks
             self._broadcast(Unquiesce())
 
-    def _begin(self) -> bool:
+    def _try_quiesce(self) -> bool:
         """Stop the timers if this member is idle and its links are reliable; return if it did."""
         replica = self._replica
         if not (replica.config.quiesce and self._is_idle()):
             return False
-        numbers = [
+        peer_ids = [
             member for member in belonging(replica.raft.config_state) if member != replica.number
         ]
-        self._others = [self._addresses.address(number) for number in numbers]
+        self._peer_addresses = [self._addresses.address(peer_id) for peer_id in peer_ids]
         self.active = (
-            all(map(self._handshakes.accepts_peer, self._others))
-            and all(map(self._peers.answers, numbers))
+            all(map(self._handshakes.accepts_peer, self._peer_addresses))
+            and all(map(self._peers.is_reachable, peer_ids))
             and self._is_replicated()
-            and self._links.watch([replica.actor.address, *self._others], self.wake)
+            and self._links.watch([replica.actor.address, *self._peer_addresses], self.wake)
         )
         return self.active
 
@@ -139,5 +140,5 @@ class Quiescence:
         )
 
     def _broadcast(self, notice: Quiesce | Unquiesce) -> None:
-        for address in self._others:
+        for address in self._peer_addresses:
             self._replica.actor.tell(address, notice)

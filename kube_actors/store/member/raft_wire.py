@@ -46,7 +46,7 @@ PlainMessage = (
     | raft.TimeoutNow
 )
 
-_PLAIN = frozenset(get_args(PlainMessage))
+_PLAIN_TYPES = frozenset(get_args(PlainMessage))
 
 
 @message("raft.entry")
@@ -104,26 +104,26 @@ def carry(messages: Iterable[raft.Message]) -> Iterator[Any]:
     form and is yielded unchanged.
     """
     entries: Sequence[Entry] = ()
-    carried: tuple[CarriedEntry, ...] = ()
+    wire_entries: tuple[CarriedEntry, ...] = ()
     for outgoing in messages:
         if type(outgoing) is not raft.Append:
             yield outgoing
             continue
         if outgoing.entries is not entries:
             entries = outgoing.entries
-            carried = tuple([_carry(entry) for entry in entries])
+            wire_entries = tuple([_entry_to_wire(entry) for entry in entries])
         yield CarriedAppend(
             outgoing.source,
             outgoing.target,
             outgoing.term,
             outgoing.previous_index,
             outgoing.previous_term,
-            carried,
+            wire_entries,
             outgoing.commit,
         )
 
 
-def _carry(entry: Entry) -> CarriedEntry:
+def _entry_to_wire(entry: Entry) -> CarriedEntry:
     if entry.type is EntryType.CONFIG or not entry.data:
         return CarriedEntry(entry.index, entry.term, entry.type, Blob(entry.data))
     parts = parts_of(entry.data)
@@ -131,31 +131,31 @@ def _carry(entry: Entry) -> CarriedEntry:
     return CarriedEntry(entry.index, entry.term, entry.type, Blob(parts.header), values)
 
 
-def is_rafts(message: object) -> bool:
+def is_raft_message(message: object) -> bool:
     """Check whether a wire message is a Raft message."""
-    return type(message) in _RAFTS
+    return type(message) in _WIRE_TYPES
 
 
-def received(carried: object) -> raft.Message | None:
+def received(wire_message: object) -> raft.Message | None:
     """Convert a wire message to a Raft message, or return None if it is not one."""
-    if isinstance(carried, CarriedAppend):
+    if isinstance(wire_message, CarriedAppend):
         return raft.Append(
-            carried.source,
-            carried.target,
-            carried.term,
-            carried.previous_index,
-            carried.previous_term,
-            tuple([_received(entry) for entry in carried.entries]),
-            carried.commit,
+            wire_message.source,
+            wire_message.target,
+            wire_message.term,
+            wire_message.previous_index,
+            wire_message.previous_term,
+            tuple([_entry_from_wire(entry) for entry in wire_message.entries]),
+            wire_message.commit,
         )
-    return carried if type(carried) in _PLAIN else None  # type: ignore[return-value]
+    return wire_message if type(wire_message) in _PLAIN_TYPES else None  # type: ignore[return-value]
 
 
-def _received(entry: CarriedEntry) -> Entry:
+def _entry_from_wire(entry: CarriedEntry) -> Entry:
     if entry.type is EntryType.CONFIG or not entry.header:
         return Entry(entry.index, entry.term, entry.header, entry.type)
     data = cast(bytes, EntryData(entry.header, entry.values))
     return Entry(entry.index, entry.term, data, entry.type)
 
 
-_RAFTS = _PLAIN | {CarriedAppend}
+_WIRE_TYPES = _PLAIN_TYPES | {CarriedAppend}

@@ -35,7 +35,7 @@ from kube_actors.store.messages import (
 )
 from kube_actors.store.state import check_grant, check_range, check_txn, check_watch
 
-AT_ONCE = (MayRead, MayEnter, MayAdminister)
+LOCAL_CHECKS = (MayRead, MayEnter, MayAdminister)
 """Permission checks served locally, because a watch or status request must work without a quorum.
 """
 
@@ -54,7 +54,7 @@ class Requests:
         proposals: Proposals,
         reads: Reads,
         applier: Applier,
-        upkeep: Maintenance,
+        maintenance: Maintenance,
     ) -> None:
         self._replica = replica
         self._peers = peers
@@ -62,7 +62,7 @@ class Requests:
         self._proposals = proposals
         self._reads = reads
         self._applier = applier
-        self._upkeep = upkeep
+        self._maintenance = maintenance
         self._tokens = Tokens()
 
     def on_behalf(self, delivery: Delivery, message: OnBehalf) -> None:
@@ -75,23 +75,23 @@ class Requests:
         except ActorError as error:
             delivery.fail(error.with_traceback(None))
         else:
-            self.write(delivery, message.request, by=(user, revision))
+            self.write(delivery, message.request, requester=(user, revision))
 
     def _authenticate(self, message: OnBehalf) -> tuple[str, int]:
         replica = self._replica
         accounts = replica.applied.state.accounts
-        return self._tokens.asker(accounts, message, replica.actor.clock.now())
+        return self._tokens.authenticate(accounts, message, replica.actor.clock.now())
 
     def write(
         self,
         delivery: Delivery,
         request: Request | MemberStarted,
         *,
-        by: tuple[str, int] | None = None,
+        requester: tuple[str, int] | None = None,
     ) -> None:
         """Validate a write and queue it as a proposal. An invalid one fails without a log entry.
 
-        ``by`` is the requesting user and the auth revision at which they were authenticated.
+        ``requester`` is the requesting user and the auth revision at which they were authenticated.
         """
         config = self._replica.config
         try:
@@ -102,7 +102,7 @@ class Requests:
                 lease = request.id or self._replica.actor.random.getrandbits(62) + 1
                 request = LeaseGrant(max(request.ttl_s, config.lease_ttl_min_s), lease)
             self._check_quorum()
-            self._upkeep.check_write(request)
+            self._maintenance.check_write(request)
         except ActorError as error:
             delivery.fail(error)
             return
@@ -110,8 +110,8 @@ class Requests:
             delivery.fail(Overloaded(self._replica.actor.address))
         else:
             proposal: Proposal = request
-            if by is not None and not isinstance(request, MemberStarted):
-                proposal = ByUser(*by, request)
+            if requester is not None and not isinstance(request, MemberStarted):
+                proposal = ByUser(*requester, request)
             self._proposals.add(proposal, delivery, self._peers.ticks)
 
     def read(self, delivery: Delivery, request: ReadRequest) -> None:
@@ -120,13 +120,13 @@ class Requests:
             if isinstance(request, Range):
                 check_range(request)
                 self._check_joined()
-            if isinstance(request, AT_ONCE) or (
+            if isinstance(request, LOCAL_CHECKS) or (
                 isinstance(request, Range | ListMembers) and request.serializable
             ):
                 self._serve(delivery)
                 return
             self._check_quorum()
-            self._upkeep.check_read(request)
+            self._maintenance.check_read(request)
         except ActorError as error:
             delivery.fail(error)
             return
@@ -177,12 +177,13 @@ class Requests:
         elif isinstance(message, LeaseKeepAlive):
             self._applier.lessor.keep_alive(delivery, message, self._peers.ticks)
         elif isinstance(message, IssueToken):
-            self._issue(delivery, message)
+            self._issue_token(delivery, message)
         else:
             self._applier.answer(delivery, message)
 
-    def _issue(self, delivery: Delivery, request: IssueToken) -> None:
-        accounts, now_s = self._replica.applied.state.accounts, self._replica.actor.clock.now()
+    def _issue_token(self, delivery: Delivery, request: IssueToken) -> None:
+        accounts = self._replica.applied.state.accounts
+        now_s = self._replica.actor.clock.now()
         try:
             token = self._tokens.issue(accounts, request.name, request.since, now_s)
         except ActorError as error:
@@ -194,10 +195,11 @@ class Requests:
         """Unwrap an ``OnBehalf`` read and authorize it. Raises AccessRefused."""
         if not isinstance(message, OnBehalf):
             return message
-        request, state = message.request, self._replica.applied.state
+        request = message.request
+        state = self._replica.applied.state
         assert not isinstance(request, Request)
-        judge = Authorizer(state.accounts, *self._authenticate(message), state.leases.keys_of)
-        judge.check(request, (lease.id for lease in state.leases.all()))
+        authorizer = Authorizer(state.accounts, *self._authenticate(message), state.leases.keys_of)
+        authorizer.check(request, (lease.id for lease in state.leases.all()))
         return request
 
     def tick(self) -> None:
@@ -207,13 +209,14 @@ class Requests:
         """
         if not len(self._proposals) and not self._reads.count:
             return
-        config, now = self._replica.config, self._peers.ticks
+        config = self._replica.config
+        now = self._peers.ticks
         if not self._peers.has_quorum:
             self._fail_pending(now)
         self._fail_pending(now - config.request_timeout_ticks)
-        self._reads.ask_again(now - max(2, config.election_ticks // 2))
+        self._reads.retry_overdue(now - max(2, config.election_ticks // 2))
 
-    def _fail_pending(self, taken_before: int) -> None:
-        answering, members = self._peers.answering, self._peers.voters
-        self._proposals.give_up(taken_before, answering, members)
-        self._reads.fail(taken_before, NoQuorum(answering, members))
+    def _fail_pending(self, cutoff_tick: int) -> None:
+        reachable, voters = self._peers.answering, self._peers.voters
+        self._proposals.give_up(cutoff_tick, reachable, voters)
+        self._reads.fail(cutoff_tick, NoQuorum(reachable, voters))

@@ -25,36 +25,38 @@ class Retention:
 
     def __init__(self, config: MemberConfig) -> None:
         self._half_bytes = config.history_bytes_max // 2
-        self._revisions = config.retention_revisions
+        self._keep_revisions = config.retention_revisions
         self._config = config
-        self._mark = self._marked_bytes = 0
+        self._marked_revision = self._marked_bytes = 0
         """The revision at which the half to keep starts, and the history's size at that time."""
-        self._asked = 0
+        self._proposed_revision = 0
 
     def due(self, keyspace: Keyspace, tick: int) -> int:
         """Return the revision to compact at now, or 0 if none is due. Called at every heartbeat."""
-        revision = self._too_large(keyspace) if self._half_bytes else 0
-        keep = self._revisions
-        if keep and self._config.comes_round(self._config.progress_ticks, tick):
+        revision = self._due_by_size(keyspace) if self._half_bytes else 0
+        keep_revisions = self._keep_revisions
+        if keep_revisions and self._config.comes_round(self._config.progress_ticks, tick):
             newest = keyspace.revision
-            if newest - keyspace.compact_revision > 2 * keep:
-                revision = max(revision, newest - keep)
+            if newest - keyspace.compact_revision > 2 * keep_revisions:
+                revision = max(revision, newest - keep_revisions)
         return revision
 
-    def _too_large(self, keyspace: Keyspace) -> int:
+    def _due_by_size(self, keyspace: Keyspace) -> int:
+        """Return the revision at which the history's size calls for a compaction, or 0."""
         if keyspace.untrimmed:
             # Compacted history that is not yet freed would inflate the size.
             return 0
         size = history_bytes(keyspace)
-        if self._mark <= keyspace.compact_revision:
+        if self._marked_revision <= keyspace.compact_revision:
             if size >= self._half_bytes:
-                self._mark, self._marked_bytes = keyspace.revision, size
+                self._marked_revision = keyspace.revision
+                self._marked_bytes = size
             return 0
-        return self._mark if size - self._marked_bytes >= self._half_bytes else 0
+        return self._marked_revision if size - self._marked_bytes >= self._half_bytes else 0
 
-    def asked(self, revision: int) -> bool:
+    def mark_proposed(self, revision: int) -> bool:
         """Record a compaction proposal at a revision; return False if it was already proposed."""
-        if revision <= self._asked:
+        if revision <= self._proposed_revision:
             return False
-        self._asked = revision
+        self._proposed_revision = revision
         return True

@@ -57,9 +57,9 @@ class EncodedState:
 
     def read(self, offset: int, bytes_max: int) -> bytes:
         """Return what follows ``offset``, at most ``bytes_max`` bytes and never past one block."""
-        at = bisect_right(self.ends, offset)
-        begin = self.ends[at] - len(self.blocks[at])
-        return self.blocks[at][offset - begin : offset - begin + bytes_max]
+        block_index = bisect_right(self.ends, offset)
+        block_start = self.ends[block_index] - len(self.blocks[block_index])
+        return self.blocks[block_index][offset - block_start : offset - block_start + bytes_max]
 
 
 @define
@@ -92,10 +92,10 @@ class SnapshotTransfers:
         self._attempt = 0
         self._term = 0
         self._encoded: EncodedState | None = None
-        self._encoding = anyio.Lock()
+        self._encode_lock = anyio.Lock()
         self._idle_ticks = 0
         self._receiving = SnapshotReceiving(replica.number)
-        self._pieces: list[ReceivedChunk] = []
+        self._chunks: list[ReceivedChunk] = []
         self._decoding = False
 
     def accept(self, message: SnapshotChunk | SnapshotChunkReply) -> None:
@@ -116,10 +116,10 @@ class SnapshotTransfers:
             # This leader has not yet reapplied its log. Raft will probe the follower again.
             self._replica.raft.report_snapshot_failed(install.target)
             return
-        async with self._encoding:
+        async with self._encode_lock:
             encoded = self._encoded
-            wanted = install.snapshot.metadata.index
-            if encoded is None or encoded.metadata.index < wanted:
+            required_index = install.snapshot.metadata.index
+            if encoded is None or encoded.metadata.index < required_index:
                 encoded = self._encoded = await self._encode()
         replica = self._replica
         if not replica.raft.is_leader or replica.raft.term != install.term:
@@ -141,7 +141,7 @@ class SnapshotTransfers:
             give_up_ticks=10 * config.election_ticks,
         )
         self._outgoing[install.target] = _Outgoing(sending)
-        self._send(sending)
+        self._send_chunks(sending)
 
     async def _encode(self) -> EncodedState:
         """Encode the state as it is now, at least as new as Raft asks for."""
@@ -155,25 +155,25 @@ class SnapshotTransfers:
         ends = tuple(accumulate(map(len, blocks)))
         return EncodedState(snapshot.metadata, blocks, ends, digest.digest())
 
-    def _send(self, sending: SnapshotSending) -> None:
+    def _send_chunks(self, sending: SnapshotSending) -> None:
         address = self._addresses.address(sending.target)
         for chunk in sending.chunks():
             self._replica.actor.tell(address, chunk)
 
     def _on_reply(self, reply: SnapshotChunkReply) -> None:
         """Handle the reply to a chunk."""
-        self._peers.hear(reply.source)
+        self._peers.record_contact(reply.source)
         outgoing = self._outgoing.get(reply.source)
         if outgoing is None:
             return
         sending = outgoing.sending
         try:
-            brought_on = sending.on_reply(reply)
+            made_progress = sending.on_reply(reply)
         except BadChunk:
             return
-        if brought_on:
+        if made_progress:
             self._replica.raft.report_snapshot_progress(sending.target)
-        self._advance(outgoing)
+        self._advance_transfer(outgoing)
 
     @property
     def is_idle(self) -> bool:
@@ -184,29 +184,30 @@ class SnapshotTransfers:
         """Resend lost chunks, abort stalled transfers and drop an unused encoded snapshot."""
         if self.is_idle:
             return
-        replica, ticks = self._replica, self._replica.config.heartbeat_ticks
+        replica = self._replica
+        ticks = self._replica.config.heartbeat_ticks
         if not replica.raft.is_leader or replica.raft.term != self._term:
             self._outgoing.clear()
         for outgoing in list(self._outgoing.values()):
             for _ in range(ticks):
                 outgoing.sending.tick()
-            self._advance(outgoing)
+            self._advance_transfer(outgoing)
         self._idle_ticks = 0 if self._outgoing else self._idle_ticks + ticks
         if self._idle_ticks > 10 * replica.config.election_ticks:
             self._encoded = None
 
-    def _advance(self, outgoing: _Outgoing) -> None:
+    def _advance_transfer(self, outgoing: _Outgoing) -> None:
         sending = outgoing.sending
         if sending.state is SendingState.SENDING:
-            self._send(sending)
+            self._send_chunks(sending)
             return
         if sending.state is SendingState.DONE and outgoing.done_ticks == 0:
             outgoing.done_ticks = self._peers.ticks
-        # All of it arrived: what is left to come is Raft's own answer. If that is lost, Raft
-        # asks again, and the member answers from what it has.
-        patience = 4 * self._replica.config.election_ticks
-        waited = self._peers.ticks - outgoing.done_ticks
-        if sending.state is SendingState.DONE and waited < patience:
+        # Once all chunks have arrived, only Raft's own reply is outstanding. If that is lost, Raft
+        # probes again, and the follower replies from the snapshot that it has installed.
+        timeout_ticks = 4 * self._replica.config.election_ticks
+        waited_ticks = self._peers.ticks - outgoing.done_ticks
+        if sending.state is SendingState.DONE and waited_ticks < timeout_ticks:
             return
         del self._outgoing[sending.target]
         self._replica.raft.report_snapshot_failed(sending.target)
@@ -216,26 +217,28 @@ class SnapshotTransfers:
     def _on_chunk(self, chunk: SnapshotChunk) -> None:
         """Store and acknowledge a chunk, and start decoding after the last one."""
         replica = self._replica
-        self._peers.hear(chunk.source)
-        receiving, raft = self._receiving, replica.raft
+        self._peers.record_contact(chunk.source)
+        receiving = self._receiving
+        raft = replica.raft
         try:
             reply = receiving.on_chunk(chunk, raft.term, raft.commit_index)
         except BadChunk as error:
             logger.warning("%s: %s", replica.actor.address, error)
             return
-        pieces, room = receiving.take()
-        for piece in pieces:
-            if piece.offset == 0:
-                self._pieces = []
-            self._pieces.append(piece)
-        replica.actor.tell(self._addresses.address(chunk.source), room or reply)
+        received_chunks, window_update = receiving.take()
+        for received in received_chunks:
+            if received.offset == 0:
+                self._chunks = []
+            self._chunks.append(received)
+        replica.actor.tell(self._addresses.address(chunk.source), window_update or reply)
         if receiving.is_complete and not self._decoding:
             self._decoding = True
             replica.spawn(self._install)
 
     async def _install(self) -> None:
         """Decode the received snapshot and pass it to Raft."""
-        replica, receiving = self._replica, self._receiving
+        replica = self._replica
+        receiving = self._receiving
         try:
             while receiving.is_complete:
                 metadata = receiving.metadata
@@ -244,7 +247,7 @@ class SnapshotTransfers:
                 if metadata.index > replica.raft.commit_index:
                     data = await self._decode()
                 if receiving.is_complete and receiving.metadata == metadata:
-                    self._pieces = []
+                    self._chunks = []
                     replica.raft.step(receiving.install(data))
                     self._pump()
         except BadSnapshot as error:
@@ -255,7 +258,7 @@ class SnapshotTransfers:
             self._decoding = False
 
     async def _decode(self) -> bytes:
-        encoded = b"".join([piece.data for piece in self._pieces])
+        encoded = b"".join([received.data for received in self._chunks])
         state = await run_cooperatively(decoding(encoded))
-        ready = await run_cooperatively(State.restoring(state))
-        return cast(bytes, SnapshotData(state, len(encoded), ready))
+        restored_state = await run_cooperatively(State.restoring(state))
+        return cast(bytes, SnapshotData(state, len(encoded), restored_state))

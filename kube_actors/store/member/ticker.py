@@ -17,7 +17,7 @@ from kube_actors.store.group import Incarnation, Peers, Replica
 from kube_actors.store.member.quiescence import Quiescence
 from kube_actors.store.member.writer import Writer
 
-DISK_PATIENCE = 4
+DISK_STALL_TIMEOUTS = 4
 """Election timeouts that one disk write may take before the member stops leading and campaigning.
 """
 
@@ -25,7 +25,7 @@ DISK_PATIENCE = 4
 class Ticker:
     """The timer loop of a member, which ticks Raft and runs the periodic work.
 
-    At each heartbeat it ticks Raft and calls the callbacks in ``parts`` in order. It then calls
+    At each heartbeat it ticks Raft and calls the ``callbacks`` in order. It then calls
     ``pump``, which processes Raft's output.
     """
 
@@ -36,28 +36,31 @@ class Ticker:
         incarnation: Incarnation,
         writer: Writer,
         quiescence: Quiescence,
-        parts: Sequence[Callable[[], None]],
+        callbacks: Sequence[Callable[[], None]],
         pump: Callable[[], None],
     ) -> None:
         self._replica = replica
         self._peers = peers
         self._incarnation = incarnation
         self._writer = writer
-        self._parts = tuple(parts)
+        self._callbacks = tuple(callbacks)
         self._pump = pump
         self._quiescence = quiescence
         quiescence.on_wake = self._on_wake
         config = replica.config
-        self._sleep, self._now_s = replica.actor.sleep, replica.actor.runtime.timers.now
+        self._sleep = replica.actor.sleep
+        self._now_s = replica.actor.runtime.timers.now
         self._beat_s = config.tick_s * config.heartbeat_ticks
-        timeout_ticks = min(DISK_PATIENCE * config.election_ticks, config.request_timeout_ticks)
+        timeout_ticks = min(
+            DISK_STALL_TIMEOUTS * config.election_ticks, config.request_timeout_ticks
+        )
         beats = max(1, timeout_ticks // config.heartbeat_ticks - 1)
         self.sleep_ticks_max = beats * config.heartbeat_ticks
         """The longest sleep of a quiescent member."""
-        self._asleep: anyio.CancelScope | None = None
+        self._sleep_scope: anyio.CancelScope | None = None
         # The time of the last counted heartbeat, and how many more the current sleep may skip.
-        self._counted_s = 0.0
-        self._uncounted = 0
+        self._last_beat_s = 0.0
+        self._skippable_beats = 0
 
     async def run(self) -> None:
         """Tick Raft and run the periodic work until cancelled."""
@@ -66,7 +69,9 @@ class Ticker:
             while True:
                 await self._sleep(delay_s)
                 self._heartbeat()
-                delay_s = await self._sleep_long() if self._quiescence.active else self._beat_s
+                delay_s = (
+                    await self._sleep_while_quiescent() if self._quiescence.active else self._beat_s
+                )
         finally:
             # The actor may outlive the member, so the peers cannot rely on its port closing.
             self._quiescence.wake()
@@ -76,35 +81,38 @@ class Ticker:
 
         Timeouts are counted in ticks, so a new request would otherwise time out too early.
         """
-        passed = int((self._now_s() - self._counted_s) / self._beat_s)
-        self._skip(min(passed, self._uncounted))
+        elapsed_beats = int((self._now_s() - self._last_beat_s) / self._beat_s)
+        self._skip(min(elapsed_beats, self._skippable_beats))
 
     def _skip(self, beats: int) -> None:
         if beats > 0:
-            self._uncounted -= beats
-            self._counted_s += beats * self._beat_s
+            self._skippable_beats -= beats
+            self._last_beat_s += beats * self._beat_s
             self._peers.skip(beats * self._replica.config.heartbeat_ticks)
 
-    async def _sleep_long(self) -> float:
+    async def _sleep_while_quiescent(self) -> float:
         """Sleep from deadline to deadline until woken; return the time to the next heartbeat."""
         config = self._replica.config
-        with anyio.CancelScope() as self._asleep:
+        with anyio.CancelScope() as self._sleep_scope:
             while self._quiescence.active:
-                to_progress = config.progress_ticks - self._peers.ticks % config.progress_ticks
-                beats = ceil(min(to_progress, self.sleep_ticks_max) / config.heartbeat_ticks)
-                self._counted_s, self._uncounted = self._now_s(), beats - 1
+                ticks_to_progress = (
+                    config.progress_ticks - self._peers.ticks % config.progress_ticks
+                )
+                beats = ceil(min(ticks_to_progress, self.sleep_ticks_max) / config.heartbeat_ticks)
+                self._last_beat_s = self._now_s()
+                self._skippable_beats = beats - 1
                 await self._sleep(beats * self._beat_s)
-                self._skip(self._uncounted)
-                self._counted_s = self._now_s()
+                self._skip(self._skippable_beats)
+                self._last_beat_s = self._now_s()
                 self._heartbeat()
-        self._asleep = None
-        return max(self._counted_s + self._beat_s - self._now_s(), self._beat_s / 100)
+        self._sleep_scope = None
+        return max(self._last_beat_s + self._beat_s - self._now_s(), self._beat_s / 100)
 
     def _on_wake(self) -> None:
         self.catch_up()
-        self._uncounted = 0
-        if self._asleep is not None:
-            self._asleep.cancel()
+        self._skippable_beats = 0
+        if self._sleep_scope is not None:
+            self._sleep_scope.cancel()
 
     def _heartbeat(self) -> None:
         ticks = self._replica.config.heartbeat_ticks
@@ -113,15 +121,18 @@ class Ticker:
         else:
             for _ in range(ticks):
                 self._tick()
-        for part in self._parts:
-            part()
+        for callback in self._callbacks:
+            callback()
         self._pump()
         self._quiescence.review()
 
     def _tick(self) -> None:
         raft, config = self._replica.raft, self._replica.config
         self._peers.tick()
-        if self._writer.held_up(DISK_PATIENCE * config.election_ticks) and self._peers.voters > 1:
+        if (
+            self._writer.is_stalled(DISK_STALL_TIMEOUTS * config.election_ticks)
+            and self._peers.voters > 1
+        ):
             # With a stuck disk it could stay leader forever without committing anything.
             raft.step_down()
         elif self._incarnation.begun:

@@ -18,28 +18,28 @@ import anyio
 from kube_actors import raft
 from kube_actors.actor.loop import run_aside, running_library
 from kube_actors.raft import Entry, HardState, Message, Ready
-from kube_actors.store.allocator import give_back
+from kube_actors.store.allocator import trim_heap
 from kube_actors.store.disk import Disk, DiskError, Recovered, SavesAtOnce, StateSnapshot
 from kube_actors.store.group import Peers, Replica
 from kube_actors.store.member.apply_loop import Applier
 from kube_actors.store.member.raft_wire import SnapshotData
 
-IN_VAIN_BYTES = 8 << 20
+GARBAGE_BYTES_MAX = 8 << 20
 """How far the snapshot or log may exceed twice the state's size before a new snapshot is taken."""
 SNAPSHOT_INTERVAL_S = 600.0
 """After this long, a snapshot is due as soon as the log is larger than the state.
 
 A quiet store would otherwise take hours to reach the other limits, and grow all that time.
 """
-CROWD, GATHERING_TURNS = 4, 12
-"""After an entry of at least ``CROWD`` requests, delay the next by this many loop iterations.
+LARGE_BATCH, LINGER_ITERATIONS = 4, 12
+"""After an entry of at least ``LARGE_BATCH`` requests, delay the next by this many iterations.
 
 Otherwise clients that wait for responses split into alternating groups, and each group pays for a
 Raft round and three syncs. On an idle loop the delay is microseconds.
 """
 
 
-class Outlet(Protocol):
+class WriterCallbacks(Protocol):
     """The callbacks through which the WAL writer reports back to its member."""
 
     def send(self, messages: Sequence[Message]) -> None:
@@ -65,26 +65,26 @@ class Writer:
         applier: Applier,
         disk: Disk,
         recovered: Recovered,
-        outlet: Outlet,
+        callbacks: WriterCallbacks,
     ) -> None:
         self._replica = replica
         self._peers = peers
         self._applier = applier
         self._disk = disk
-        self._outlet = outlet
-        self._at_once = disk if isinstance(disk, SavesAtOnce) else None
+        self._callbacks = callbacks
+        self._inline_disk = disk if isinstance(disk, SavesAtOnce) else None
         self._flush = replica.actor.flush
         self.freeze = applier.freeze
         self._waiting: list[tuple[Ready, bool]] = []
-        self._writing = self._gathering = False
+        self._writing = self._lingering = False
         self.proposed = 0
         """How many requests this member has put into the entry that is saved next."""
         self._began_tick = 0
-        self._idle = running_library().parking()
+        self._wakeup = running_library().parking()
         self._hard_state: HardState | None = None
         self._installing = False
         self._saving_snapshot = False
-        self._snapshots = anyio.Lock()
+        self._snapshot_lock = anyio.Lock()
         """One snapshot at a time: an older one of this member must not come after the leader's."""
         snapshot = recovered.snapshot
         self._snapshot_index = snapshot.metadata.index if snapshot else 0
@@ -104,9 +104,9 @@ class Writer:
         That is the case when no disk write is in progress and the writer is not pausing to collect
         more requests for the batch.
         """
-        return not (self._gathering or self.busy)
+        return not (self._lingering or self.busy)
 
-    def held_up(self, ticks: int) -> bool:
+    def is_stalled(self, ticks: int) -> bool:
         """Check whether the current disk write has taken at least ``ticks``."""
         return self._writing and self._peers.ticks - self._began_tick >= ticks
 
@@ -118,7 +118,8 @@ class Writer:
         ``ready.messages_after_persist`` are sent once the write is durable, or at once if neither
         this batch nor an earlier one needs a sync.
         """
-        replica, outlet = self._replica, self._outlet
+        replica = self._replica
+        callbacks = self._callbacks
         if ready.snapshot is not None:
             self._installing = True
         apply_later = self._installing
@@ -127,19 +128,20 @@ class Writer:
         if ready.hard_state is not None:
             self._hard_state = ready.hard_state
         if ready.must_sync or self.busy or apply_later:
-            if not (self.busy or apply_later) and self._saved_at_once(ready):
+            if not (self.busy or apply_later) and self._try_save_inline(ready):
                 return
             if not self.busy:
-                self._idle.wake()
+                self._wakeup.wake()
             self._waiting.append((ready, apply_later))
         else:
             if ready.messages_after_persist:
-                outlet.send(ready.messages_after_persist)
+                callbacks.send(ready.messages_after_persist)
             replica.raft.advance(ready)
 
-    def _saved_at_once(self, ready: Ready) -> bool:
+    def _try_save_inline(self, ready: Ready) -> bool:
         """Try to save synchronously: on a fast disk that is cheaper than two task switches."""
-        disk, outlet = self._at_once, self._outlet
+        disk = self._inline_disk
+        callbacks = self._callbacks
         if disk is None:
             return False
         # Flush first, so that the followers write in parallel with this disk.
@@ -147,12 +149,12 @@ class Writer:
         try:
             saved = disk.save_at_once(self._hard_state, ready.entries)
         except DiskError as error:
-            outlet.fail(error)
+            callbacks.fail(error)
             return False
         if saved:
             self._hard_state = None
             if ready.messages_after_persist:
-                outlet.send(ready.messages_after_persist)
+                callbacks.send(ready.messages_after_persist)
                 self._flush()
             self._replica.raft.advance(ready)
         return saved
@@ -161,7 +163,7 @@ class Writer:
         """Persist queued Readys until the member stops."""
         while True:
             while not self._waiting:
-                await self._idle.wait()
+                await self._wakeup.wait()
             batch, self._waiting = self._waiting, []
             self._writing = True
             self._began_tick = self._peers.ticks
@@ -173,26 +175,29 @@ class Writer:
                     if ready.snapshot is not None:
                         data = received_data(ready.snapshot)
                         self._applier.restore(received_state(ready.snapshot), data.ready)
-                        # Or this loop would hold it until the next one comes.
+                        # Otherwise it would stay in memory until the next snapshot.
                         del data
-                        self._outlet.restored()
+                        self._callbacks.restored()
                     self._applier.apply(ready.committed_entries)
                 if ready.messages_after_persist:
-                    self._outlet.send(ready.messages_after_persist)
-            self._installing = any(later for _, later in self._waiting)
+                    self._callbacks.send(ready.messages_after_persist)
+            self._installing = any(deferred for _, deferred in self._waiting)
+            # Acknowledging the last Ready acknowledges the whole batch.
             self._replica.raft.advance(batch[-1][0])
-            self._gathering, self.proposed = self.proposed >= CROWD, 0
-            self._outlet.pump()
-            if self._gathering:
-                await self._await_batch()
+            self._lingering = self.proposed >= LARGE_BATCH
+            self.proposed = 0
+            self._callbacks.pump()
+            if self._lingering:
+                await self._linger()
 
-    async def _await_batch(self) -> None:
-        for _ in range(GATHERING_TURNS):
+    async def _linger(self) -> None:
+        """Yield to the event loop a few times, so that more requests join the next entry."""
+        for _ in range(LINGER_ITERATIONS):
             if self._waiting:
                 break
             await anyio.lowlevel.checkpoint()
-        self._gathering = False
-        self._outlet.pump()
+        self._lingering = False
+        self._callbacks.pump()
 
     async def _save(self, readies: list[Ready], hard_state: HardState | None) -> None:
         """Make Readys durable together, in their order; return when they are. Raises DiskError."""
@@ -217,16 +222,18 @@ class Writer:
 
     def snapshot_if_due(self) -> None:
         """Start saving a snapshot if the log has grown enough or the data has shrunk enough."""
-        replica, config = self._replica, self._replica.config
+        replica = self._replica
+        config = self._replica.config
         applied = replica.applied.index
         if self._saving_snapshot or self._installing or applied <= self._snapshot_index:
             return
-        log_bytes, state_bytes = self._disk.size_bytes, replica.applied.state.keyspace.size_bytes
+        log_bytes = self._disk.size_bytes
+        state_bytes = replica.applied.state.keyspace.size_bytes
         if (
             applied - self._snapshot_index >= config.snapshot_entries
             or log_bytes >= config.snapshot_log_bytes
-            # Both still hold what was compacted since.
-            or max(log_bytes, self._snapshot_bytes) > 2 * state_bytes + IN_VAIN_BYTES
+            # The log and the snapshot still hold data that has been compacted since.
+            or max(log_bytes, self._snapshot_bytes) > 2 * state_bytes + GARBAGE_BYTES_MAX
             or (log_bytes > state_bytes and self._now() >= self._snapshot_due_s)
         ):
             if not replica.knows_group:
@@ -247,18 +254,21 @@ class Writer:
         if self._installing:
             self._saving_snapshot = False
             return
-        metadata, own = snapshot.metadata, replica.raft
-        held = max(self._disk.size_bytes, self._snapshot_bytes)
+        metadata = snapshot.metadata
+        node = replica.raft
+        old_bytes = max(self._disk.size_bytes, self._snapshot_bytes)
         await self._persist_snapshot(snapshot)
         del snapshot
         self._saving_snapshot = False
-        if own.first_index <= metadata.index <= own.applied_index:
-            own.compact(raft.Snapshot(metadata), keep_entries=self._entries_to_keep(metadata.index))
-        if held > IN_VAIN_BYTES:
-            await run_aside(give_back)
+        if node.first_index <= metadata.index <= node.applied_index:
+            node.compact(
+                raft.Snapshot(metadata), keep_entries=self._entries_to_keep(metadata.index)
+            )
+        if old_bytes > GARBAGE_BYTES_MAX:
+            await run_aside(trim_heap)
 
     async def _persist_snapshot(self, snapshot: StateSnapshot) -> None:
-        async with self._snapshots:
+        async with self._snapshot_lock:
             if snapshot.metadata.index > self._snapshot_index:
                 size = self._replica.applied.state.keyspace.size_bytes
                 await self._disk.save_snapshot(snapshot)

@@ -66,12 +66,12 @@ from kube_actors.store.messages.commands import (
     OnBehalf,
     Proposal,
     Request,
-    asked,
     decode_batch,
     encode_batch,
     flat_parts,
     parts_of,
     parts_within,
+    without_user,
 )
 from kube_actors.store.messages.keys import (
     AtRevision,
@@ -146,6 +146,8 @@ from kube_actors.store.messages.watch_session import (
 )
 
 __all__ = [
+    "ROOT",
+    "SESSION_WATCH",
     "Access",
     "AccessChange",
     "AccessQuestion",
@@ -228,7 +230,6 @@ __all__ = [
     "Proposal",
     "Put",
     "PutDone",
-    "ROOT",
     "Range",
     "Ranged",
     "Refusal",
@@ -240,7 +241,6 @@ __all__ = [
     "RoleDelete",
     "RoleGrantPermission",
     "RoleRevokePermission",
-    "SESSION_WATCH",
     "SessionCancel",
     "SessionItem",
     "SessionKind",
@@ -266,10 +266,10 @@ __all__ = [
     "WatchSession",
     "Watched",
     "WatchedPart",
-    "asked",
     "decode_batch",
     "encode_batch",
     "flat_parts",
     "parts_of",
     "parts_within",
+    "without_user",
 ]

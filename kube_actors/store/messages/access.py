@@ -166,7 +166,7 @@ AccessChange = (
     | RoleRevokePermission
 )
 
-# -- questions
+# -- queries
 
 
 @message("store.get_auth_status")

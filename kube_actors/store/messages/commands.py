@@ -105,7 +105,7 @@ class Command:
     )
 
 
-def asked(request: Proposal) -> Proposal:
+def without_user(request: Proposal) -> Proposal:
     """Return a proposed request without the wrapper (``ByUser``) that names its user, if any."""
     return request.request if type(request) is ByUser else request
 
@@ -148,12 +148,16 @@ def decode_batch(data: bytes) -> Batch:
     Accepts the result of ``encode_batch``, or the contiguous bytes that are stored on disk.
     """
     parts = parts_of(data)
-    return (_decoded if len(parts) <= _SHARED_BYTES_MAX else _decoded.__wrapped__)(parts)
+    if len(parts) <= _SHARED_BYTES_MAX:
+        return _decode_cached(parts)
+    return _decode_cached.__wrapped__(
+        parts
+    )  # Bypass the cache, which would keep a large entry alive.
 
 
-# The followers of one process apply an entry at about one time.
+# The followers of one process apply an entry at about the same time.
 @lru_cache(maxsize=4)
-def _decoded(parts: EntryData) -> Batch:
+def _decode_cached(parts: EntryData) -> Batch:
     batch = decode(Frame(parts.header, parts.values))
     if type(batch) is not Batch:
         raise MalformedMessage(f"a log entry holds a {type(batch).__name__}, not a batch")
@@ -166,9 +170,9 @@ def parts_of(data: bytes) -> EntryData:
     A payload in its on-disk form (contiguous bytes) is split. Raises MalformedMessage if it is
     corrupt.
     """
-    whole: object = data
-    if isinstance(whole, EntryData):
-        return whole
+    payload: object = data
+    if isinstance(payload, EntryData):
+        return payload
     return parts_within(data, 0, len(data))
 
 
@@ -187,13 +191,13 @@ def parts_within(data: bytes, start: int, end: int) -> EntryData:
         lengths = struct.unpack_from(f"<{count}I", data, start + _COUNT.size)
     except struct.error as error:
         raise MalformedMessage(f"a log entry of {size} bytes: {error}") from error
-    at = start + _COUNT.size * (1 + count)
-    if not lengths or at + sum(lengths) != end:
+    offset = start + _COUNT.size * (1 + count)
+    if not lengths or offset + sum(lengths) != end:
         raise MalformedMessage("the lengths in a log entry do not add up")
     parts: list[bytes] = []
     for length in lengths:
-        parts.append(data[at : at + length])
-        at += length
+        parts.append(data[offset : offset + length])
+        offset += length
     return EntryData(parts[0], tuple(parts[1:]))
 
 

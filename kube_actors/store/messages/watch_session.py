@@ -71,8 +71,8 @@ class SharedItem:
 
     def items(self) -> list[SessionItem]:
         """Expand this shared notification into one per watch, without copying the events."""
-        one = self.item
-        kind, revision, events, fragment = one.kind, one.revision, one.events, one.fragment
+        item = self.item
+        kind, revision, events, fragment = item.kind, item.revision, item.events, item.fragment
         return [
             SessionItem(watch_id, kind, revision, events, fragment) for watch_id in self.watch_ids
         ]

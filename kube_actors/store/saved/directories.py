@@ -46,18 +46,18 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
     _reject_only_member(directory)
     lock = lock_directory(directory)
     try:
-        keeper = IdentityFile(directory)
-        number = number or _number_of(directory, keeper)
-        keeper.keep(Identity(replacing=number, rebuild=True))
-        keeper.set_aside()
+        identity_file = IdentityFile(directory)
+        number = number or _member_id_of(directory, identity_file)
+        identity_file.keep(Identity(replacing=number, rebuild=True))
+        identity_file.set_aside()
     finally:
         unlock_directory(lock)
     return number
 
 
 def _suggested_directory(data_dir: Path) -> str:
-    place = data_dir / "store"
-    return str(place) if (place / "lock").exists() else f"{place}/1 or another number"
+    store_dir = data_dir / "store"
+    return str(store_dir) if (store_dir / "lock").exists() else f"{store_dir}/1 or another number"
 
 
 def _reject_only_member(directory: Path) -> None:
@@ -70,11 +70,11 @@ def _reject_only_member(directory: Path) -> None:
             )
 
 
-def _number_of(directory: Path, keeper: IdentityFile) -> int:
-    identity = keeper.load()
-    number = identity.replacing or identity.member
-    if number:
-        return number
+def _member_id_of(directory: Path, identity_file: IdentityFile) -> int:
+    identity = identity_file.load()
+    member_id = identity.replacing or identity.member
+    if member_id:
+        return member_id
     return int(directory.name) if directory.name.isdecimal() else 0
 
 
@@ -110,17 +110,19 @@ async def restore_directories(
     snapshot = restored(
         saved, members, token=token, bump_revision=bump_revision, mark_compacted=mark_compacted
     )
-    numbers = range(1, members + 1)
-    places = [directory] if alone else [directory / str(number) for number in numbers]
-    for place in places:
-        if place.exists() and any(place.iterdir()):
-            raise NotAMember(f"{place} is not empty: restore into a new directory")
-    for place in places:
-        disk = FileDisk(place)
+    member_ids = range(1, members + 1)
+    member_directories = (
+        [directory] if alone else [directory / str(member_id) for member_id in member_ids]
+    )
+    for member_directory in member_directories:
+        if member_directory.exists() and any(member_directory.iterdir()):
+            raise NotAMember(f"{member_directory} is not empty: restore into a new directory")
+    for member_directory in member_directories:
+        disk = FileDisk(member_directory)
         await disk.open()
         try:
             await disk.save_snapshot(snapshot)
             await disk.save(FIRST_STATE, ())
         finally:
             await disk.close()
-    return places
+    return member_directories

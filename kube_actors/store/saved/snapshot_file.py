@@ -41,10 +41,10 @@ from kube_actors.store.state import (
 FILE_ID = 0x6B61_5361_7665_6401
 """Used in place of the log ID in frames, so that backups and WAL files cannot be confused."""
 
-_HEAD = struct.Struct("<16sQQ")
-_NAME = b"kube-actors save"
+_HEADER = struct.Struct("<16sQQ")
+_MAGIC = b"kube-actors save"
 _END = b"end of saved snapshot "
-_BOLT, _BOLT_AT = 0xED0CDAED.to_bytes(4, "little"), 16
+_BOLT_MAGIC, _BOLT_MAGIC_OFFSET = 0xED0CDAED.to_bytes(4, "little"), 16
 """Magic number and its offset in a bbolt database, and thus in a real etcd's snapshot."""
 
 
@@ -72,9 +72,9 @@ def encode_saved(snapshot: StateSnapshot) -> Iterator[bytes]:
     metadata = snapshot.metadata
     digest = hashlib.sha256()
     sequence = 0
-    head = _HEAD.pack(_NAME, metadata.index, metadata.term)
+    header = _HEADER.pack(_MAGIC, metadata.index, metadata.term)
     state = evolve(snapshot.state, access=without_token_key(snapshot.state.access))
-    for part in chain((head,), encode_state(state)):
+    for part in chain((header,), encode_state(state)):
         sequence += 1
         block = b"".join(pack_frame(FILE_ID, sequence, [part]))
         digest.update(block)
@@ -92,30 +92,31 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
     Raises:
         CorruptLog: The file is invalid; the error has ``name`` and the offset.
     """
-    if data[_BOLT_AT : _BOLT_AT + 4] == _BOLT:
+    if data[_BOLT_MAGIC_OFFSET : _BOLT_MAGIC_OFFSET + 4] == _BOLT_MAGIC:
         raise CorruptLog(
             name,
-            _BOLT_AT,
+            _BOLT_MAGIC_OFFSET,
             "this is an etcd database, which only etcdutl can restore; to import its keys, start "
             "an etcd from it and run `etcdctl make-mirror`",
         )
     data = without_padding(data)
     parts: list[bytes] = []
-    offset = before = 0
+    offset = last_frame_offset = 0
     try:
         for frame in read_frames(data, sequence=1, log_id=FILE_ID, last=False):
             assert not isinstance(frame, TornTail)
             parts.append(frame.payload)
-            before, offset = offset, frame.end
+            last_frame_offset = offset
+            offset = frame.end
         if len(parts) < 3 or not parts[-1].startswith(_END):
             raise BadFrame(offset, "the file is truncated")
         if offset != len(data):
             raise BadFrame(offset, "unexpected data after the end of the snapshot")
-        digest = hashlib.sha256(memoryview(data)[:before]).digest()
+        digest = hashlib.sha256(memoryview(data)[:last_frame_offset]).digest()
         if parts[-1] != _END + digest:
-            raise BadFrame(before, "the checksum of the whole file does not match")
-        magic, index, term = _HEAD.unpack(parts[0])
-        if magic != _NAME:
+            raise BadFrame(last_frame_offset, "the checksum of the whole file does not match")
+        magic, index, term = _HEADER.unpack(parts[0])
+        if magic != _MAGIC:
             raise BadFrame(0, "this is not a saved snapshot")
         state = decode_state(b"".join(parts[1:-1]))
     except (BadFrame, BadSnapshot, struct.error) as error:
@@ -159,14 +160,16 @@ def restored(
         keyspace = _bump_revision(keyspace, bump_revision)
     config = ConfigState(tuple(range(1, members + 1)))
     roster = FrozenRoster(int.from_bytes(digest[:7]) + 1, members)
-    fresh = FrozenState(keyspace, state.leases, (), roster, access=without_token_key(state.access))
-    return StateSnapshot(SnapshotMetadata(1, 1, config), fresh)
+    initial_state = FrozenState(
+        keyspace, state.leases, (), roster, access=without_token_key(state.access)
+    )
+    return StateSnapshot(SnapshotMetadata(1, 1, config), initial_state)
 
 
-def _bump_revision(frozen: FrozenKeyspace, by: int) -> FrozenKeyspace:
-    """Keep only the newest versions, raise the revision by ``by`` and mark it as compacted."""
-    newest = tuple(chain.from_iterable(Keyspace.restore(frozen).pieces(b"\0", b"\0")))
-    revision = frozen.revision + by
+def _bump_revision(frozen: FrozenKeyspace, increment: int) -> FrozenKeyspace:
+    """Keep only the newest versions, raise the revision by ``increment`` and compact at it."""
+    newest = tuple(chain.from_iterable(Keyspace.restore(frozen).read_chunks(b"\0", b"\0")))
+    revision = frozen.revision + increment
     return FrozenKeyspace(revision, revision, revision + 1, newest, ())
 
 

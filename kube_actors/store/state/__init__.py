@@ -15,10 +15,16 @@ from kube_actors.store.state.encoding import (
     encode_state,
 )
 from kube_actors.store.state.frozen import FrozenKeyspace, FrozenState
-from kube_actors.store.state.incremental import STEP_VERSIONS_MAX, Steps, run, run_cooperatively
+from kube_actors.store.state.incremental import (
+    STEP_VERSIONS_MAX,
+    Steps,
+    run,
+    run_cooperatively,
+    run_step,
+)
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
-from kube_actors.store.state.ranges import following, joined, read_page, read_range
+from kube_actors.store.state.ranges import merge_pages, next_page_request, read_page, read_range
 from kube_actors.store.state.replicated import Applied, State
 from kube_actors.store.state.roster import (
     FrozenRoster,
@@ -54,12 +60,13 @@ __all__ = [
     "decoding",
     "encode_change",
     "encode_state",
-    "following",
     "grows",
-    "joined",
+    "merge_pages",
+    "next_page_request",
     "read_page",
     "read_range",
     "run",
     "run_cooperatively",
+    "run_step",
     "without_collecting",
 ]

@@ -36,7 +36,7 @@ def grows(request: object) -> bool:
     return isinstance(request, LeaseGrant)
 
 
-_ALWAYS = (
+_ALWAYS_ALLOWED = (
     ActivateAlarm | DisarmAlarm | UpdateMember | MemberStarted | MemberStartedBefore | AccessChange
 )
 
@@ -53,7 +53,10 @@ class RaisedAlarms:
 
     def is_raised(self, kind: AlarmKind, member: int | None = None) -> bool:
         """Check whether this alarm is active for ``member``, or for any member if None."""
-        return any(k == kind and member in (None, m) for m, k in self._alarms)
+        return any(
+            alarm_kind == kind and member in (None, alarm_member)
+            for alarm_member, alarm_kind in self._alarms
+        )
 
     def activate(self, request: ActivateAlarm) -> Alarms:
         """Activate an alarm and return it. If it is already active, its original message is
@@ -65,16 +68,16 @@ class RaisedAlarms:
 
     def disarm(self, request: DisarmAlarm) -> Alarms:
         """Clear an alarm for one member or for all, and return the cleared alarms."""
-        ended = [
+        cleared = [
             (member, kind)
             for member, kind in sorted(self._alarms)
             if kind == request.kind and request.member in (0, member)
         ]
-        return Alarms(tuple(self._alarms.pop(alarm) for alarm in ended))
+        return Alarms(tuple(self._alarms.pop(alarm) for alarm in cleared))
 
     def check(self, request: object) -> None:
         """Raise Corrupt or NoSpace if an alarm forbids this request."""
-        if not self._alarms or isinstance(request, _ALWAYS):
+        if not self._alarms or isinstance(request, _ALWAYS_ALLOWED):
             return
         self.check_corrupt()
         if grows(request) and self.is_raised(AlarmKind.NOSPACE):
@@ -82,10 +85,10 @@ class RaisedAlarms:
 
     def check_corrupt(self) -> None:
         """Raise Corrupt if members disagree about the data."""
-        texts = [
+        reasons = [
             f"store/{alarm.member}: {alarm.text}"
             for alarm in self.all()
             if alarm.kind == AlarmKind.CORRUPT
         ]
-        if texts:
-            raise Corrupt("; ".join(texts))
+        if reasons:
+            raise Corrupt("; ".join(reasons))

@@ -41,28 +41,28 @@ class ChangeLog:
         changes = self._revisions[index]
         return len(changes) if type(changes) is tuple else 1
 
-    def after(self, revision: int, most: int) -> list[KeyValue] | None:
-        """Return all changes made after a revision, or None if there are more than ``most``.
+    def after(self, revision: int, limit: int) -> list[KeyValue] | None:
+        """Return all changes made after a revision, or None if there are more than ``limit``.
 
         The revision must be at least ``self.first - 1``.
         """
         index = revision + 1 - self.first
-        found: list[KeyValue] = []
-        for changes in self._revisions[index : index + most + 1]:
-            found += _as_tuple(changes)
-            if len(found) > most:
+        versions: list[KeyValue] = []
+        for changes in self._revisions[index : index + limit + 1]:
+            versions += _as_tuple(changes)
+            if len(versions) > limit:
                 return None
-        return found
+        return versions
 
     def forget(self, revisions: int) -> None:
         """Drop the changes of the oldest revisions; ``revisions`` is how many revisions to drop."""
         del self._revisions[:revisions]
         self.first += revisions
 
-    def parts(self, most: int) -> Iterator[list[tuple[KeyValue, ...]]]:
-        """Yield the changes of all revisions, ``most`` revisions at a time."""
-        for index in range(0, len(self._revisions), most):
-            yield [_as_tuple(changes) for changes in self._revisions[index : index + most]]
+    def parts(self, limit: int) -> Iterator[list[tuple[KeyValue, ...]]]:
+        """Yield the changes of all revisions, ``limit`` revisions at a time."""
+        for index in range(0, len(self._revisions), limit):
+            yield [_as_tuple(changes) for changes in self._revisions[index : index + limit]]
 
 
 def _as_tuple(changes: KeyValue | tuple[KeyValue, ...]) -> tuple[KeyValue, ...]:

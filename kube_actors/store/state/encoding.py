@@ -14,14 +14,14 @@ from kube_actors.store.state.frozen import FrozenKeyspace, FrozenLease, FrozenSe
 from kube_actors.store.state.incremental import ITEMS_PER_STEP, Steps, run
 from kube_actors.store.state.roster import FrozenRoster
 
-_HEAD = struct.Struct("<4sQQQIIII")
+_HEADER = struct.Struct("<4sQQQIIII")
 _KEY_VALUE = struct.Struct("<IIQQQq")
 _LEASE = struct.Struct("<qQQ")
-_LEASE_BEFORE = struct.Struct("<qQ")
+_LEASE_V1 = struct.Struct("<qQ")
 _SESSION = struct.Struct("<QQQI")
 _COUNT = struct.Struct("<I")
 _MAGIC = b"kaS\x02"
-_MAGIC_BEFORE = b"kaS\x01"
+_MAGIC_V1 = b"kaS\x01"
 """Magic of format version 1, which has no roster and is decoded with an empty one."""
 BLOCK_BYTES = 1 << 20
 BLOCK_PARTS = 3 * 2 * ITEMS_PER_STEP
@@ -44,7 +44,7 @@ def check_state_format(data: bytes) -> None:
     if magic[:-1] == _MAGIC[:-1] and magic > _MAGIC:
         reason = f"state format version {magic[-1]}; this release reads up to {_MAGIC[-1]}"
         raise BadSnapshot(reason, newer=True)
-    if len(magic) == len(_MAGIC) and magic not in (_MAGIC, _MAGIC_BEFORE):
+    if len(magic) == len(_MAGIC) and magic not in (_MAGIC, _MAGIC_V1):
         raise BadSnapshot(f"unknown format {magic!r}")
 
 
@@ -89,7 +89,7 @@ class GuardedPage:
     access: Access
 
 
-def _page(state: FrozenState) -> RosterPage | GuardedPage:
+def _roster_page(state: FrozenState) -> RosterPage | GuardedPage:
     roster = state.roster
     started = tuple(Started(*started) for started in roster.started)
     page = RosterPage(roster.group, roster.highest, roster.infos, state.alarms, started)
@@ -100,7 +100,7 @@ def encode_state(state: FrozenState) -> Iterator[bytes]:
     """Serialize a snapshot of the store's state, yielding blocks of up to about a megabyte."""
     keyspace = state.keyspace
     parts: list[bytes] = [
-        _HEAD.pack(
+        _HEADER.pack(
             _MAGIC,
             keyspace.revision,
             keyspace.compact_revision,
@@ -111,7 +111,7 @@ def encode_state(state: FrozenState) -> Iterator[bytes]:
             len(keyspace.changes),
         )
     ]
-    page = encode(_page(state)).header
+    page = encode(_roster_page(state)).header
     parts += (_COUNT.pack(len(page)), page)
     parts.extend(_LEASE.pack(lease.id, lease.ttl_s, lease.remaining_s) for lease in state.leases)
     for session in state.sessions:
@@ -157,92 +157,109 @@ def decoding(data: bytes) -> Steps[FrozenState]:
     """Decode a state snapshot like ``decode_state``, as a generator that lets other tasks run."""
     check_state_format(data)
     reader = _Reader(data)
-    magic, revision, compact, first, leases, sessions, base, changes = reader.unpack(_HEAD)
-    guarded = reader.page() if magic == _MAGIC else GuardedPage(RosterPage(), Access())
-    page = guarded.roster
-    lease = _LEASE if magic == _MAGIC else _LEASE_BEFORE
-    frozen_leases = tuple(FrozenLease(*reader.unpack(lease)) for _ in reader.times(leases))
-    frozen_sessions = tuple(reader.session() for _ in reader.times(sessions))
-    counts = reader.numbers("I", changes)
+    (
+        magic,
+        revision,
+        compact_revision,
+        first_change,
+        lease_count,
+        session_count,
+        base_count,
+        revision_count,
+    ) = reader.unpack(_HEADER)
+    full_page = reader.page() if magic == _MAGIC else GuardedPage(RosterPage(), Access())
+    page = full_page.roster
+    lease_layout = _LEASE if magic == _MAGIC else _LEASE_V1
+    frozen_leases = tuple(
+        FrozenLease(*reader.unpack(lease_layout)) for _ in reader.checked_range(lease_count)
+    )
+    frozen_sessions = tuple(reader.session() for _ in reader.checked_range(session_count))
+    counts = reader.numbers("I", revision_count)
     frozen_base: list[KeyValue] = []
     frozen_changes: list[tuple[KeyValue, ...]] = []
-    for number in reader.times(base):
-        if reader.pauses(number):
+    for version_index in reader.checked_range(base_count):
+        if reader.should_yield(version_index):
             yield
         frozen_base.append(reader.key_value())
-    number = 0
+    version_index = 0
     for count in counts:
         kvs: list[KeyValue] = []
-        for _ in reader.times(count):
-            if reader.pauses(number):
+        for _ in reader.checked_range(count):
+            if reader.should_yield(version_index):
                 yield
-            number += 1
+            version_index += 1
             kvs.append(reader.key_value())
         frozen_changes.append(tuple(kvs))
-    if reader.at != len(data):
-        raise BadSnapshot(f"{len(data) - reader.at} bytes too many")
-    if first + changes != revision + 1:
-        raise BadSnapshot(f"{changes} changes from revision {first} do not end at {revision}")
-    keyspace = FrozenKeyspace(revision, compact, first, tuple(frozen_base), tuple(frozen_changes))
+    if reader.offset != len(data):
+        raise BadSnapshot(f"{len(data) - reader.offset} bytes too many")
+    if first_change + revision_count != revision + 1:
+        raise BadSnapshot(
+            f"{revision_count} changes from revision {first_change} do not end at {revision}"
+        )
+    keyspace = FrozenKeyspace(
+        revision, compact_revision, first_change, tuple(frozen_base), tuple(frozen_changes)
+    )
     started = tuple((started.member, started.incarnation) for started in page.started)
     roster = FrozenRoster(page.group, page.highest, started, page.infos)
     return FrozenState(
-        keyspace, frozen_leases, frozen_sessions, roster, page.alarms, guarded.access
+        keyspace, frozen_leases, frozen_sessions, roster, page.alarms, full_page.access
     )
 
 
 class _Reader:
     def __init__(self, data: bytes) -> None:
         self._data = data
-        self.at = 0
-        self._paused_at = 0
+        self.offset = 0
+        self._yielded_at = 0
 
     def unpack(self, layout: struct.Struct) -> tuple[Any, ...]:
         try:
-            values = layout.unpack_from(self._data, self.at)
+            values = layout.unpack_from(self._data, self.offset)
         except struct.error as error:
-            raise BadSnapshot(f"truncated at {self.at}: {error}") from error
-        self.at += layout.size
+            raise BadSnapshot(f"truncated at {self.offset}: {error}") from error
+        self.offset += layout.size
         return values
 
-    def pauses(self, number: int) -> bool:
+    def should_yield(self, version_index: int) -> bool:
         """Check whether snapshot decoding should let other tasks run before key version
-        ``number``.
+        ``version_index``.
         """
-        if number % ITEMS_PER_STEP and self.at - self._paused_at < DECODED_BYTES:
+        if version_index % ITEMS_PER_STEP and self.offset - self._yielded_at < DECODED_BYTES:
             return False
-        self._paused_at = self.at
+        self._yielded_at = self.offset
         return True
 
-    def times(self, count: int) -> range:
+    def checked_range(self, count: int) -> range:
         """Check an item count that was read from the snapshot, and return ``range(count)``.
 
         Raises BadSnapshot if the remaining data is too short to hold that many items.
         """
-        if count > len(self._data) - self.at:
-            raise BadSnapshot(f"{count} items announced at {self.at}, too many for what follows")
+        if count > len(self._data) - self.offset:
+            raise BadSnapshot(
+                f"{count} items announced at {self.offset}, too many for what follows"
+            )
         return range(count)
 
     def numbers(self, kind: str, count: int) -> tuple[int, ...]:
-        self.times(count)
+        self.checked_range(count)
         return self.unpack(struct.Struct(f"<{count}{kind}"))
 
     def page(self) -> GuardedPage:
         (size,) = self.unpack(_COUNT)
-        self.times(size)
-        begin = self.at
-        self.at += size
+        self.checked_range(size)
+        start = self.offset
+        self.offset += size
         try:
-            page = decode(Frame(self._data[begin : self.at]))
+            page = decode(Frame(self._data[start : self.offset]))
         except MalformedMessage as error:
-            raise BadSnapshot(f"the roster at {begin}: {error}") from error
+            raise BadSnapshot(f"the roster at {start}: {error}") from error
         if isinstance(page, RosterPageBefore):
             started = tuple(Started(member, 0) for member in page.started)
             page = RosterPage(page.group, page.highest, page.infos, page.alarms, started)
         if isinstance(page, RosterPage):
             return GuardedPage(page, Access())
         if not isinstance(page, GuardedPage):
-            raise BadSnapshot(f"a {type(page).__name__} at {begin} where the roster should be")
+            raise BadSnapshot(f"a {type(page).__name__} at {start} where the roster should be")
         return page
 
     def session(self) -> FrozenSession:
@@ -253,15 +270,17 @@ class _Reader:
     def key_value(self) -> KeyValue:
         data = self._data
         try:
-            key_size, value_size, create, mod, version, lease = _KEY_VALUE.unpack_from(
-                data, self.at
+            key_size, value_size, create_revision, mod_revision, version, lease = (
+                _KEY_VALUE.unpack_from(data, self.offset)
             )
         except struct.error as error:
-            raise BadSnapshot(f"truncated at {self.at}: {error}") from error
-        middle = self.at + _KEY_VALUE.size + key_size
-        end = middle + value_size
+            raise BadSnapshot(f"truncated at {self.offset}: {error}") from error
+        value_start = self.offset + _KEY_VALUE.size + key_size
+        end = value_start + value_size
         if end > len(data):
-            raise BadSnapshot(f"truncated at {self.at}")
-        key = data[self.at + _KEY_VALUE.size : middle]
-        self.at = end
-        return KeyValue(key, Blob(data[middle:end]), create, mod, version, lease)
+            raise BadSnapshot(f"truncated at {self.offset}")
+        key = data[self.offset + _KEY_VALUE.size : value_start]
+        self.offset = end
+        return KeyValue(
+            key, Blob(data[value_start:end]), create_revision, mod_revision, version, lease
+        )

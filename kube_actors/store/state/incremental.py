@@ -14,6 +14,7 @@ import anyio
 T = TypeVar("T")
 
 Steps = Generator[None, None, T]
+_FINISHED = object()
 
 ITEMS_PER_STEP = 400
 """Number of items processed per step: one to four milliseconds of CPU time."""
@@ -40,7 +41,7 @@ class WorkBudget:
         self.most = max(self.most, self.done - self._began_at)
         self._began_at = self.done
 
-    def is_over(self) -> bool:
+    def is_exhausted(self) -> bool:
         """Check whether the operation has used up its work budget and should let other tasks
         run.
         """
@@ -49,13 +50,20 @@ class WorkBudget:
 
 def in_order(keys: Iterable[bytes]) -> Steps[Iterator[bytes]]:
     """Sort a large set of keys incrementally. It must not change meanwhile."""
-    rest = iter(keys)
+    remaining = iter(keys)
     runs: list[list[bytes]] = []
-    while some := sorted(islice(rest, 10 * ITEMS_PER_STEP)):
+    while sorted_run := sorted(islice(remaining, 10 * ITEMS_PER_STEP)):
         if runs:
             yield
-        runs.append(some)
-    return merge(*runs) if len(runs) > 1 else iter(runs[0] if runs else ())
+        runs.append(sorted_run)
+    if len(runs) > 1:
+        return merge(*runs)
+    return iter(runs[0] if runs else ())
+
+
+def run_step(steps: Steps[None]) -> bool:
+    """Run an incremental operation up to its next yield; return True if work remains."""
+    return next(steps, _FINISHED) is not _FINISHED
 
 
 def run(steps: Steps[T]) -> T:
@@ -63,8 +71,8 @@ def run(steps: Steps[T]) -> T:
     while True:
         try:
             next(steps)
-        except StopIteration as done:
-            result: T = done.value
+        except StopIteration as stop:
+            result: T = stop.value
             return result
 
 
@@ -76,7 +84,7 @@ async def run_cooperatively(steps: Steps[T]) -> T:
     while True:
         try:
             next(steps)
-        except StopIteration as done:
-            result: T = done.value
+        except StopIteration as stop:
+            result: T = stop.value
             return result
         await anyio.lowlevel.checkpoint()

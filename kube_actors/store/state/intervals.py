@@ -7,11 +7,11 @@ from typing import Any
 from sortedcontainers import SortedList
 
 
-def is_within(name: bytes, key: bytes, range_end: bytes) -> bool:
-    """Check whether key ``name`` lies in a range. An empty ``range_end`` means ``key`` alone."""
+def is_within(candidate: bytes, key: bytes, range_end: bytes) -> bool:
+    """Check whether ``candidate`` lies in a range. An empty ``range_end`` means ``key`` alone."""
     if not range_end:
-        return name == key
-    return name >= key and (range_end == b"\0" or name < range_end)
+        return candidate == key
+    return candidate >= key and (range_end == b"\0" or candidate < range_end)
 
 
 class Names:
@@ -21,15 +21,15 @@ class Names:
         self.live: Any = SortedList()
         self.dead: Any = SortedList()
 
-    def bury(self, name: bytes) -> None:
+    def mark_deleted(self, key: bytes) -> None:
         """Mark a live key as deleted."""
-        self.live.remove(name)
-        self.dead.add(name)
+        self.live.remove(key)
+        self.dead.add(key)
 
-    def revive(self, name: bytes) -> None:
+    def revive(self, key: bytes) -> None:
         """Mark a deleted key as live again."""
-        self.dead.remove(name)
-        self.live.add(name)
+        self.dead.remove(key)
+        self.live.add(key)
 
     def between(self, key: bytes, range_end: bytes, *, dead: bool) -> Iterator[bytes]:
         """Iterate in order over the keys of a range. Deleted keys are included if ``dead`` is true.
@@ -42,15 +42,15 @@ class Names:
 
     def count(self, key: bytes, range_end: bytes) -> int:
         """Count the live keys of a range without iterating over them."""
-        high = len(self.live) if range_end == b"\0" else self.live.bisect_left(range_end)
-        return int(max(0, high - self.live.bisect_left(key)))
+        end_position = len(self.live) if range_end == b"\0" else self.live.bisect_left(range_end)
+        return int(max(0, end_position - self.live.bisect_left(key)))
 
 
-def _between(names: Any, key: bytes, range_end: bytes) -> Iterator[bytes]:
+def _between(index: Any, key: bytes, range_end: bytes) -> Iterator[bytes]:
     if range_end == b"\0":
-        found: Iterator[bytes] = names.irange(key)
+        keys: Iterator[bytes] = index.irange(key)
     elif range_end <= key:
-        found = iter(())
+        keys = iter(())
     else:
-        found = names.irange(key, range_end, inclusive=(True, False))
-    return found
+        keys = index.irange(key, range_end, inclusive=(True, False))
+    return keys

@@ -18,7 +18,7 @@ from kube_actors.store.state.change_log import ChangeLog
 from kube_actors.store.state.frozen import FrozenKeyspace
 from kube_actors.store.state.incremental import ITEMS_PER_STEP, Steps, WorkBudget, run
 from kube_actors.store.state.intervals import Names, is_within
-from kube_actors.store.state.versions import hash_versions, shared, superfluous, upto
+from kube_actors.store.state.versions import count_obsolete, count_up_to, hash_versions, shared
 
 FIRST_REVISION = 1
 """The revision of an empty store; the first write makes the next one, as in etcd."""
@@ -47,11 +47,11 @@ class Keyspace:
         self.live_bytes = 0
         """Size of the newest versions; ``size_bytes`` also includes history."""
         self._history: dict[bytes, list[KeyValue]] = {}
-        self._names = Names()
+        self._index = Names()
         self._changes = ChangeLog(FIRST_REVISION + 1)
         self._pending: list[KeyValue] = []
-        self.pace = WorkBudget()
-        self._trimmed = self._swept = self._clean_at = 0
+        self.work_budget = WorkBudget()
+        self._freed_in_oldest = self._freed_in_compacted = self._fully_freed_revision = 0
         """Changes freed in the oldest and the compact revision; the last fully freed compaction."""
 
     # -- reading
@@ -68,7 +68,7 @@ class Keyspace:
         history = self._history.get(key)
         if history is None:
             return None
-        position = upto(history, revision)
+        position = count_up_to(history, revision)
         kv = history[position - 1] if position else None
         return kv if kv is not None and kv.version else None
 
@@ -79,50 +79,51 @@ class Keyspace:
         if 0 < revision < self.compact_revision:
             raise Compacted(self.compact_revision)
 
-    def piece(
-        self, key: bytes, range_end: bytes, revision: int = 0, most: int = ITEMS_PER_STEP
+    def read_chunk(
+        self, key: bytes, range_end: bytes, revision: int = 0, limit: int = ITEMS_PER_STEP
     ) -> tuple[list[KeyValue], bytes]:
         """Read a chunk of a range in key order, at ``revision`` (0: including uncommitted writes).
 
-        Examines at most ``most`` keys. Also returns the next key, which is empty at the end. Keys
+        Examines at most ``limit`` keys. Also returns the next key, which is empty at the end. Keys
         may change between chunks; ``revision`` determines which changes are visible.
         """
         if not range_end:
-            self.pace.done += 1
+            self.work_budget.done += 1
             kv = self.at(key, revision) if revision else self.newest(key)
             return ([] if kv is None else [kv]), b""
-        names = self._names.between(key, range_end, dead=revision > 0)
-        looked_at = list(islice(names, most))
-        self.pace.done += len(looked_at)
+        keys = self._index.between(key, range_end, dead=revision > 0)
+        examined_keys = list(islice(keys, limit))
+        self.work_budget.done += len(examined_keys)
         if revision:
-            found = [self.at(name, revision) for name in looked_at]
-            kvs = [kv for kv in found if kv is not None]
+            versions = [self.at(stored_key, revision) for stored_key in examined_keys]
+            kvs = [kv for kv in versions if kv is not None]
         else:
             history = self._history
-            kvs = [history[name][-1] for name in looked_at]
-        return kvs, next(names, b"") if len(looked_at) == most else b""
+            kvs = [history[stored_key][-1] for stored_key in examined_keys]
+        next_key = next(keys, b"") if len(examined_keys) == limit else b""
+        return kvs, next_key
 
-    def pieces(self, key: bytes, range_end: bytes) -> Iterator[list[KeyValue]]:
+    def read_chunks(self, key: bytes, range_end: bytes) -> Iterator[list[KeyValue]]:
         """Yield all keys of a range, including uncommitted writes, in small chunks.
 
         The caller can let other tasks run between two chunks.
         """
         while key:
-            kvs, key = self.piece(key, range_end, most=ITEMS_PER_STEP // 4)
+            kvs, key = self.read_chunk(key, range_end, limit=ITEMS_PER_STEP // 4)
             yield kvs
 
     def count(self, key: bytes, range_end: bytes) -> int:
         """Count the keys of a range as the transaction sees it, without visiting them."""
         if not range_end:
             return int(self.newest(key) is not None)
-        return self._names.count(key, range_end)
+        return self._index.count(key, range_end)
 
-    def changed_after(self, revision: int, most: int) -> list[KeyValue] | None:
+    def changed_after(self, revision: int, limit: int) -> list[KeyValue] | None:
         """Return the key versions written after a revision, which must not be compacted.
 
-        Returns None if there are more than ``most``, or if a transaction has uncommitted changes.
+        Returns None if there are more than ``limit``, or if a transaction has uncommitted changes.
         """
-        return None if self._pending else self._changes.after(revision, most)
+        return None if self._pending else self._changes.after(revision, limit)
 
     def changes(
         self,
@@ -158,38 +159,40 @@ class Keyspace:
         previous: KeyValue | None = None
         history = self._history.get(kv.key) if with_previous else None
         if history is not None:
-            position = upto(history, kv.mod_revision) - 1
+            position = count_up_to(history, kv.mod_revision) - 1
             if position > 0:
-                before = history[position - 1]
-                previous = before if before.version else None
+                older = history[position - 1]
+                previous = older if older.version else None
         return Event(_PUT if kv.version else _DELETE, kv, previous)
 
     # -- writing, between two commits
 
     def put(self, key: bytes, value: Blob, lease: int) -> KeyValue | None:
         """Write a key in the current transaction, and return its previous version, if any."""
-        self.pace.done += 1
-        revision, place = self.revision + 1, len(self._pending)
+        self.work_budget.done += 1
+        revision = self.revision + 1
+        change_index = len(self._pending)
         history = self._history.get(key)
         previous: KeyValue | None = None
         size = len(key) + len(value)
         self.size_bytes += size
         self.live_bytes += size
         if history is None:
-            kv = shared(place, key, value, revision, revision, 1, lease)
+            kv = shared(change_index, key, value, revision, revision, 1, lease)
             self._history[kv.key] = [kv]
-            self._names.live.add(kv.key)
+            self._index.live.add(kv.key)
         else:
             last = history[-1]
             key = last.key
             assert last.mod_revision != revision, "a key changes once in a revision"
             if last.version:
-                previous, created = last, last.create_revision
+                previous = last
+                created = last.create_revision
                 self.live_bytes -= len(key) + len(last.value)
-                kv = shared(place, key, value, created, revision, last.version + 1, lease)
+                kv = shared(change_index, key, value, created, revision, last.version + 1, lease)
             else:
-                kv = shared(place, key, value, revision, revision, 1, lease)
-                self._names.revive(key)
+                kv = shared(change_index, key, value, revision, revision, 1, lease)
+                self._index.revive(key)
             history.append(kv)
         self._pending.append(kv)
         return previous
@@ -199,10 +202,10 @@ class Keyspace:
         previous = self.newest(key)
         if previous is None:
             return None
-        self.pace.done += 1
+        self.work_budget.done += 1
         tombstone = KeyValue(previous.key, EMPTY, 0, self.revision + 1, 0)
         self._history[key].append(tombstone)
-        self._names.bury(key)
+        self._index.mark_deleted(key)
         self.size_bytes += len(key)
         self.live_bytes -= len(key) + len(previous.value)
         self._pending.append(tombstone)
@@ -221,7 +224,7 @@ class Keyspace:
             self._pending.clear()
         return self.revision
 
-    # -- forgetting
+    # -- compaction
 
     def compact(self, revision: int) -> None:
         """Make everything older than ``revision`` unreadable.
@@ -233,17 +236,18 @@ class Keyspace:
         if revision > self.revision:
             raise FutureRevision(self.revision)
         self.compact_revision = revision
-        self._swept = 0
+        self._freed_in_compacted = 0
 
     @property
     def untrimmed(self) -> int:
         """The number of compacted revisions whose memory has not been freed yet."""
-        if self._clean_at == self.compact_revision:
+        if self._fully_freed_revision == self.compact_revision:
             return 0
         older = max(0, min(self.compact_revision, self.revision + 1) - self._changes.first)
-        left = older + (older > 0 or self._swept < self.changes_at(self.compact_revision))
-        self._clean_at = self._clean_at if left else self.compact_revision
-        return left
+        if older > 0 or self._freed_in_compacted < self.changes_at(self.compact_revision):
+            return older + 1  # The compact revision itself counts too.
+        self._fully_freed_revision = self.compact_revision
+        return 0
 
     def trim(self, changes: int | None = None) -> int:
         """Free the memory of compacted history, and return how many changes were freed.
@@ -252,31 +256,36 @@ class Keyspace:
         because a watch may start there; the versions they replaced are freed. A key that changed
         many times is processed once.
         """
-        room = left = sys.maxsize if changes is None else changes
-        last: dict[bytes, int] = {}
-        first, gone = self._changes.first, 0
-        while left > 0 and gone < min(self.compact_revision - first, len(self._changes)):
-            changed = self._changes.at(first + gone)
-            some = changed[self._trimmed : self._trimmed + left]
-            for kv in some:
-                last[kv.key] = kv.mod_revision
-            self._trimmed += len(some)
-            left -= len(some)
-            if self._trimmed == len(changed):
-                self._trimmed = 0
-                gone += 1
-        if gone:
-            self._changes.forget(gone)
-        if left > 0 and self._changes.first >= self.compact_revision:
-            some = self._changes.at(self.compact_revision)[self._swept : self._swept + left]
-            for kv in some:
-                last[kv.key] = kv.mod_revision
-            self._swept += len(some)
-            left -= len(some)
-        for key, revision in last.items():
-            self._forget(key, revision)
-        self.pace.done += room - left
-        return room - left
+        limit = remaining = sys.maxsize if changes is None else changes
+        last_change_by_key: dict[bytes, int] = {}
+        first_revision = self._changes.first
+        freed_revisions = 0
+        while remaining > 0 and freed_revisions < min(
+            self.compact_revision - first_revision, len(self._changes)
+        ):
+            changed = self._changes.at(first_revision + freed_revisions)
+            batch = changed[self._freed_in_oldest : self._freed_in_oldest + remaining]
+            for kv in batch:
+                last_change_by_key[kv.key] = kv.mod_revision
+            self._freed_in_oldest += len(batch)
+            remaining -= len(batch)
+            if self._freed_in_oldest == len(changed):
+                self._freed_in_oldest = 0
+                freed_revisions += 1
+        if freed_revisions:
+            self._changes.forget(freed_revisions)
+        if remaining > 0 and self._changes.first >= self.compact_revision:
+            batch = self._changes.at(self.compact_revision)[
+                self._freed_in_compacted : self._freed_in_compacted + remaining
+            ]
+            for kv in batch:
+                last_change_by_key[kv.key] = kv.mod_revision
+            self._freed_in_compacted += len(batch)
+            remaining -= len(batch)
+        for key, revision in last_change_by_key.items():
+            self._drop_old_versions(key, revision)
+        self.work_budget.done += limit - remaining
+        return limit - remaining
 
     def trimming(self) -> Steps[None]:
         """Free the memory of all compacted history, as a generator that lets other tasks run.
@@ -286,23 +295,23 @@ class Keyspace:
         while self.untrimmed:
             self.trim(TRIM_CHANGES)
             yield
-            self.pace.begin()
+            self.work_budget.begin()
 
-    def _forget(self, key: bytes, revision: int) -> None:
+    def _drop_old_versions(self, key: bytes, revision: int) -> None:
         """Drop the versions of a key that no reader at or after ``revision`` can see."""
         history = self._history.get(key)
         if history is None:
             return
-        count = superfluous(history, revision)
+        count = count_obsolete(history, revision)
         for kv in history[:count]:
             self.size_bytes -= len(kv.key) + len(kv.value)
         if count == len(history):
             del self._history[key]
-            self._names.dead.remove(key)
+            self._index.dead.remove(key)
         else:
             del history[:count]
 
-    # -- the whole
+    # -- snapshots and hashes
 
     def freezing(self) -> Steps[FrozenKeyspace]:
         """Take an immutable snapshot of the keyspace, as a generator that lets other tasks run.
@@ -311,10 +320,11 @@ class Keyspace:
         compacted until it has finished.
         """
         yield from self.trimming()
-        first, base = self._changes.first, list[KeyValue]()
+        first = self._changes.first
+        base: list[KeyValue] = []
         oldest = (history[0] for history in self._history.values())
-        while some := list(islice(oldest, FROZEN_PER_STEP)):
-            base += [kv for kv in some if kv.mod_revision < first]
+        while batch := list(islice(oldest, FROZEN_PER_STEP)):
+            base += [kv for kv in batch if kv.mod_revision < first]
             yield
         changes: list[tuple[KeyValue, ...]] = []
         for part in self._changes.parts(FROZEN_PER_STEP):
@@ -337,33 +347,36 @@ class Keyspace:
         self.compact_revision = frozen.compact_revision
         self._changes.first = frozen.first_change
         history = self._history
-        for number, kv in enumerate(frozen.base):
-            if number % ITEMS_PER_STEP == 0:
+        for position, kv in enumerate(frozen.base):
+            if position % ITEMS_PER_STEP == 0:
                 yield
             history[kv.key] = [kv]
-        done = 0
+        version_count = 0
         for kvs in frozen.changes:
             for kv in kvs:
                 self._replay(kv)
-                done += 1
-                if done % ITEMS_PER_STEP == 0:
+                version_count += 1
+                if version_count % ITEMS_PER_STEP == 0:
                     yield
             self._changes.add(kvs)
-        self._swept = self.changes_at(self.compact_revision)
-        for number, (key, versions) in enumerate(history.items()):
-            if number % ITEMS_PER_STEP == 0:
+        self._freed_in_compacted = self.changes_at(self.compact_revision)
+        for position, (key, versions) in enumerate(history.items()):
+            if position % ITEMS_PER_STEP == 0:
                 yield
-            (self._names.live if versions[-1].version else self._names.dead).add(key)
             if versions[-1].version:
+                self._index.live.add(key)
                 self.live_bytes += len(key) + len(versions[-1].value)
+            else:
+                self._index.dead.add(key)
             for kv in versions:
                 self.size_bytes += len(key) + len(kv.value)
-                done += 1
-                if done % ITEMS_PER_STEP == 0:
+                version_count += 1
+                if version_count % ITEMS_PER_STEP == 0:
                     yield
         return self
 
     def _replay(self, kv: KeyValue) -> None:
+        """Add a version from a snapshot's change log to its key's history, honouring compaction."""
         versions = self._history.get(kv.key)
         if kv.mod_revision <= self.compact_revision and not kv.version:
             self._history.pop(kv.key, None)
@@ -408,15 +421,17 @@ class Keyspace:
         """
         if not after:
             digest = crc32(b"%d" % self.compact_revision)
-        begin, position = after if isinstance(after, tuple) else (b"", 0)
-        for name in self._names.between(begin, b"\0", dead=True):
+        start_key, position = after if isinstance(after, tuple) else (b"", 0)
+        for key in self._index.between(start_key, b"\0", dead=True):
             if work <= 0:
-                return digest, (name, 0)
-            first = position if name == begin else 0
-            history = self._history[name]
-            self.pace.done += work
-            digest, first, work = hash_versions(history, first, revision, work, digest)
-            self.pace.done -= work
-            if first < upto(history, revision):
-                return digest, (name, first)
+                return digest, (key, 0)
+            version_index = position if key == start_key else 0
+            history = self._history[key]
+            digest, version_index, work_left = hash_versions(
+                history, version_index, revision, work, digest
+            )
+            self.work_budget.done += work - work_left
+            work = work_left
+            if version_index < count_up_to(history, revision):
+                return digest, (key, version_index)
         return digest, None

@@ -52,8 +52,8 @@ class Leases:
 
     def keys_of(self, lease: int) -> Iterable[bytes]:
         """Return the keys attached to a lease; empty for an unknown lease."""
-        found = self._leases.get(lease)
-        return found.keys if found is not None else ()
+        record = self._leases.get(lease)
+        return record.keys if record is not None else ()
 
     def all(self) -> Iterable[Lease]:
         """Return the leases in the order in which they were granted."""
@@ -68,9 +68,9 @@ class Leases:
 
     def remove(self, lease: int) -> Lease:
         """Forget a lease; the caller deletes its keys. Raises LeaseNotFound."""
-        found = self.get(lease)
+        record = self.get(lease)
         del self._leases[lease]
-        return found
+        return record
 
     def checkpoint(self, request: LeaseCheckpoint) -> LeaseState:
         """Record remaining TTLs, skipping leases that are gone. Raises InvalidRequest."""
@@ -92,9 +92,9 @@ class Leases:
     def detach(self, previous: KeyValue) -> None:
         """Detach a replaced or deleted key from its lease."""
         if previous.lease:
-            found = self._leases.get(previous.lease)
-            if found is not None:
-                found.keys.pop(previous.key, None)
+            record = self._leases.get(previous.lease)
+            if record is not None:
+                record.keys.pop(previous.key, None)
 
     def freeze(self) -> tuple[FrozenLease, ...]:
         """Return an immutable copy of all leases for a snapshot, oldest first and without keys."""

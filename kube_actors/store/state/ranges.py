@@ -4,8 +4,8 @@ As in etcd, ``count`` ignores the filters, ``more`` reports that the limit trunc
 keys are in byte order unless another order is requested.
 
 A response is built in pages bounded in keys and bytes, so that a large one neither blocks the event
-loop nor becomes one huge message. ``following`` builds the request for the next page and ``joined``
-merges the pages. Clients and reads inside transactions both use them.
+loop nor becomes one huge message. ``next_page_request`` builds the request for the next page and
+``merge_pages`` merges the pages. Clients and reads inside transactions both use them.
 """
 
 from collections.abc import Callable, Sequence
@@ -37,10 +37,12 @@ _SORT_KEYS: dict[SortTarget, Callable[[KeyValue], bytes | int]] = {
 def read_page(keyspace: Keyspace, request: Range) -> Ranged:
     """Read the first page of a range from committed data. Raises Compacted or FutureRevision."""
     keyspace.check_revision(request.revision)
-    now = keyspace.revision
-    revision = request.revision if request.revision > 0 else now
+    current_revision = keyspace.revision
+    revision = request.revision if request.revision > 0 else current_revision
     # Fast path: read the newest versions if no transaction is in progress.
-    return _page(keyspace, request, 0 if revision == now and not keyspace.dirty else revision, now)
+    if revision == current_revision and not keyspace.dirty:
+        revision = 0
+    return _build_page(keyspace, request, revision, current_revision)
 
 
 def reading(keyspace: Keyspace, request: Range) -> Steps[Ranged]:
@@ -49,15 +51,17 @@ def reading(keyspace: Keyspace, request: Range) -> Steps[Ranged]:
     The result includes the current transaction's uncommitted writes.
     """
     keyspace.check_revision(request.revision)
-    now = keyspace.revision + keyspace.dirty
+    current_revision = keyspace.revision + 1 if keyspace.dirty else keyspace.revision
     # A read at an explicit earlier revision does not see the transaction's own writes.
-    revision = request.revision if 0 < request.revision < now else 0
-    pages = [_page(keyspace, request, revision, now)]
+    revision = request.revision if 0 < request.revision < current_revision else 0
+    pages = [_build_page(keyspace, request, revision, current_revision)]
     while pages[-1].next_key:
-        if keyspace.pace.is_over():
+        if keyspace.work_budget.is_exhausted():
             yield
-        pages.append(_page(keyspace, following(request, pages), revision, now))
-    return joined(request, pages)
+        pages.append(
+            _build_page(keyspace, next_page_request(request, pages), revision, current_revision)
+        )
+    return merge_pages(request, pages)
 
 
 def read_range(keyspace: Keyspace, request: Range) -> Ranged:
@@ -65,26 +69,26 @@ def read_range(keyspace: Keyspace, request: Range) -> Ranged:
     return run(reading(keyspace, request))
 
 
-def following(request: Range, pages: Sequence[Ranged]) -> Range:
+def next_page_request(request: Range, pages: Sequence[Ranged]) -> Range:
     """Build the request for the next page of a range read, given the pages read so far.
 
     The last page must have a ``next_key``. The request reads at the first page's revision and is
     serializable: no further ReadIndex is needed.
     """
-    change: dict[str, Any] = {"key": pages[-1].next_key, "serializable": True}
+    overrides: dict[str, Any] = {"key": pages[-1].next_key, "serializable": True}
     if request.revision <= 0:
-        change["revision"] = pages[0].revision
+        overrides["revision"] = pages[0].revision
     if _limits_before_sort(request):
         if any(page.more for page in pages):
-            change["count_only"] = True
+            overrides["count_only"] = True
         else:
-            change["limit"] = request.limit + 1 - sum(len(page.kvs) for page in pages)
-            change["sort_target"] = SortTarget.KEY
-            change["keys_only"] = request.keys_only and request.sort_target != SortTarget.VALUE
-    return cast(Range, evolve(cast(Any, request), **change))
+            overrides["limit"] = request.limit + 1 - sum(len(page.kvs) for page in pages)
+            overrides["sort_target"] = SortTarget.KEY
+            overrides["keys_only"] = request.keys_only and request.sort_target != SortTarget.VALUE
+    return cast(Range, evolve(cast(Any, request), **overrides))
 
 
-def joined(request: Range, pages: Sequence[Ranged]) -> Ranged:
+def merge_pages(request: Range, pages: Sequence[Ranged]) -> Ranged:
     """Merge all pages into one response."""
     if len(pages) == 1:
         return pages[0]
@@ -95,33 +99,33 @@ def joined(request: Range, pages: Sequence[Ranged]) -> Ranged:
     return Ranged(pages[0].revision, tuple(kvs), more, sum(page.count for page in pages))
 
 
-def _page(keyspace: Keyspace, request: Range, revision: int, now: int) -> Ranged:
-    """Read one page at ``revision`` (0: including uncommitted writes); ``now`` is the newest one.
+def _build_page(keyspace: Keyspace, request: Range, revision: int, current_revision: int) -> Ranged:
+    """Read one page at ``revision`` (0: including uncommitted writes).
 
     If the limit applies before sorting, ``limit + 1`` keys are collected and sorted, as in etcd.
     """
     key, range_end, limit = request.key, request.range_end, request.limit
     if request.count_only:
         count, next_key = _count(keyspace, key, range_end, revision)
-        return Ranged(now, (), False, count, next_key)
-    cut = _limits_before_sort(request)
+        return Ranged(current_revision, (), False, count, next_key)
+    limits_first = _limits_before_sort(request)
     # At a past revision some indexed keys did not exist, so scan beyond the limit.
-    most = min(PAGE_KEYS, limit + 1) if cut and not revision else PAGE_KEYS
-    kvs, next_key = _bounded(*keyspace.piece(key, range_end, revision, most))
+    keys_max = min(PAGE_KEYS, limit + 1) if limits_first and not revision else PAGE_KEYS
+    kvs, next_key = _truncate_page(*keyspace.read_chunk(key, range_end, revision, keys_max))
     count = len(kvs)
-    if cut and count > limit:
+    if limits_first and count > limit:
         del kvs[limit + 1 :]
         count, next_key = _count(keyspace, kvs[limit].key, range_end, revision)
         count += limit
     more = False
-    if not (cut and next_key and count <= limit):
+    if not (limits_first and next_key and count <= limit):
         more = _filter_and_sort(request, kvs)
     if request.keys_only and (not next_key or request.sort_target != SortTarget.VALUE):
         kvs = [_without_value(kv) for kv in kvs]
-    return Ranged(now, tuple(kvs), more, count, next_key)
+    return Ranged(current_revision, tuple(kvs), more, count, next_key)
 
 
-def _bounded(kvs: list[KeyValue], next_key: bytes) -> tuple[list[KeyValue], bytes]:
+def _truncate_page(kvs: list[KeyValue], next_key: bytes) -> tuple[list[KeyValue], bytes]:
     """Truncate a page at ``PAGE_BYTES``, keeping at least one key."""
     size = 0
     for position, kv in enumerate(kvs):
@@ -137,21 +141,23 @@ def _count(keyspace: Keyspace, key: bytes, range_end: bytes, revision: int) -> t
         return keyspace.count(key, range_end), b""
     changed = keyspace.changed_after(revision, COUNTED_KEYS) if range_end else None
     if changed is None:
-        kvs, next_key = keyspace.piece(key, range_end, revision, COUNTED_KEYS)
+        kvs, next_key = keyspace.read_chunk(key, range_end, revision, COUNTED_KEYS)
         return len(kvs), next_key
     # Few keys changed since then: derive the past count from the current one.
-    keyspace.pace.done += len(changed)
-    names = dict.fromkeys(kv.key for kv in changed if is_within(kv.key, key, range_end))
-    before = sum(keyspace.at(name, revision) is not None for name in names)
-    after = sum(keyspace.newest(name) is not None for name in names)
-    return keyspace.count(key, range_end) + before - after, b""
+    keyspace.work_budget.done += len(changed)
+    changed_keys = dict.fromkeys(kv.key for kv in changed if is_within(kv.key, key, range_end))
+    existed_then = sum(
+        keyspace.at(changed_key, revision) is not None for changed_key in changed_keys
+    )
+    exist_now = sum(keyspace.newest(changed_key) is not None for changed_key in changed_keys)
+    return keyspace.count(key, range_end) + existed_then - exist_now, b""
 
 
 def _filter_and_sort(request: Range, kvs: list[KeyValue]) -> bool:
     """Filter, sort and limit ``kvs`` in place; return whether the limit truncated them."""
-    if _filtered(request):
-        kvs[:] = [kv for kv in kvs if _passes(request, kv)]
-    if not _plain_order(request):
+    if _has_filters(request):
+        kvs[:] = [kv for kv in kvs if _matches_filters(request, kv)]
+    if not _is_key_order(request):
         descend = request.sort_order == SortOrder.DESCEND
         kvs.sort(key=_SORT_KEYS[request.sort_target], reverse=descend)
     more = 0 < request.limit < len(kvs)
@@ -160,7 +166,7 @@ def _filter_and_sort(request: Range, kvs: list[KeyValue]) -> bool:
     return more
 
 
-def _plain_order(request: Range) -> bool:
+def _is_key_order(request: Range) -> bool:
     return request.sort_target == SortTarget.KEY and request.sort_order != SortOrder.DESCEND
 
 
@@ -169,11 +175,11 @@ def _limits_before_sort(request: Range) -> bool:
 
     Without a sort order etcd takes those keys and sorts only them.
     """
-    unordered = request.sort_order == SortOrder.NONE or _plain_order(request)
-    return request.limit > 0 and unordered and not _filtered(request)
+    unordered = request.sort_order == SortOrder.NONE or _is_key_order(request)
+    return request.limit > 0 and unordered and not _has_filters(request)
 
 
-def _filtered(request: Range) -> bool:
+def _has_filters(request: Range) -> bool:
     return bool(
         request.min_mod_revision
         or request.max_mod_revision
@@ -182,7 +188,7 @@ def _filtered(request: Range) -> bool:
     )
 
 
-def _passes(request: Range, kv: KeyValue) -> bool:
+def _matches_filters(request: Range, kv: KeyValue) -> bool:
     return (
         kv.mod_revision >= request.min_mod_revision
         and kv.create_revision >= request.min_create_revision

@@ -60,10 +60,10 @@ class State:
 
         While it is suspended, other tasks may read only ``keyspace.revision`` and older revisions.
         """
-        fresh = self.sessions.admit(
+        is_new = self.sessions.admit(
             command.member, command.incarnation, command.sequence, command.floor
         )
-        if not fresh:
+        if not is_new:
             return None
         request = command.request
         try:
@@ -139,7 +139,7 @@ class State:
         self = cls()
         self.keyspace = yield from Keyspace.restoring(frozen.keyspace)
         self.leases = Leases.restore(frozen.leases)
-        for kvs in self.keyspace.pieces(b"\0", b"\0"):
+        for kvs in self.keyspace.read_chunks(b"\0", b"\0"):
             yield
             for kv in kvs:
                 self.leases.attach(kv.lease, kv.key)
@@ -151,9 +151,10 @@ class State:
 
     def _revoking(self, lease: int) -> Steps[LeaseState]:
         removed = self.leases.remove(lease)
-        for key in (yield from in_order(removed.keys)):
+        keys = yield from in_order(removed.keys)
+        for key in keys:
             self.keyspace.delete(key)
-            if self.keyspace.pace.is_over():
+            if self.keyspace.work_budget.is_exhausted():
                 yield
         self.keyspace.commit()
         return LeaseState(lease, -1, removed.ttl_s)

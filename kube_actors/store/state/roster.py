@@ -148,7 +148,9 @@ class Roster:
                 self._infos[change.info.id] = change.info
         members = belonging(self.config)
         self._infos = {member: info for member, info in self._infos.items() if member in members}
-        self.started = {member: said for member, said in self.started.items() if member in members}
+        self.started = {
+            member: incarnation for member, incarnation in self.started.items() if member in members
+        }
 
     def update(self, request: UpdateMember) -> Members:
         """Update a member's name and URLs. Raises MemberNotFound."""
@@ -173,8 +175,8 @@ class Roster:
             raise MemberRemoved(member)
         if member not in self:
             raise MemberNotFound(member)
-        known = self.started.get(member, 0)
-        if known not in (0, incarnation):
+        recorded = self.started.get(member, 0)
+        if recorded not in (0, incarnation):
             raise MemberRestarted(member)
         self.started[member] = incarnation
         return self.members()
@@ -185,9 +187,9 @@ class Roster:
         The Raft configuration is not included, because it is stored in the snapshot's metadata.
         """
         infos: Iterable[tuple[int, MemberInfo]] = sorted(self._infos.items())
-        found = tuple(info for _, info in infos)
+        sorted_infos = tuple(info for _, info in infos)
         started = tuple(sorted(self.started.items()))
-        return FrozenRoster(self.group, self.highest, started, found)
+        return FrozenRoster(self.group, self.highest, started, sorted_infos)
 
     @classmethod
     def restore(cls, frozen: FrozenRoster) -> "Roster":

@@ -31,14 +31,14 @@ class Sessions:
         session = self._sessions.get(member)
         if session is None or incarnation > session.incarnation:
             session = self._sessions[member] = _Session(incarnation)
-        applied, known = session.applied, session.floor
-        if incarnation < session.incarnation or sequence < known or sequence in applied:
+        applied, old_floor = session.applied, session.floor
+        if incarnation < session.incarnation or sequence < old_floor or sequence in applied:
             return False
         applied.add(sequence)
-        if floor > known:
-            if floor - known <= len(applied):
-                for gone in range(known, floor):
-                    applied.discard(gone)
+        if floor > old_floor:
+            if floor - old_floor <= len(applied):
+                for old_sequence in range(old_floor, floor):
+                    applied.discard(old_sequence)
             else:
                 session.applied = {sequence for sequence in applied if sequence >= floor}
             session.floor = floor
@@ -49,8 +49,8 @@ class Sessions:
         session = self._sessions.get(member)
         if session is None or incarnation > session.incarnation:
             return False
-        known = incarnation == session.incarnation
-        return not known or sequence < session.floor or sequence in session.applied
+        is_current_run = incarnation == session.incarnation
+        return not is_current_run or sequence < session.floor or sequence in session.applied
 
     def incarnation(self, member: int) -> int:
         """Return the ID of a member's latest run that proposed a request, or 0 if none did."""
@@ -70,8 +70,8 @@ class Sessions:
     def restore(cls, frozen: Iterable[FrozenSession]) -> "Sessions":
         """Rebuild the request deduplication state from a snapshot."""
         self = cls()
-        for one in frozen:
-            session = self._sessions[one.member] = _Session(one.incarnation)
-            session.floor = one.floor
-            session.applied = set(one.applied)
+        for frozen_session in frozen:
+            session = self._sessions[frozen_session.member] = _Session(frozen_session.incarnation)
+            session.floor = frozen_session.floor
+            session.applied = set(frozen_session.applied)
         return self

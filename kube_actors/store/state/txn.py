@@ -34,7 +34,7 @@ from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
 from kube_actors.store.state.ranges import reading
 
-Answer = Ranged | PutDone | DeleteDone | TxnDone
+Response = Ranged | PutDone | DeleteDone | TxnDone
 
 _PUT_DONE = PutDone()
 _OPERATORS: dict[CompareResult, Callable[[Any, Any], bool]] = {
@@ -74,14 +74,14 @@ def applying_txn(keyspace: Keyspace, leases: Leases, txn: Txn) -> Steps[TxnDone]
     if len(operations) == 1 and type(operations[0]) is Put:
         # Fast path for the most common transaction, a single put.
         _check_put(keyspace, leases, operations[0])
-        answer = _put(keyspace, leases, operations[0])
-        return TxnDone(keyspace.commit(), succeeded, (answer,))
+        response = _put(keyspace, leases, operations[0])
+        return TxnDone(keyspace.commit(), succeeded, (response,))
     path = yield from _choose_path(keyspace, txn, succeeded)
-    unreadable = _check(keyspace, leases, path)
-    if unreadable is not None:
-        raise unreadable
-    answers = yield from _execute_path(keyspace, leases, path)
-    return TxnDone(keyspace.commit(), path.succeeded, answers)
+    read_error = _check_path(keyspace, leases, path)
+    if read_error is not None:
+        raise read_error
+    responses = yield from _execute_path(keyspace, leases, path)
+    return TxnDone(keyspace.commit(), path.succeeded, responses)
 
 
 def _choose_path(keyspace: Keyspace, txn: Txn, succeeded: bool) -> Steps[_Path]:
@@ -89,8 +89,8 @@ def _choose_path(keyspace: Keyspace, txn: Txn, succeeded: bool) -> Steps[_Path]:
     path = _Path(txn, succeeded)
     for operation in path.operations:
         if type(operation) is Txn:
-            inner = yield from _evaluate_compares(keyspace, operation)
-            path.nested.append((yield from _choose_path(keyspace, operation, inner)))
+            nested_succeeded = yield from _evaluate_compares(keyspace, operation)
+            path.nested.append((yield from _choose_path(keyspace, operation, nested_succeeded)))
     return path
 
 
@@ -99,7 +99,7 @@ def _evaluate_compares(keyspace: Keyspace, txn: Txn) -> Steps[bool]:
         if compare.range_end:
             if not (yield from _compare_range(keyspace, compare)):
                 return False
-        elif not _holds(compare, keyspace.newest(compare.key)):
+        elif not _compare_key(compare, keyspace.newest(compare.key)):
             return False
     return True
 
@@ -107,29 +107,30 @@ def _evaluate_compares(keyspace: Keyspace, txn: Txn) -> Steps[bool]:
 def _compare_range(keyspace: Keyspace, compare: Compare) -> Steps[bool]:
     """Evaluate a comparison for every key of a range. An empty range counts as an absent key."""
     empty = True
-    for kvs in keyspace.pieces(compare.key, compare.range_end):
-        if not all(_holds(compare, kv) for kv in kvs):
+    for kvs in keyspace.read_chunks(compare.key, compare.range_end):
+        if not all(_compare_key(compare, kv) for kv in kvs):
             return False
         empty = empty and not kvs
-        if keyspace.pace.is_over():
+        if keyspace.work_budget.is_exhausted():
             yield
-    return not empty or _holds(compare, None)
+    return not empty or _compare_key(compare, None)
 
 
-def _holds(compare: Compare, kv: KeyValue | None) -> bool:
+def _compare_key(compare: Compare, kv: KeyValue | None) -> bool:
     """Evaluate a comparison for one key. An absent key has zeros for numbers, and no value."""
-    decide = _OPERATORS[compare.result]
+    comparison = _OPERATORS[compare.result]
     if compare.target == CompareTarget.VALUE:
-        return kv is not None and decide(kv.value, compare.value)
-    return decide(0 if kv is None else _TARGETS[compare.target](kv), compare.number)
+        return kv is not None and comparison(kv.value, compare.value)
+    actual = 0 if kv is None else _TARGETS[compare.target](kv)
+    return comparison(actual, compare.number)
 
 
-def _check(keyspace: Keyspace, leases: Leases, path: _Path) -> ActorError | None:
+def _check_path(keyspace: Keyspace, leases: Leases, path: _Path) -> ActorError | None:
     """Raise the first error among a path's puts, or return the first error among its reads.
 
     etcd 3.5 checks the puts of the whole transaction before its reads.
     """
-    unreadable: ActorError | None = None
+    read_error: ActorError | None = None
     nested = iter(path.nested)
     for operation in path.operations:
         if type(operation) is Put:
@@ -141,11 +142,11 @@ def _check(keyspace: Keyspace, leases: Leases, path: _Path) -> ActorError | None
                     raise Compacted(keyspace.compact_revision)
                 keyspace.check_revision(operation.revision)
             except (Compacted, FutureRevision) as error:
-                unreadable = unreadable or error
+                read_error = read_error or error
         elif type(operation) is Txn:
-            found = _check(keyspace, leases, next(nested))
-            unreadable = unreadable or found
-    return unreadable
+            nested_error = _check_path(keyspace, leases, next(nested))
+            read_error = read_error or nested_error
+    return read_error
 
 
 def _check_put(keyspace: Keyspace, leases: Leases, put: Put) -> None:
@@ -155,31 +156,32 @@ def _check_put(keyspace: Keyspace, leases: Leases, put: Put) -> None:
         raise LeaseNotFound(put.lease)
 
 
-def _execute_path(keyspace: Keyspace, leases: Leases, path: _Path) -> Steps[tuple[Answer, ...]]:
-    answers: list[Answer] = []
+def _execute_path(keyspace: Keyspace, leases: Leases, path: _Path) -> Steps[tuple[Response, ...]]:
+    responses: list[Response] = []
     nested = iter(path.nested)
     for operation in path.operations:
         if type(operation) is Put:
-            answers.append(_put(keyspace, leases, operation))
+            responses.append(_put(keyspace, leases, operation))
         elif type(operation) is Range:
-            answers.append((yield from reading(keyspace, operation)))
+            responses.append((yield from reading(keyspace, operation)))
         elif type(operation) is DeleteRange:
-            answers.append((yield from _delete_range(keyspace, leases, operation)))
+            responses.append((yield from _delete_range(keyspace, leases, operation)))
         else:
-            inner = next(nested)
-            done = yield from _execute_path(keyspace, leases, inner)
-            answers.append(TxnDone(keyspace.revision + keyspace.dirty, inner.succeeded, done))
-    return tuple(answers)
+            nested_path = next(nested)
+            nested_responses = yield from _execute_path(keyspace, leases, nested_path)
+            revision = keyspace.revision + 1 if keyspace.dirty else keyspace.revision
+            responses.append(TxnDone(revision, nested_path.succeeded, nested_responses))
+    return tuple(responses)
 
 
 def _put(keyspace: Keyspace, leases: Leases, put: Put) -> PutDone:
     value, lease = put.value, put.lease
     if put.ignore_value or put.ignore_lease:
-        kept = keyspace.newest(put.key)
-        if kept is None:
+        current = keyspace.newest(put.key)
+        if current is None:
             raise AssertionError("checked before the first write")
-        value = kept.value if put.ignore_value else value
-        lease = kept.lease if put.ignore_lease else lease
+        value = current.value if put.ignore_value else value
+        lease = current.lease if put.ignore_lease else lease
     previous = keyspace.put(put.key, value, lease)
     if previous is not None and previous.lease != lease:
         leases.detach(previous)
@@ -190,14 +192,14 @@ def _put(keyspace: Keyspace, leases: Leases, put: Put) -> PutDone:
 
 def _delete_range(keyspace: Keyspace, leases: Leases, delete: DeleteRange) -> Steps[DeleteDone]:
     deleted = 0
-    found: list[KeyValue] = []
-    for kvs in keyspace.pieces(delete.key, delete.range_end):
+    prev_kvs: list[KeyValue] = []
+    for kvs in keyspace.read_chunks(delete.key, delete.range_end):
         for kv in kvs:
             keyspace.delete(kv.key)
             leases.detach(kv)
         deleted += len(kvs)
         if delete.prev_kv:
-            found += kvs
-        if keyspace.pace.is_over():
+            prev_kvs += kvs
+        if keyspace.work_budget.is_exhausted():
             yield
-    return DeleteDone(deleted, tuple(found))
+    return DeleteDone(deleted, tuple(prev_kvs))

@@ -58,6 +58,7 @@ def check_grant(request: LeaseGrant) -> None:
 
 
 def _is_single(operations: tuple[_Operation, ...]) -> bool:
+    """Check whether a branch has at most one operation, and so cannot write a key twice."""
     return not operations or (len(operations) == 1 and not isinstance(operations[0], Txn))
 
 
@@ -109,13 +110,14 @@ def _check_writes(
             continue
         then_puts, then_deletes = _check_writes(operation.success)
         else_puts, else_deletes = _check_writes(operation.failure)
-        nested_puts, nested_deletes = then_puts | else_puts, then_deletes + else_deletes
-        clash = (
+        nested_puts = then_puts | else_puts
+        nested_deletes = then_deletes + else_deletes
+        has_conflict = (
             nested_puts & puts
             or any(_covers(deletion, key) for deletion in deletes for key in sorted(nested_puts))
             or any(_covers(deletion, key) for deletion in nested_deletes for key in sorted(puts))
         )
-        if clash:
+        if has_conflict:
             raise InvalidRequest("duplicate key given in txn request")
         puts |= nested_puts
         deletes += nested_deletes

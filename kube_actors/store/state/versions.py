@@ -18,40 +18,46 @@ SHARED_BYTES_MAX = 8192
 """Larger values are not interned: it would save little and keep them alive after compaction."""
 
 _MOD_REVISION = attrgetter("mod_revision")
-_REST = attrgetter("key", "value", "create_revision", "version", "lease")
-_RECENT, _STRIDE = 1024, 129
-_recent = [KeyValue(b"", Blob(b""), 0, 0, 0)] * _RECENT
+_OTHER_FIELDS = attrgetter("key", "value", "create_revision", "version", "lease")
+_RECENT_SLOTS, _STRIDE = 1024, 129
+_recent = [KeyValue(b"", Blob(b""), 0, 0, 0)] * _RECENT_SLOTS
 """Ring buffer indexed by revision and change index; a dict's keys would outweigh the versions."""
 
 
 def shared(
-    place: int, key: bytes, value: Blob, created: int, revision: int, count: int, lease: int
+    change_index: int,
+    key: bytes,
+    value: Blob,
+    created: int,
+    revision: int,
+    version: int,
+    lease: int,
 ) -> KeyValue:
     """Return a ``KeyValue`` with these fields, reusing an equal recent one to save memory.
 
     Members in one process apply the same write at about the same time, and so share the object.
-    ``place`` is the index of the change within its revision.
+    ``change_index`` is the index of the change within its revision.
     """
-    at = (revision + place * _STRIDE) % _RECENT
-    kv = _recent[at]
-    if kv.mod_revision == revision and _REST(kv) == (key, value, created, count, lease):
+    slot = (revision + change_index * _STRIDE) % _RECENT_SLOTS
+    kv = _recent[slot]
+    if kv.mod_revision == revision and _OTHER_FIELDS(kv) == (key, value, created, version, lease):
         return kv
-    kv = KeyValue(key, value, created, revision, count, lease)
+    kv = KeyValue(key, value, created, revision, version, lease)
     if len(value) <= SHARED_BYTES_MAX:
-        _recent[at] = kv
+        _recent[slot] = kv
     return kv
 
 
-def upto(versions: Sequence[KeyValue], revision: int) -> int:
+def count_up_to(versions: Sequence[KeyValue], revision: int) -> int:
     """Count the versions made at or before ``revision``, by binary search."""
     if versions[-1].mod_revision <= revision:
         return len(versions)
     return bisect_right(versions, revision, key=_MOD_REVISION)
 
 
-def superfluous(versions: Sequence[KeyValue], revision: int) -> int:
+def count_obsolete(versions: Sequence[KeyValue], revision: int) -> int:
     """Count how many of a key's oldest versions a compaction at ``revision`` can discard."""
-    count = upto(versions, revision)
+    count = count_up_to(versions, revision)
     return count - 1 if count and versions[count - 1].version else count
 
 
@@ -63,7 +69,7 @@ def hash_versions(
     ``work`` limits how much is hashed: a version costs one unit, plus one per ``HASHED_BYTES`` of
     its value. Returns the hash, the index to resume at and the units left.
     """
-    last = upto(versions, revision)
+    last = count_up_to(versions, revision)
     while first < last and work > 0:
         kv = versions[first]
         digest = crc32(kv.key, digest)
@@ -72,4 +78,4 @@ def hash_versions(
         digest = crc32(kv.value, digest)
         work -= 1 + len(kv.value) // HASHED_BYTES
         first += 1
-    return digest, last if first >= last else first, work
+    return digest, min(first, last), work

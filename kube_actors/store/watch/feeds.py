@@ -14,7 +14,7 @@ import anyio
 
 from kube_actors._base.frozen import define, frozen
 from kube_actors.store.messages import Event, EventType, Watch, Watched, WatchedPart
-from kube_actors.store.state import Keyspace, Steps, run_cooperatively
+from kube_actors.store.state import Keyspace, Steps, run_cooperatively, run_step
 
 CHUNK_EVENTS = 128
 CHUNK_CHANGES = 4096
@@ -43,23 +43,24 @@ class Interest:
 
     def choose(self, events: Iterable[Event]) -> list[Event]:
         """Return the matching events, without ``prev_kv`` unless it was requested."""
-        key, end = self.key, self.range_end
+        key = self.key
+        end = self.range_end
         if not end:
-            found = [event for event in events if event.kv.key == key]
+            matching = [event for event in events if event.kv.key == key]
         elif end == b"\0":
-            found = [event for event in events if event.kv.key >= key]
+            matching = [event for event in events if event.kv.key >= key]
         else:
-            found = [event for event in events if key <= event.kv.key < end]
+            matching = [event for event in events if key <= event.kv.key < end]
         if self.no_put:
-            found = [event for event in found if event.type is not EventType.PUT]
+            matching = [event for event in matching if event.type is not EventType.PUT]
         if self.no_delete:
-            found = [event for event in found if event.type is not EventType.DELETE]
+            matching = [event for event in matching if event.type is not EventType.DELETE]
         if not self.prev_kv:
-            found = [
+            matching = [
                 Event(event.type, event.kv) if event.prev_kv is not None else event
-                for event in found
+                for event in matching
             ]
-        return found
+        return matching
 
 
 class Watcher(Protocol):
@@ -116,7 +117,7 @@ class Feeds:
         self.count = 0
         self._chunk_bytes = chunk_bytes
         self._feeds: dict[Interest, Feed] = {}
-        self._early: list[Watcher] = []
+        self._future_watchers: list[Watcher] = []
         """Watchers that start at a future revision."""
         self._pending_sends: list[Callable[[], None]] = []
         self._spawn = spawn
@@ -144,12 +145,12 @@ class Feeds:
         if watcher in feed.watchers:
             del feed.watchers[watcher]
             self.count -= 1
-            if watcher in self._early:
-                self._early.remove(watcher)
+            if watcher in self._future_watchers:
+                self._future_watchers.remove(watcher)
             if not feed.watchers and self._feeds.get(feed.interest) is feed:
                 del self._feeds[feed.interest]
 
-    # -- the present
+    # -- synced watchers
 
     @property
     def busy(self) -> bool:
@@ -163,7 +164,7 @@ class Feeds:
         """
         if self._notifying is None and self.revision < self.keyspace.revision:
             self._notifying = self._notify()
-            if self._is_done(self._notifying):
+            if not run_step(self._notifying):
                 self._notifying = None
             else:
                 self._spawn(self._continue_notifying, self._notifying)
@@ -173,72 +174,79 @@ class Feeds:
         if self._notifying is notifying:
             self._notifying = None
 
-    def _is_done(self, steps: Steps[None]) -> bool:
-        return next(steps, self) is self
-
     def _notify(self) -> Steps[None]:
         work = 0
         while self.revision < self.keyspace.revision:
-            first, last, events = self._next_events()
-            large = self.is_large(last)
-            if self._early:
-                self._wake_early(last)
+            first_revision, last_revision, events = self._next_events()
+            is_large = self.is_large(last_revision)
+            if self._future_watchers:
+                self._wake_future_watchers(last_revision)
             for feed in list(self._feeds.values()):
                 if work >= STEP_WORK:
                     work = 0
                     yield
                 work += 1 + len(events) // 8
-                found = feed.interest.choose(events)
-                watched = Watched(last, tuple(found))
-                for watcher in list(feed.watchers) if found or large else ():
+                matching = feed.interest.choose(events)
+                watched = Watched(last_revision, tuple(matching))
+                recipients = list(feed.watchers) if matching or is_large else ()
+                for watcher in recipients:
                     if work >= STEP_WORK:
                         self._flush()
                         work = 0
                         yield
                     work += 1
-                    self._send(watcher, watched, first, large)
+                    self._send(watcher, watched, first_revision, is_large)
                 self._flush()
-            self.revision = last
+            self.revision = last_revision
 
     def _next_events(self) -> tuple[int, int, list[Event]]:
         """Return the next batch to publish: its first revision, last revision and events."""
         keyspace = self.keyspace
-        first, last = self.revision + 1, keyspace.revision
-        if first < keyspace.first_change:
+        first_revision = self.revision + 1
+        last_revision = keyspace.revision
+        if first_revision < keyspace.first_change:
             # Compacted and freed between two steps: affected watchers find out when catching up.
             for feed in self._feeds.values():
                 for watcher in [watcher for watcher in feed.watchers if not watcher.behind]:
-                    self._mark_unsynced(watcher, first)
-            first = keyspace.first_change
+                    self._mark_unsynced(watcher, first_revision)
+            first_revision = keyspace.first_change
         events: list[Event] = []
-        previous = any(interest.prev_kv for interest in self._feeds)
-        for revision in range(first, last + 1) if self._feeds else ():
+        if not self._feeds:
+            return first_revision, last_revision, events
+        needs_prev_kv = any(interest.prev_kv for interest in self._feeds)
+        for revision in range(first_revision, last_revision + 1):
             if self.is_large(revision):
-                return (first, revision - 1, events) if revision > first else (first, first, [])
-            events += keyspace.changes(revision, previous=previous)
+                # A large revision is a batch of its own; watchers fetch its events in parts.
+                if revision == first_revision:
+                    return first_revision, first_revision, []
+                return first_revision, revision - 1, events
+            events += keyspace.changes(revision, previous=needs_prev_kv)
             if len(events) >= STEP_EVENTS:
-                return first, revision, events
-        return first, last, events
+                return first_revision, revision, events
+        return first_revision, last_revision, events
 
     def is_large(self, revision: int) -> bool:
         """Check whether a revision has so many changes that watchers must fetch it in parts."""
         return self.keyspace.changes_at(revision) > STEP_EVENTS
 
-    def _send(self, watcher: Watcher, watched: Watched, first: int, large: bool) -> None:
-        """Send the events from revision ``first`` on, unless the watcher has them or is behind."""
+    def _send(
+        self, watcher: Watcher, watched: Watched, first_revision: int, is_large: bool
+    ) -> None:
+        """Send the events from ``first_revision`` on, unless the watcher has them or is behind."""
         if watcher.behind or watcher.next_revision > watched.revision:
             return
         if watcher.gone:
             self.leave(watcher)
-        elif large or watcher.next_revision > first:
-            # It was behind while these were told to others, and has some of them already.
-            self._mark_unsynced(watcher, first)
-        elif self._sent(watcher, watched):
+        elif is_large or watcher.next_revision > first_revision:
+            # It was behind while these were sent to others, and has some of them already.
+            self._mark_unsynced(watcher, first_revision)
+        elif self._try_send(watcher, watched):
             watcher.next_revision = watched.revision + 1
         else:
-            self._mark_unsynced(watcher, first)
+            self._mark_unsynced(watcher, first_revision)
 
-    def _sent(self, watcher: Watcher, watched: Watched) -> bool:
+    def _try_send(self, watcher: Watcher, watched: Watched) -> bool:
+        """Send without waiting; return False if the stream is full. Drops a closed watcher."""
         try:
             watcher.send_nowait(watched)
         except anyio.WouldBlock:
@@ -260,7 +268,7 @@ class Feeds:
         """Send progress notifications to watchers that want them, and remove closed watchers."""
         if self._reporting is None:
             self._reporting = self._report_progress()
-            if self._is_done(self._reporting):
+            if not run_step(self._reporting):
                 self._reporting = None
             else:
                 self._spawn(self._continue_reporting, self._reporting)
@@ -286,7 +294,7 @@ class Feeds:
                     # Skip a watcher that is ahead of the published revision; it is notified later.
                     and watcher.next_revision <= self.revision + 1
                 ):
-                    self._sent(watcher, Watched(self.revision))
+                    self._try_send(watcher, Watched(self.revision))
             self._flush()
 
     def restart(self, keyspace: Keyspace) -> None:
@@ -294,23 +302,31 @@ class Feeds:
         if self._notifying is not None:
             self._notifying.close()
             self._notifying = None
-        first = self.revision + 1
+        first_revision = self.revision + 1
         self.keyspace = keyspace
         self.revision = keyspace.revision
-        self._wake_early(keyspace.revision)
+        self._wake_future_watchers(keyspace.revision)
         for feed in list(self._feeds.values()):
             for watcher in list(feed.watchers):
                 if not watcher.behind:
-                    self._mark_unsynced(watcher, first)
+                    self._mark_unsynced(watcher, first_revision)
 
     def _flush(self) -> None:
         sends, self._pending_sends = self._pending_sends, []
         for send in sends:
             send()
 
-    def _wake_early(self, last: int) -> None:
-        due = [watcher for watcher in self._early if watcher.next_revision <= last + 1]
-        self._early = [watcher for watcher in self._early if watcher.next_revision > last + 1]
+    def _wake_future_watchers(self, last_revision: int) -> None:
+        due = [
+            watcher
+            for watcher in self._future_watchers
+            if watcher.next_revision <= last_revision + 1
+        ]
+        self._future_watchers = [
+            watcher
+            for watcher in self._future_watchers
+            if watcher.next_revision > last_revision + 1
+        ]
         for watcher in due:
             watcher.catch_up()
 
@@ -319,7 +335,7 @@ class Feeds:
         watcher.next_revision = max(next_revision, watcher.next_revision)
         watcher.catch_up()
 
-    # -- the past
+    # -- unsynced watchers
 
     def overtaken(self, watcher: Watcher) -> bool:
         """Check whether a lagging watcher's next revision has been compacted."""
@@ -331,27 +347,28 @@ class Feeds:
         The batch is bounded in events, bytes and changes examined, but never splits a revision. A
         large revision is returned alone; use the method ``parts`` to get it in pieces instead.
         """
-        keyspace, interest = self.keyspace, watcher.feed.interest
-        found: list[Event] = []
-        size = looked_at = 0
+        keyspace = self.keyspace
+        interest = watcher.feed.interest
+        events: list[Event] = []
+        size = examined_changes = 0
         revision = watcher.next_revision - 1
         while (
             revision < keyspace.revision
-            and looked_at < CHUNK_CHANGES
-            and len(found) < CHUNK_EVENTS
+            and examined_changes < CHUNK_CHANGES
+            and len(events) < CHUNK_EVENTS
             and size < self._chunk_bytes
-            and not (looked_at and self.is_large(revision + 1))
+            and not (examined_changes and self.is_large(revision + 1))
         ):
             revision += 1
-            looked_at += max(1, keyspace.changes_at(revision))
-            chosen = interest.choose(
+            examined_changes += max(1, keyspace.changes_at(revision))
+            matching = interest.choose(
                 keyspace.changes(revision, interest.key, interest.range_end, interest.prev_kv)
             )
-            if chosen:
-                found += chosen
-                size += sum(map(size_of_event, chosen))
+            if matching:
+                events += matching
+                size += sum(map(size_of_event, matching))
         watcher.next_revision = revision + 1
-        return Watched(revision, tuple(found))
+        return Watched(revision, tuple(events))
 
     def parts(self, watcher: Watcher) -> Iterator[WatchedPart | Watched]:
         """Yield a lagging watcher's next revision in parts, and advance the watcher.
@@ -359,23 +376,25 @@ class Feeds:
         An empty part is not to be sent; it only lets other tasks run. Ends early if the revision is
         compacted meanwhile.
         """
-        interest, revision = watcher.feed.interest, watcher.next_revision
-        first, any_chosen = 0, False
+        interest = watcher.feed.interest
+        revision = watcher.next_revision
+        start = 0
+        any_matched = False
         # A snapshot that is installed meanwhile holds the same changes of it, in the same order.
-        while not self.overtaken(watcher) and first < self.keyspace.changes_at(revision):
-            part = slice(first, first + STEP_EVENTS)
-            chosen = interest.choose(
+        while not self.overtaken(watcher) and start < self.keyspace.changes_at(revision):
+            part = slice(start, start + STEP_EVENTS)
+            matching = interest.choose(
                 self.keyspace.changes(
                     revision, interest.key, interest.range_end, interest.prev_kv, part
                 )
             )
-            yield WatchedPart(tuple(chosen))
-            first += STEP_EVENTS
-            any_chosen = any_chosen or bool(chosen)
+            yield WatchedPart(tuple(matching))
+            start += STEP_EVENTS
+            any_matched = any_matched or bool(matching)
         if self.overtaken(watcher):
             return
         watcher.next_revision = revision + 1
-        if any_chosen:
+        if any_matched:
             yield Watched(revision)
 
     def caught_up(self, watcher: Watcher) -> bool:
@@ -388,6 +407,6 @@ class Feeds:
         A watcher that starts at a future revision is set aside until the store reaches it.
         """
         if watcher.next_revision > self.keyspace.revision + 1:
-            self._early.append(watcher)
+            self._future_watchers.append(watcher)
         else:
             watcher.behind = False

@@ -15,12 +15,13 @@ def split(events: tuple[Event, ...], bytes_max: int) -> list[tuple[Event, ...]]:
     part: list[Event] = []
     size = 0
     for event in events:
-        more = size_of_event(event)
-        if part and size + more > bytes_max:
+        event_bytes = size_of_event(event)
+        if part and size + event_bytes > bytes_max:
             parts.append(tuple(part))
-            part, size = [], 0
+            part = []
+            size = 0
         part.append(event)
-        size += more
+        size += event_bytes
     parts.append(tuple(part))
     return parts
 
@@ -39,8 +40,8 @@ def items_of(
     """
     items: list[SessionItem | SharedItem] = []
     last = len(parts) - 1
-    for place, events in enumerate(parts):
+    for index, events in enumerate(parts):
         kind = SessionKind.EVENTS if events else SessionKind.PROGRESS
-        item = SessionItem(watch_ids[0], kind, revision, events, fragment=more or place < last)
+        item = SessionItem(watch_ids[0], kind, revision, events, fragment=more or index < last)
         items.append(item if len(watch_ids) == 1 else SharedItem(tuple(watch_ids), item))
     return items

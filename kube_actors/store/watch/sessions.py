@@ -37,10 +37,10 @@ from kube_actors.store.watch.fragments import items_of, split
 
 SessionRequest = WatchSession | SessionOpen | SessionCancel | SessionProgress
 
-TOGETHER_MAX = 1024
+WATCHES_PER_STEP = 1024
 """Maximum number of lagging watches served in one step."""
 
-OVERTAKEN = "mvcc: required revision has been compacted"
+COMPACTED_REASON = "mvcc: required revision has been compacted"
 DUPLICATE = "mvcc: duplicate watch ID provided on the WatchStream"
 
 
@@ -54,12 +54,12 @@ class SessionWatcher:
     progress: bool
     next_revision: int
     behind: bool = True
-    left: bool = False
+    dropped: bool = False
 
     @property
     def gone(self) -> bool:
         """True if this watch was cancelled or its session ended."""
-        return self.left
+        return self.dropped
 
     def send_nowait(self, watched: Watched) -> None:
         """Pass events to the session, which batches them with those of its other watches."""
@@ -83,28 +83,29 @@ class Session:
         self._feeds = feeds
         self._spawn = spawn
         self._item_bytes_max = item_bytes_max
-        self._behind: deque[SessionWatcher] = deque()
-        self._gathered: Gathered | None = None
-        self._large: LargeRevision | None = None
+        self._unsynced: deque[SessionWatcher] = deque()
+        self._pending_batch: PendingBatch | None = None
+        self._large_revision: LargeRevision | None = None
         self._progress_wanted = True
         self._sending = False
-        self._chosen = 0
-        self._wake()
+        self._next_watch_id = 0
+        self._start_sender()
 
-    # -- what is asked of it
+    # -- requests
 
     def open(self, request: SessionOpen) -> int:
         """Add a watch; return its id. Raises InvalidRequest."""
         check_watch(request.watch)
         watch_id = request.watch_id
         if watch_id in (0, SESSION_WATCH):
-            while self._chosen in self.watchers:
-                self._chosen += 1
-            watch_id = self._chosen
-            self._chosen += 1
+            while self._next_watch_id in self.watchers:
+                self._next_watch_id += 1
+            watch_id = self._next_watch_id
+            self._next_watch_id += 1
         elif watch_id in self.watchers:
             raise InvalidRequest(DUPLICATE)
-        feeds, watch = self._feeds, request.watch
+        feeds = self._feeds
+        watch = request.watch
         revision = feeds.keyspace.revision
         feed = feeds.feed_for(Interest.of(watch))
         start = watch.start_revision or revision + 1
@@ -125,14 +126,14 @@ class Session:
         self._drop(watcher)
         revision = self._feeds.revision
         self.controls.append(SessionItem(watch_id, SessionKind.CANCELED, revision))
-        self._wake()
+        self._start_sender()
 
     def ask_progress(self) -> None:
         """Schedule a progress notification, sent once all of the stream's watches have caught
         up.
         """
         self._progress_wanted = True
-        self._wake()
+        self._start_sender()
 
     def end(self) -> None:
         """Drop all of this stream's watches and unsent notifications, because its client has
@@ -141,15 +142,15 @@ class Session:
         for watcher in list(self.watchers.values()):
             self._drop(watcher)
         self.controls.clear()
-        self._behind.clear()
-        self._large = None
+        self._unsynced.clear()
+        self._large_revision = None
 
     def _drop(self, watcher: SessionWatcher) -> None:
-        watcher.left = True
+        watcher.dropped = True
         self._feeds.leave(watcher)
         del self.watchers[watcher.watch_id]
 
-    # -- what it sends
+    # -- sending
 
     def send_nowait(self, watcher: SessionWatcher, watched: Watched) -> None:
         """Add an up-to-date watch to the recipients of the events that are about to be sent.
@@ -157,7 +158,7 @@ class Session:
         Raises WouldBlock if earlier notifications must be sent first, or if the stream's
         flow-control window is too small.
         """
-        if self._gathered is None:
+        if self._pending_batch is None:
             if self._sending:
                 raise anyio.WouldBlock
             parts = self._split(watched.events)
@@ -165,39 +166,39 @@ class Session:
                 # Without a reader there is no credit; the task that waits for some finds out.
                 raise anyio.WouldBlock
             self._feeds.defer_send(self._flush)
-            self._gathered = Gathered(watched, parts)
-        self._gathered.watch_ids.append(watcher.watch_id)
+            self._pending_batch = PendingBatch(watched, parts)
+        self._pending_batch.watch_ids.append(watcher.watch_id)
 
     def _flush(self) -> None:
-        gathered, self._gathered = self._gathered, None
-        assert gathered is not None
+        batch, self._pending_batch = self._pending_batch, None
+        assert batch is not None
         try:
-            for item in items_of(gathered.watch_ids, gathered.watched.revision, gathered.parts):
+            for item in items_of(batch.watch_ids, batch.watched.revision, batch.parts):
                 self._writer.send_nowait(item)
         except anyio.BrokenResourceError:
             self.end()
 
     def catch_up(self, watcher: SessionWatcher) -> None:
         """Queue a lagging watch. Lagging watches are served round-robin."""
-        self._behind.append(watcher)
-        self._wake()
+        self._unsynced.append(watcher)
+        self._start_sender()
 
-    def _wake(self) -> None:
+    def _start_sender(self) -> None:
         if not self._sending:
             self._sending = True
-            self._spawn(self._send)
+            self._spawn(self._run_sender)
 
-    async def _send(self) -> None:
+    async def _run_sender(self) -> None:
         """Send queued items and missed events until none are left."""
         try:
             while True:
-                past = not self.controls and bool(self._behind or self._large)
-                items = self._next()
+                is_catching_up = not self.controls and bool(self._unsynced or self._large_revision)
+                items = self._next_items()
                 if items is None:
                     break
                 for item in items:
                     await self._writer.send(item)
-                if past:
+                if is_catching_up:
                     # Sending does not yield to the event loop while there is credit.
                     await anyio.lowlevel.checkpoint()
         except anyio.BrokenResourceError:
@@ -205,37 +206,39 @@ class Session:
         finally:
             self._sending = False
 
-    def _next(self) -> Sequence[SessionItem | SharedItem] | None:
+    def _next_items(self) -> Sequence[SessionItem | SharedItem] | None:
         """Choose the next items: control items, then lagging watches in turn, then progress."""
         if self.controls:
             return [self.controls.popleft()]
-        if self._large is not None:
-            return self._next_fragment(self._large)
+        if self._large_revision is not None:
+            return self._next_fragment(self._large_revision)
         feeds = self._feeds
-        settled = 0
-        while self._behind:
-            if settled == TOGETHER_MAX:
+        synced_count = 0
+        while self._unsynced:
+            if synced_count == WATCHES_PER_STEP:
                 return []
-            watcher = self._behind.popleft()
-            if watcher.left:
+            watcher = self._unsynced.popleft()
+            if watcher.dropped:
                 continue
             if feeds.caught_up(watcher):
                 feeds.settle(watcher)
-                settled += 1
+                synced_count += 1
                 continue
             if feeds.overtaken(watcher):
                 return [self._cancel_compacted(watcher)]
-            together = [watcher, *self._pop_same_position(watcher)]
+            group = [watcher, *self._pop_same_position(watcher)]
             if feeds.is_large(watcher.next_revision):
-                self._large = LargeRevision(watcher.next_revision, feeds.parts(watcher), together)
+                self._large_revision = LargeRevision(
+                    watcher.next_revision, feeds.parts(watcher), group
+                )
                 return []
             watched = feeds.collect(watcher)
-            for one in together:
-                one.next_revision = watcher.next_revision
-            self._behind.extend(together)
+            for grouped_watcher in group:
+                grouped_watcher.next_revision = watcher.next_revision
+            self._unsynced.extend(group)
             if not watched.events:
                 return []
-            watch_ids = [watcher.watch_id for watcher in together]
+            watch_ids = [watcher.watch_id for watcher in group]
             return items_of(watch_ids, watched.revision, self._split(watched.events))
         if self._progress_wanted:
             self._progress_wanted = False
@@ -244,24 +247,24 @@ class Session:
 
     def _next_fragment(self, large: "LargeRevision") -> Sequence[SessionItem | SharedItem]:
         """Continue a large revision. The latest part is held back, since it may be the last."""
-        watchers = [watcher for watcher in large.watchers if not watcher.left]
+        watchers = [watcher for watcher in large.watchers if not watcher.dropped]
         part = next(large.parts, None) if watchers else None
         if part is not None and not part.events and isinstance(part, WatchedPart):
             return []
-        found = large.found
+        held_events = large.held_events
         if isinstance(part, WatchedPart):
-            large.found = part.events
+            large.held_events = part.events
         else:
             # The revision was fully sent, had no matching events, or was compacted.
-            self._large = None
+            self._large_revision = None
             for watcher in watchers:
                 watcher.next_revision = large.watchers[0].next_revision
-            self._behind.extend(watchers)
-        if part is None or not found:
+            self._unsynced.extend(watchers)
+        if part is None or not held_events:
             return []
         watch_ids = [watcher.watch_id for watcher in watchers]
-        more = self._large is not None
-        return items_of(watch_ids, large.revision, self._split(found), more=more)
+        more = self._large_revision is not None
+        return items_of(watch_ids, large.revision, self._split(held_events), more=more)
 
     def _cancel_compacted(self, watcher: SessionWatcher) -> SessionItem:
         self._drop(watcher)
@@ -270,15 +273,15 @@ class Session:
             SessionKind.CANCELED,
             self._feeds.revision,
             compact_revision=self._feeds.keyspace.compact_revision,
-            text=OVERTAKEN,
+            text=COMPACTED_REASON,
         )
 
     def _pop_same_position(self, watcher: SessionWatcher) -> Iterator[SessionWatcher]:
         """Dequeue and yield the following watchers that have the same feed and next revision."""
-        behind = self._behind
-        for _ in range(min(TOGETHER_MAX, len(behind))):
+        behind = self._unsynced
+        for _ in range(min(WATCHES_PER_STEP, len(behind))):
             other = behind[0]
-            if not other.left:
+            if not other.dropped:
                 if other.feed is not watcher.feed or other.next_revision != watcher.next_revision:
                     return
                 yield other
@@ -289,7 +292,7 @@ class Session:
 
 
 @define(eq=False)
-class Gathered:
+class PendingBatch:
     """A batch of events about to be sent, and the IDs of the identical watches that receive it.
 
     ``parts`` holds the events split into fragments.
@@ -304,13 +307,13 @@ class Gathered:
 class LargeRevision:
     """The progress of sending a revision that has too many events for one message.
 
-    ``found`` holds the latest events, which are held back until it is known whether more follow.
+    ``held_events`` are the latest events, held back until it is known whether more follow.
     """
 
     revision: int
     parts: Iterator[Watched | WatchedPart]
     watchers: list[SessionWatcher]
-    found: tuple[Event, ...] = ()
+    held_events: tuple[Event, ...] = ()
 
 
 class WatchSessions:
@@ -343,25 +346,27 @@ class WatchSessions:
 
     def sweep(self) -> None:
         """Remove the multiplexed watch streams whose client has left."""
-        for name, session in list(self._sessions.items()):
+        for session_key, session in list(self._sessions.items()):
             if session.delivery.cancelled:
                 session.end()
-                del self._sessions[name]
+                del self._sessions[session_key]
 
-    def _open(self, delivery: Delivery, number: int) -> None:
-        name = (delivery.source, number)
-        old = self._sessions.get(name)
-        if old is not None:
-            if not old.delivery.cancelled:
-                raise InvalidRequest(f"session {number} is in use")
-            old.end()
+    def _open(self, delivery: Delivery, session_id: int) -> None:
+        session_key = (delivery.source, session_id)
+        existing = self._sessions.get(session_key)
+        if existing is not None:
+            if not existing.delivery.cancelled:
+                raise InvalidRequest(f"session {session_id} is in use")
+            existing.end()
         elif len(self._sessions) >= self._watchers_max:
             raise Overloaded("too many watch sessions")
         if delivery.expects != "stream":
             # Not a stream request: opening it sends the caller the error.
             delivery.open()
             return
-        self._sessions[name] = Session(delivery, self._feeds, self._spawn, self._item_bytes_max)
+        self._sessions[session_key] = Session(
+            delivery, self._feeds, self._spawn, self._item_bytes_max
+        )
 
     def _handle_control(
         self, session: Session, request: SessionOpen | SessionCancel | SessionProgress

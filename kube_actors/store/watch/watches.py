@@ -19,7 +19,7 @@ from kube_actors.store.watch.sessions import WatchSessions
 
 
 @define(eq=False)
-class OwnStream:
+class StreamWatcher:
     """A watch that has a stream to its client all to itself. It implements ``feeds.Watcher``."""
 
     delivery: Delivery
@@ -72,7 +72,8 @@ class Watches:
 
     def open(self, delivery: Delivery, request: Watch) -> None:
         """Start serving a watch, or fail it with Compacted if its start revision is too old."""
-        feeds, keyspace = self._feeds, self._feeds.keyspace
+        feeds = self._feeds
+        keyspace = self._feeds.keyspace
         start = request.start_revision or keyspace.revision + 1
         if start < keyspace.compact_revision:
             delivery.fail(Compacted(keyspace.compact_revision))
@@ -82,7 +83,7 @@ class Watches:
             return
         feed = feeds.feed_for(Interest.of(request))
         writer = delivery.open()
-        watcher = OwnStream(delivery, writer, feed, request.progress_notify, start, True, self)
+        watcher = StreamWatcher(delivery, writer, feed, request.progress_notify, start, True, self)
         feeds.join(watcher)
         self.spawn(self._establish, watcher)
 
@@ -107,7 +108,7 @@ class Watches:
         self._feeds.progress()
         self.sessions.sweep()
 
-    async def _establish(self, watcher: OwnStream) -> None:
+    async def _establish(self, watcher: StreamWatcher) -> None:
         established = min(watcher.next_revision - 1, self._feeds.keyspace.revision)
         try:
             await watcher.writer.send(Watched(established))
@@ -116,7 +117,7 @@ class Watches:
             return
         await self.catch_up(watcher)
 
-    async def catch_up(self, watcher: OwnStream) -> None:
+    async def catch_up(self, watcher: StreamWatcher) -> None:
         """Send a watcher its missed events, at its reader's pace, until it is synced."""
         feeds = self._feeds
         try:

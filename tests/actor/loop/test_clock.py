@@ -1,4 +1,4 @@
-"""The loop's time is read without asking whose loop it is each time, and is the same."""
+"""Clocks read the time of the running event loop."""
 
 import anyio
 import pytest
@@ -16,6 +16,6 @@ async def test_clocks_follow_the_running_event_loop() -> None:
     assert clock.now() == 102.5
 
 
-def test_without_a_loop_there_is_no_time() -> None:
+def test_loop_time_raises_outside_an_event_loop() -> None:
     with pytest.raises(anyio.NoEventLoopError):
         loop_time()

@@ -1,4 +1,4 @@
-"""A collection looks at what is new; garbage that was set aside does not stay for ever."""
+"""The GC scans only new objects, and frozen garbage is collected eventually."""
 
 import gc
 import sys
@@ -10,21 +10,21 @@ import pytest
 from kube_actors.actor.loop import collector, short_collections
 
 
-class Circle:
-    """Refers to itself, so that only a collection finds out that nobody needs it."""
+class Cycle:
+    """A reference cycle, which only the garbage collector can free."""
 
     def __init__(self) -> None:
         self.self = self
 
 
 def test_gc_survivors_are_not_scanned_again() -> None:
-    old = Circle()
+    old = Cycle()
     with short_collections():
         gc.collect()
-        new = Circle()
-        looked_at = [each for each in gc.get_objects() if type(each) is Circle]
-        assert looked_at == [new]
-    assert any(each is old for each in gc.get_objects())
+        new = Cycle()
+        tracked = [obj for obj in gc.get_objects() if type(obj) is Cycle]
+        assert tracked == [new]
+    assert any(obj is old for obj in gc.get_objects())
 
 
 def test_frozen_garbage_is_collected_when_the_heap_doubles(
@@ -32,21 +32,23 @@ def test_frozen_garbage_is_collected_when_the_heap_doubles(
 ) -> None:
     monkeypatch.setattr(collector, "BLOCKS_MIN", 1)
     with short_collections():
-        circle = Circle()
-        gone = weakref.ref(circle)
+        cycle = Cycle()
+        reference = weakref.ref(cycle)
         gc.collect()
-        del circle
+        del cycle
         gc.collect()
-        assert gone() is not None, "it was looked at again"
-        kept = [[[]] for _ in range(sys.getallocatedblocks())]
+        assert reference() is not None, "it was looked at again"
+        ballast = [[[]] for _ in range(sys.getallocatedblocks())]
         gc.collect()
         gc.collect()
-        assert gone() is None
-        assert kept
+        assert reference() is None
+        assert ballast
 
 
 def test_gc_threshold_is_restored_in_any_exit_order() -> None:
-    own, first, second = gc.get_threshold(), ExitStack(), ExitStack()
+    original = gc.get_threshold()
+    first = ExitStack()
+    second = ExitStack()
     with first, second:
         first.enter_context(collector.serving())
         assert gc.get_threshold()[0] == 5_000
@@ -55,7 +57,7 @@ def test_gc_threshold_is_restored_in_any_exit_order() -> None:
         assert gc.get_threshold()[0] == 200_000
     with short_collections(), collector.serving():
         assert gc.get_threshold()[:2] == (10_000, 0)
-    assert gc.get_threshold() == own
+    assert gc.get_threshold() == original
 
 
 def test_gc_threshold_grows_with_allocation_bursts() -> None:

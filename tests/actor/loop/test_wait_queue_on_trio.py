@@ -1,4 +1,4 @@
-"""Parking where trio's own rules decide: deadlines, and wake-ups that meet a cancellation."""
+"""Wait queues on trio: deadlines, and wake-ups that race with cancellation."""
 
 from collections.abc import Callable
 
@@ -12,12 +12,12 @@ pytestmark = pytest.mark.trio
 
 
 class Waiters:
-    """Tasks parked in order, each in a scope of its own; the two lists say what came to them."""
+    """Tasks that wait in order, each in its own cancel scope, and their outcomes."""
 
     def __init__(self, nursery: trio.Nursery, parking: WaitQueue) -> None:
         self.parking = parking
         self.woken: list[str] = []
-        self.cut_off: list[str] = []
+        self.cancelled: list[str] = []
         self.scopes: dict[str, trio.CancelScope] = {}
         self._nursery = nursery
 
@@ -31,7 +31,7 @@ class Waiters:
             await self.parking.wait()
             self.woken.append(name)
         if scope.cancelled_caught:
-            self.cut_off.append(name)
+            self.cancelled.append(name)
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ def parking() -> Callable[[], WaitQueue]:
     return lambda: running_library().parking()
 
 
-async def test_a_deadline_takes_a_task_out_of_the_line(
+async def test_timed_out_task_leaves_the_wait_queue(
     nursery: trio.Nursery, mock_clock: MockClock, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
@@ -47,7 +47,7 @@ async def test_a_deadline_takes_a_task_out_of_the_line(
     await waiters.park("second")
     mock_clock.jump(6)
     await wait_all_tasks_blocked()
-    assert waiters.cut_off == ["first"]
+    assert waiters.cancelled == ["first"]
     waiters.parking.wake()
     await wait_all_tasks_blocked()
     assert waiters.woken == ["second"], "the wake-up is not spent on a task that has left"
@@ -62,13 +62,13 @@ async def test_a_task_that_is_woken_and_then_cancelled_keeps_its_wake_up(
     waiters.parking.wake()
     waiters.scopes["first"].cancel()
     await wait_all_tasks_blocked()
-    assert (waiters.woken, waiters.cut_off) == (["first"], [])
+    assert (waiters.woken, waiters.cancelled) == (["first"], [])
     waiters.parking.wake()
     await wait_all_tasks_blocked()
     assert waiters.woken == ["first", "second"]
 
 
-async def test_a_task_that_is_cancelled_and_then_woken_leaves_the_wake_up_to_the_next(
+async def test_wake_skips_a_cancelled_waiter(
     nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
@@ -77,10 +77,10 @@ async def test_a_task_that_is_cancelled_and_then_woken_leaves_the_wake_up_to_the
     waiters.scopes["first"].cancel()
     waiters.parking.wake()
     await wait_all_tasks_blocked()
-    assert (waiters.woken, waiters.cut_off) == (["second"], ["first"])
+    assert (waiters.woken, waiters.cancelled) == (["second"], ["first"])
 
 
-async def test_a_wake_up_of_all_passes_over_a_task_that_is_being_cancelled(
+async def test_wake_all_skips_a_cancelled_waiter(
     nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
@@ -89,10 +89,10 @@ async def test_a_wake_up_of_all_passes_over_a_task_that_is_being_cancelled(
     waiters.scopes["second"].cancel()
     waiters.parking.wake_all()
     await wait_all_tasks_blocked()
-    assert (sorted(waiters.woken), waiters.cut_off) == (["first", "third"], ["second"])
+    assert (sorted(waiters.woken), waiters.cancelled) == (["first", "third"], ["second"])
 
 
-async def test_waiting_in_a_cancelled_scope_is_a_checkpoint_and_leaves_nothing_behind(
+async def test_wait_in_a_cancelled_scope_is_a_checkpoint_and_leaves_no_waiter(
     nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
@@ -108,21 +108,23 @@ async def test_waiting_in_a_cancelled_scope_is_a_checkpoint_and_leaves_nothing_b
 
 
 async def test_reply_that_races_with_cancellation_is_delivered(nursery: trio.Nursery) -> None:
-    slot, heard, scope = running_library().slot(), [], trio.CancelScope()
+    slot = running_library().slot()
+    results = []
+    scope = trio.CancelScope()
 
     async def wait() -> None:
         with scope:
-            heard.append(await slot)
+            results.append(await slot)
 
     nursery.start_soon(wait)
     await wait_all_tasks_blocked()
     slot.set_result("yes")
     scope.cancel()
     await wait_all_tasks_blocked()
-    assert (heard, scope.cancelled_caught) == (["yes"], False)
+    assert (results, scope.cancelled_caught) == (["yes"], False)
 
 
-async def test_an_answer_after_the_deadline_wakes_nobody_and_is_kept(
+async def test_slot_keeps_a_result_set_after_its_waiter_timed_out(
     autojump_clock: MockClock,
 ) -> None:
     slot = running_library().slot()
@@ -135,13 +137,13 @@ async def test_an_answer_after_the_deadline_wakes_nobody_and_is_kept(
     assert trio.current_time() == 5
 
 
-async def test_a_sleep_ends_at_its_own_time_or_at_the_deadline_around_it(
+async def test_sleep_ends_on_time_and_propagates_an_outer_deadline(
     autojump_clock: MockClock,
 ) -> None:
     library = running_library()
     await library.sleep(10)
     assert library.time() == 10
-    with trio.move_on_after(1) as around:
+    with trio.move_on_after(1) as outer_scope:
         await library.sleep(10)
         pytest.fail("the deadline around a sleep is not the sleep's")
-    assert (around.cancelled_caught, library.time()) == (True, 11)
+    assert (outer_scope.cancelled_caught, library.time()) == (True, 11)

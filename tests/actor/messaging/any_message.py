@@ -1,4 +1,4 @@
-"""Every message class of the house, values of each, and one damage at any place in a value."""
+"""Hypothesis strategies for every message class, and for single mutations of a value."""
 
 import enum
 import importlib
@@ -36,27 +36,30 @@ PLAIN: dict[Any, st.SearchStrategy[Any]] = {
 
 
 def classes() -> list[type]:
-    """Import the whole house and list what it says, by tag, and this folder's own shapes."""
-    for found in pkgutil.walk_packages(kube_actors.__path__, "kube_actors."):
-        if not found.name.endswith("__main__"):
-            importlib.import_module(found.name)
-    ours = [class_of(tag) for tag in known_tags()]
-    return [cls for cls in ours if cls and cls.__module__.startswith("kube_actors.")] + [*SHAPES]
+    """Import every module and list all message classes, plus the test messages."""
+    for module in pkgutil.walk_packages(kube_actors.__path__, "kube_actors."):
+        if not module.name.endswith("__main__"):
+            importlib.import_module(module.name)
+    registered = [class_of(tag) for tag in known_tags()]
+    return [cls for cls in registered if cls and cls.__module__.startswith("kube_actors.")] + [
+        *SHAPES
+    ]
 
 
 def values(hint: Any) -> st.SearchStrategy[Any]:
-    """Draw what an annotation allows."""
+    """Return a strategy for the values of a type annotation."""
     if hint in PLAIN:
         return PLAIN[hint]
-    origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+    origin = typing.get_origin(hint)
+    arguments = typing.get_args(hint)
     if isinstance(hint, typing.NewType):
         return values(hint.__supertype__)
     if origin in (typing.Union, types.UnionType):
-        return st.one_of([values(each) for each in arguments])
+        return st.one_of([values(argument) for argument in arguments])
     if origin is tuple and arguments[-1] is ...:
         return st.lists(values(arguments[0]), max_size=2).map(tuple)
     if origin is tuple:
-        return st.tuples(*[values(each) for each in arguments])
+        return st.tuples(*[values(argument) for argument in arguments])
     if origin is dict:
         return st.dictionaries(values(arguments[0]), values(arguments[1]), max_size=2)
     if issubclass(hint, enum.Enum):
@@ -85,7 +88,7 @@ def _fields(cls: type) -> tuple[Any, ...]:
 
 
 def parts(value: Any) -> Iterator[tuple[Any, Any]]:
-    """Yield what a value is made of, each with the step that leads to it."""
+    """Yield the children of a value, each with its field name, index or key."""
     if attrs.has(type(value)):
         yield from ((field.name, getattr(value, field.name)) for field in _fields(type(value)))
     elif isinstance(value, tuple):
@@ -94,27 +97,27 @@ def parts(value: Any) -> Iterator[tuple[Any, Any]]:
         yield from value.items()
 
 
-def places(value: Any) -> list[Path]:
-    """List the ways to everything inside a value; the empty way leads to itself."""
-    found: list[Path] = [()]
+def all_paths(value: Any) -> list[Path]:
+    """List the paths of everything inside a value; the empty path is the value itself."""
+    paths: list[Path] = [()]
     for step, part in parts(value):
-        found += [(step, *rest) for rest in places(part)]
-    return found
+        paths += [(step, *subpath) for subpath in all_paths(part)]
+    return paths
 
 
-def at(value: Any, path: Path) -> Any:
-    """Follow a way."""
+def value_at(value: Any, path: Path) -> Any:
+    """Return the part of a value at a path."""
     for step in path:
         value = dict(parts(value))[step]
     return value
 
 
 def replaced(value: Any, path: Path, new: Any) -> Any:
-    """Copy a value with another one put in at a place."""
+    """Copy a value, replacing the part at a path."""
     if not path:
         return new
-    step, *rest = path
-    inner = replaced(at(value, (step,)), tuple(rest), new)
+    step, *subpath = path
+    inner = replaced(value_at(value, (step,)), tuple(subpath), new)
     if isinstance(value, tuple):
         return (*value[:step], inner, *value[step + 1 :])
     if isinstance(value, dict):
@@ -128,8 +131,8 @@ OTHERS = st.sampled_from(
 ) | st.sampled_from([*TAGS, ("wire.leaf", 1, "a"), ("wire.empty",), {"a": 1}, {b"a": 1}])
 
 
-def likenesses(value: Any) -> list[Any]:
-    """List what could be mistaken for a value: its twins of another type, and its neighbours."""
+def near_misses(value: Any) -> list[Any]:
+    """List values that resemble this one: equal ones of other types, and close ones."""
     kind = type(value)
     if kind is bool:
         return [int(value), float(value)]
@@ -144,7 +147,7 @@ def likenesses(value: Any) -> list[Any]:
     if kind is bytes:
         return [value.decode("latin-1"), value + b"x", bytearray(value)]
     if kind is tuple:
-        without = [value[:each] + value[each + 1 :] for each in range(len(value))]
+        without = [value[:index] + value[index + 1 :] for index in range(len(value))]
         return [*without, (*value, None), (*value, 0), list(value), dict(enumerate(value))]
     if kind is dict:
         return [tuple(value.items()), {1: 1}, {**value, None: "a"}]
@@ -154,18 +157,18 @@ def likenesses(value: Any) -> list[Any]:
 @st.composite
 def damaged(draw: st.DrawFn, value: Any) -> Any:
     """Change one thing inside a value: a part missing, one too many, or one of another type."""
-    path = draw(st.sampled_from(places(value)))
-    new = draw(st.sampled_from(likenesses(at(value, path))) | OTHERS)
+    path = draw(st.sampled_from(all_paths(value)))
+    new = draw(st.sampled_from(near_misses(value_at(value, path))) | OTHERS)
     return replaced(value, path, new)
 
 
-def picture(value: Any) -> Any:
-    """Say what a value is so that equal pictures mean equal types too, all the way down."""
+def typed_form(value: Any) -> Any:
+    """Return a form of a value that compares equal only if all nested types are equal too."""
     kind = type(value)
     if attrs.has(kind) or kind is tuple:
-        return kind, tuple(picture(part) for _, part in parts(value))
+        return kind, tuple(typed_form(part) for _, part in parts(value))
     if kind is dict:
-        return kind, tuple((picture(key), picture(part)) for key, part in value.items())
+        return kind, tuple((typed_form(key), typed_form(part)) for key, part in value.items())
     return kind, repr(value)
 
 

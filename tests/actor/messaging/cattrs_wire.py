@@ -1,10 +1,10 @@
-"""The wire's rules said a second time, by cattrs: what the codec is compared with.
+"""A second implementation of the wire format, with cattrs, as an oracle for the codec.
 
 A message is the tuple ``(tag, field, …)``, nested ones likewise, in the order of declaration;
 nothing is coerced, but a whole number is a float to its sender; a ``Blob`` leaves its length and
 crosses beside the tuple. cattrs writes the functions over fields (``make_hetero_tuple_…_fn``),
 hooks say what a value of each annotation is. It shares no line with ``codec``, and has the same
-two doors, so that either can stand in ``wire``; docs/benchmarks.md has its cost there.
+two methods, so that either can stand in ``wire``; docs/benchmarks.md has its cost there.
 """
 
 import enum
@@ -27,26 +27,26 @@ Hook = Callable[..., Any]
 EXACT: tuple[type, ...] = (int, bool, bytes, type(None))
 
 
-class Refused(ValueError):
-    """A value that is not what its annotation says."""
+class WrongType(ValueError):
+    """A value does not match its annotation."""
 
 
 def exactly(kind: type) -> Hook:
     """Let a value through unchanged if its type is ``kind``, and not a subclass of it."""
 
-    def through(value: Any, _: Any = None) -> Any:
+    def check_type(value: Any, _: Any = None) -> Any:
         if type(value) is not kind:
-            raise Refused(f"{value!r:.60} is no {kind.__name__}")
+            raise WrongType(f"{value!r:.60} is no {kind.__name__}")
         return value
 
-    return through
+    return check_type
 
 
 def text_out(value: Any) -> str:
     """Let subclasses of str (enumerations) leave as the text they are."""
     if type(value) is not str:
         if not isinstance(value, str):
-            raise Refused(f"{value!r:.60} is no text")
+            raise WrongType(f"{value!r:.60} is no text")
         return str(value)
     return value
 
@@ -56,7 +56,7 @@ def float_out(value: Any) -> float:
     if type(value) is int:
         return float(value)
     if type(value) is not float:
-        raise Refused(f"{value!r:.60} is no float")
+        raise WrongType(f"{value!r:.60} is no float")
     return value
 
 
@@ -64,22 +64,22 @@ class CattrsWire:
     """A converter with the two functions that ``wire`` asks its codec for."""
 
     def __init__(self) -> None:
-        self._now = threading.local()
+        self._context = threading.local()
         self._building: dict[tuple[str, type], list[Hook]] = {}
         self._enumerations: set[type] = set()
         self.encoders: dict[type, Hook] = {}
         self.decoders: dict[str, Hook] = {}
         self.converter = Converter(detailed_validation=False, forbid_extra_keys=True)
         self._register_scalars()
-        for is_one, out, into in (
+        for predicate, unstructure, structure in (
             (_is_sequence, self._sequence_out, self._sequence_in),
             (_is_mapping, self._mapping_out, self._mapping_in),
             (_is_union, self._union_out, self._union_in),
             (_is_renamed, self._renamed_out, self._renamed_in),
             (_is_message, self._message_out, self._message_in),
         ):
-            self.converter.register_unstructure_hook_factory(is_one, out)
-            self.converter.register_structure_hook_factory(is_one, into)
+            self.converter.register_unstructure_hook_factory(predicate, unstructure)
+            self.converter.register_structure_hook_factory(predicate, structure)
         self.converter.register_unstructure_hook_func(_is_blob, self._blob_out)
         self.converter.register_structure_hook_func(_is_blob, self._blob_in)
 
@@ -89,16 +89,17 @@ class CattrsWire:
         self._register(str, text_out, exactly(str))
         self._register(float, float_out, exactly(float))
 
-    def _register(self, kind: Any, out: Hook, into: Hook) -> None:
-        self.converter.register_unstructure_hook(kind, out)
-        self.converter.register_structure_hook(kind, into)
+    def _register(self, kind: Any, unstructure: Hook, structure: Hook) -> None:
+        self.converter.register_unstructure_hook(kind, unstructure)
+        self.converter.register_structure_hook(kind, structure)
 
     def encoder(self, cls: type) -> Hook:
         """Make the function from (message, list that receives its blobs) to a tuple."""
-        hook, now = self.converter.get_unstructure_hook(cls), self._now
+        hook = self.converter.get_unstructure_hook(cls)
+        context = self._context
 
         def encode(message: Any, blobs: list[bytes]) -> Any:
-            now.blobs = blobs
+            context.blobs = blobs
             return hook(message)
 
         self.encoders[cls] = encode
@@ -108,11 +109,12 @@ class CattrsWire:
         """Make the function from (tuple, function giving the next blob) to a message."""
         cls = class_of(tag) if type(tag) is str else None
         if cls is None:
-            raise Refused(f"unknown tag {tag!r:.60}")
-        hook, now = self.converter.get_structure_hook(cls), self._now
+            raise WrongType(f"unknown tag {tag!r:.60}")
+        hook = self.converter.get_structure_hook(cls)
+        context = self._context
 
         def decode(value: Any, take: Callable[[], bytes]) -> Any:
-            now.take = take
+            context.take = take
             return hook(value, cls)
 
         self.decoders[typing.cast(str, tag)] = decode
@@ -122,14 +124,14 @@ class CattrsWire:
 
     def _blob_out(self, value: Any) -> int:
         if type(value) is not bytes:
-            raise Refused(f"{value!r:.60} is no blob")
-        self._now.blobs.append(value)
+            raise WrongType(f"{value!r:.60} is no blob")
+        self._context.blobs.append(value)
         return len(value)
 
     def _blob_in(self, value: Any, _: Any) -> bytes:
-        blob = self._now.take()
+        blob = self._context.take()
         if type(value) is not int or type(blob) is not bytes or len(blob) != value:
-            raise Refused(f"no blob of {value!r:.60} bytes came")
+            raise WrongType(f"no blob of {value!r:.60} bytes came")
         return blob
 
     def _register_enumeration(self, kind: type[enum.Enum]) -> None:
@@ -138,17 +140,17 @@ class CattrsWire:
         members = {member.value: member for member in kind}
         (wire,) = {type(value) for value in members}
 
-        def out(value: Any) -> Any:
+        def unstructure(value: Any) -> Any:
             if type(value) is not kind:
-                raise Refused(f"{value!r:.60} is no {kind.__name__}")
+                raise WrongType(f"{value!r:.60} is no {kind.__name__}")
             return values[value]
 
-        def into(value: Any, _: Any) -> Any:
+        def structure(value: Any, _: Any) -> Any:
             if type(value) is not wire or value not in members:
-                raise Refused(f"{value!r:.60} is no {kind.__name__}")
+                raise WrongType(f"{value!r:.60} is no {kind.__name__}")
             return members[value]
 
-        self._register(kind, out, into)
+        self._register(kind, unstructure, structure)
         self._enumerations.add(kind)
 
     def _sequence_out(self, hint: Any) -> Hook:
@@ -157,27 +159,28 @@ class CattrsWire:
             return _counted(
                 len(arguments), make_hetero_tuple_unstructure_fn(hint, self.converter, tuple)
             )
-        each = self.converter.get_unstructure_hook(arguments[0])
+        item_hook = self.converter.get_unstructure_hook(arguments[0])
 
-        def out(value: Any) -> tuple[Any, ...]:
+        def unstructure(value: Any) -> tuple[Any, ...]:
             if type(value) is not tuple:
-                raise Refused(f"{value!r:.60} is no tuple")
-            return tuple([each(item) for item in value]) if value else value
+                raise WrongType(f"{value!r:.60} is no tuple")
+            return tuple([item_hook(item) for item in value]) if value else value
 
-        return out
+        return unstructure
 
     def _sequence_in(self, hint: Any) -> Hook:
         arguments = typing.get_args(hint)
         if arguments[-1] is not ...:
             return _counted(len(arguments), make_hetero_tuple_structure_fn(hint, self.converter))
-        kind, each = arguments[0], self.converter.get_structure_hook(arguments[0])
+        kind = arguments[0]
+        item_hook = self.converter.get_structure_hook(arguments[0])
 
-        def into(value: Any, _: Any) -> tuple[Any, ...]:
+        def structure(value: Any, _: Any) -> tuple[Any, ...]:
             if type(value) is not tuple:
-                raise Refused(f"{value!r:.60} is no tuple")
-            return tuple([each(item, kind) for item in value]) if value else value
+                raise WrongType(f"{value!r:.60} is no tuple")
+            return tuple([item_hook(item, kind) for item in value]) if value else value
 
-        return into
+        return structure
 
     def _mapping_out(self, hint: Any) -> Hook:
         return _after(exactly(dict), mapping_unstructure_factory(hint, self.converter))
@@ -188,17 +191,17 @@ class CattrsWire:
     def _union_out(self, hint: Any) -> Hook:
         kinds: dict[type, Hook] = {}
         for member in typing.get_args(hint):
-            seen = _plain(member)
-            seen = typing.get_origin(seen) or seen
-            kinds[seen] = self.converter.get_unstructure_hook(member)
+            runtime_type = _plain(member)
+            runtime_type = typing.get_origin(runtime_type) or runtime_type
+            kinds[runtime_type] = self.converter.get_unstructure_hook(member)
 
-        def out(value: Any) -> Any:
+        def unstructure(value: Any) -> Any:
             hook = kinds.get(type(value))
             if hook is None:
-                raise Refused(f"{value!r:.60} is none of {hint}")
+                raise WrongType(f"{value!r:.60} is none of {hint}")
             return hook(value)
 
-        return out
+        return unstructure
 
     def _union_in(self, hint: Any) -> Hook:
         kinds: dict[type, Hook] = {}
@@ -211,14 +214,14 @@ class CattrsWire:
             else:
                 kinds[_on_the_wire(member)] = hook
 
-        def into(value: Any, _: Any) -> Any:
+        def structure(value: Any, _: Any) -> Any:
             kind = type(value)
             hook = tags.get(value[0]) if kind is tuple and tags and value else kinds.get(kind)
             if hook is None:
-                raise Refused(f"{value!r:.60} is none of {hint}")
+                raise WrongType(f"{value!r:.60} is none of {hint}")
             return hook(value, None)
 
-        return into
+        return structure
 
     def _renamed_out(self, hint: Any) -> Hook:
         return self.converter.get_unstructure_hook(_plain(hint))
@@ -237,44 +240,47 @@ class CattrsWire:
         building = self._building.get((verb, cls))
         if building is not None:
 
-            def later(*arguments: Any) -> Any:
+            def deferred_hook(*arguments: Any) -> Any:
                 return building[0](*arguments)
 
-            return later
-        self._building[verb, cls] = found = []
+            return deferred_hook
+        self._building[verb, cls] = cell = []
         try:
-            found.append(write(cls))
+            cell.append(write(cls))
         finally:
             del self._building[verb, cls]
-        return found[0]
+        return cell[0]
 
     def _write_out(self, cls: type) -> Hook:
-        tag, names, hints = tag_of(cls), _names(cls), self._hints(cls)
+        tag = tag_of(cls)
+        names = _names(cls)
+        hints = self._hints(cls)
         convert = make_hetero_tuple_unstructure_fn(None, self.converter, tuple, hints)
         get = _getter(names)
 
-        def out(message: Any) -> tuple[Any, ...]:
+        def unstructure(message: Any) -> tuple[Any, ...]:
             if type(message) is not cls:
-                raise Refused(f"{message!r:.60} is no {cls.__name__}")
+                raise WrongType(f"{message!r:.60} is no {cls.__name__}")
             return (tag, *convert(get(message)))
 
-        return out
+        return unstructure
 
     def _write_in(self, cls: type) -> Hook:
-        tag, hints = tag_of(cls), self._hints(cls)
+        tag = tag_of(cls)
+        hints = self._hints(cls)
         count, shape = len(hints) + 1, tuple[hints or ((),)]  # type: ignore[valid-type]
         convert = make_hetero_tuple_structure_fn(shape, self.converter) if hints else _nothing
 
-        def into(value: Any, _: Any) -> Any:
+        def structure(value: Any, _: Any) -> Any:
             if type(value) is not tuple or len(value) != count or value[0] != tag:
-                raise Refused(f"{value!r:.60} is no {cls.__name__}")
+                raise WrongType(f"{value!r:.60} is no {cls.__name__}")
             return cls(*convert(value[1:], None))
 
-        return into
+        return structure
 
     def _hints(self, cls: type) -> tuple[Any, ...]:
         hints = typing.get_type_hints(cls)
-        for kind in {each for hint in hints.values() for each in _inside(hint)}:
+        for kind in {inner for hint in hints.values() for inner in _inside(hint)}:
             if _is_enumeration(kind) and kind not in self._enumerations:
                 self._register_enumeration(kind)
         return tuple(hints[name] for name in _names(cls))
@@ -290,17 +296,17 @@ def _getter(names: tuple[str, ...]) -> Callable[[Any], tuple[Any, ...]]:
     return lambda message: tuple([getattr(message, name) for name in names])
 
 
-def _counted(count: int, then: Hook) -> Hook:
+def _counted(count: int, hook: Hook) -> Hook:
     def check(value: Any, *_: Any) -> Any:
         if type(value) is not tuple or len(value) != count:
-            raise Refused(f"{value!r:.60} is no tuple of {count}")
-        return then(value)
+            raise WrongType(f"{value!r:.60} is no tuple of {count}")
+        return hook(value)
 
     return check
 
 
-def _after(check: Hook, then: Hook) -> Hook:
-    return lambda value, *_: then(check(value))
+def _after(check: Hook, hook: Hook) -> Hook:
+    return lambda value, *_: hook(check(value))
 
 
 def _names(cls: type) -> tuple[str, ...]:

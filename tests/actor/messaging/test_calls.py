@@ -24,7 +24,7 @@ from tests.actor.messaging.worlds import Ask, No, drain, keep, run_echo, run_sil
 pytestmark = pytest.mark.anyio
 
 
-async def test_calls_in_parallel_get_their_own_answers() -> None:
+async def test_concurrent_calls_get_their_own_replies() -> None:
     async def run_reversed(actor: Actor) -> None:
         waiting = [await actor.receive() for _ in range(10)]
         for delivery in reversed(waiting):
@@ -32,17 +32,17 @@ async def test_calls_in_parallel_get_their_own_answers() -> None:
         await anyio.sleep_forever()
 
     async with world(Child("a", run_reversed)) as (_, actor):
-        answers: list[int] = []
+        replied: list[int] = []
 
-        async def ask(number: int) -> None:
-            answer = await actor.call("a", Ask(number))
-            assert answer.number == number
-            answers.append(number)
+        async def call(number: int) -> None:
+            response = await actor.call("a", Ask(number))
+            assert response.number == number
+            replied.append(number)
 
         async with anyio.create_task_group() as tasks:
             for number in range(10):
-                tasks.start_soon(ask, number)
-        assert sorted(answers) == list(range(10))
+                tasks.start_soon(call, number)
+        assert sorted(replied) == list(range(10))
 
 
 async def test_a_remote_error_is_raised_at_the_caller() -> None:
@@ -57,42 +57,42 @@ async def test_a_remote_error_is_raised_at_the_caller() -> None:
             await drain(actor, "a")
 
 
-async def test_a_call_without_answer_ends_at_its_deadline_exactly() -> None:
+async def test_unanswered_call_times_out_exactly_at_its_deadline() -> None:
     async with world(Child("a", run_silent)) as (_, actor):
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         with pytest.raises(DeadlineExceeded, match=r"a did not answer within 2\.5 s"):
             await actor.call("a", Ask(), timeout_s=2.5)
-        assert anyio.current_time() - began == pytest.approx(2.5)
+        assert anyio.current_time() - start_s == pytest.approx(2.5)
 
 
-async def test_deadlines_that_come_in_any_order_each_pass_in_time() -> None:
-    passed: list[float] = []
+async def test_concurrent_call_deadlines_each_expire_on_time() -> None:
+    expired_at: list[float] = []
     async with world(Child("a", run_silent)) as (_, actor):
-        began = anyio.current_time()
+        start_s = anyio.current_time()
 
-        async def ask(timeout_s: float) -> None:
+        async def call(timeout_s: float) -> None:
             with pytest.raises(DeadlineExceeded):
                 await actor.call("a", Ask(), timeout_s=timeout_s)
-            passed.append(round(anyio.current_time() - began, 6))
+            expired_at.append(round(anyio.current_time() - start_s, 6))
 
         async with anyio.create_task_group() as tasks:
             for timeout_s in (5.0, 1.0, 3.0, 0.0, 2.0):
-                tasks.start_soon(ask, timeout_s)
-    assert passed == [0.0, 1.0, 2.0, 3.0, 5.0]
+                tasks.start_soon(call, timeout_s)
+    assert expired_at == [0.0, 1.0, 2.0, 3.0, 5.0]
 
 
 async def test_an_unknown_address_fails_a_call_and_a_stream_at_once() -> None:
     async with world() as (_, actor):
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         with pytest.raises(Unreachable, match="nobody"):
             await actor.call("nobody", Ask())
         with pytest.raises(Unreachable, match="nobody"):
             await drain(actor, "nobody")
         actor.tell("nobody", Ask())
-        assert anyio.current_time() == began
+        assert anyio.current_time() == start_s
 
 
-async def test_a_caller_that_retries_an_unknown_address_for_ever_can_be_cancelled() -> None:
+async def test_retry_loop_on_an_unreachable_address_can_be_cancelled() -> None:
     async with world() as (_, actor):
         with anyio.move_on_after(1) as scope:
             while True:
@@ -102,14 +102,14 @@ async def test_a_caller_that_retries_an_unknown_address_for_ever_can_be_cancelle
         assert scope.cancelled_caught
 
 
-async def test_cancelling_a_call_reaches_the_other_side() -> None:
-    seen: list[str] = []
+async def test_cancelling_a_call_notifies_the_receiver() -> None:
+    events: list[str] = []
 
     async def run_patient(actor: Actor) -> None:
         delivery = await actor.receive()
         assert not delivery.cancelled
         await delivery.wait_cancelled()
-        seen.append("cancelled")
+        events.append("cancelled")
         delivery.reply(Ask())
         await anyio.sleep_forever()
 
@@ -117,26 +117,26 @@ async def test_cancelling_a_call_reaches_the_other_side() -> None:
         with anyio.move_on_after(1):
             await actor.call("a", Ask())
         await anyio.wait_all_tasks_blocked()
-        assert seen == ["cancelled"]
+        assert events == ["cancelled"]
 
 
 async def test_call_cancelled_while_queued_is_not_received() -> None:
-    kept: list[int] = []
+    received: list[int] = []
 
     async def run_late(actor: Actor) -> None:
         await anyio.sleep(5)
         while True:
-            kept.append((await actor.receive()).message.number)
+            received.append((await actor.receive()).message.number)
 
     async with world(Child("a", run_late)) as (_, actor):
         with pytest.raises(DeadlineExceeded):
             await actor.call("a", Ask(1), timeout_s=1)
         actor.tell("a", Ask(2))
         await anyio.sleep(10)
-    assert kept == [2]
+    assert received == [2]
 
 
-async def test_two_actors_that_call_each_other_do_not_wait_for_ever() -> None:
+async def test_mutual_calls_do_not_deadlock() -> None:
     async def run_caller(actor: Actor) -> None:
         async def serve() -> None:
             while True:
@@ -156,30 +156,30 @@ async def test_two_actors_that_call_each_other_do_not_wait_for_ever() -> None:
         assert await actor.call("a", Ask(4)) == Ask(5)
 
 
-async def test_a_crash_fails_the_callers_at_once_received_or_not() -> None:
+async def test_crash_immediately_fails_received_and_queued_calls() -> None:
     async def run_crashing(actor: Actor) -> None:
         await actor.receive()
         await anyio.sleep(1)
         raise RuntimeError("on purpose")
 
     async with world(Child("a", run_crashing, Restart.TEMPORARY)) as (_, actor):
-        began = anyio.current_time()
-        failed: list[float] = []
+        start_s = anyio.current_time()
+        failed_at: list[float] = []
 
-        async def ask() -> None:
+        async def call() -> None:
             with pytest.raises(ActorCrashed, match="a"):
                 await actor.call("a", Ask())
-            failed.append(anyio.current_time() - began)
+            failed_at.append(anyio.current_time() - start_s)
 
         async with anyio.create_task_group() as tasks:
             for _ in range(3):
-                tasks.start_soon(ask)
-        assert failed == [pytest.approx(1)] * 3
+                tasks.start_soon(call)
+        assert failed_at == [pytest.approx(1)] * 3
         with pytest.raises(Unreachable):
             await actor.call("a", Ask())
 
 
-async def test_an_actor_that_returns_fails_its_callers_too() -> None:
+async def test_normal_exit_fails_pending_calls() -> None:
     async def run_once(actor: Actor) -> None:
         await actor.receive()
 
@@ -188,22 +188,22 @@ async def test_an_actor_that_returns_fails_its_callers_too() -> None:
             await actor.call("a", Ask())
 
 
-async def test_a_reply_after_the_deadline_and_a_second_reply_do_nothing() -> None:
-    kept: list[Delivery] = []
-    async with world(Child("a", keep(kept))) as (_, actor):
+async def test_late_and_duplicate_replies_are_ignored() -> None:
+    received: list[Delivery] = []
+    async with world(Child("a", keep(received))) as (_, actor):
         with pytest.raises(DeadlineExceeded):
             await actor.call("a", Ask(1), timeout_s=1)
-        kept[0].reply(Ask(1))
+        received[0].reply(Ask(1))
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(actor.call, "a", Ask(2))
             await anyio.wait_all_tasks_blocked()
-            kept[1].reply(Ask(2))
-            kept[1].reply(Ask(3))
-            kept[1].fail(No("late"))
+            received[1].reply(Ask(2))
+            received[1].reply(Ask(3))
+            received[1].fail(No("late"))
         actor.tell("a", Ask(3))
         await anyio.wait_all_tasks_blocked()
-        kept[2].reply(Ask(3))
-        kept[2].fail(No("nobody asked"))
+        received[2].reply(Ask(3))
+        received[2].fail(No("nobody asked"))
         with pytest.raises(anyio.WouldBlock):
             actor.receive_nowait()
 
@@ -241,17 +241,18 @@ async def test_answered_calls_leave_no_timers_behind() -> None:
 
 
 @pytest.mark.parametrize(
-    ("link", "times_heard"), [(("client", "a"), 0), (("a", "client"), 1)], ids=["call", "answer"]
+    ("link", "delivery_count"), [(("client", "a"), 0), (("a", "client"), 1)], ids=["call", "answer"]
 )
 async def test_lost_call_is_detected_before_the_deadline_without_duplicates(
-    link: tuple[str, str], times_heard: int
+    link: tuple[str, str], delivery_count: int
 ) -> None:
-    network, came = MemoryNetwork(), list[Delivery]()
+    network = MemoryNetwork()
+    deliveries = list[Delivery]()
 
     async def run_answering(actor: Actor) -> None:
         while True:
-            came.append(await actor.receive())
-            came[-1].reply(Ask())
+            deliveries.append(await actor.receive())
+            deliveries[-1].reply(Ask())
 
     async with (
         ActorSystem(network) as system,
@@ -262,27 +263,28 @@ async def test_lost_call_is_detected_before_the_deadline_without_duplicates(
         system.stream_opened()
         network.partition(*link, both=False)
         system.timers.after(0.1, network.heal)
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         with pytest.raises(ActorCrashed):
             await actor.call("a", Ask(), timeout_s=30)
-        assert anyio.current_time() - began <= 2 * system.keepalive_s + 0.01
+        assert anyio.current_time() - start_s <= 2 * system.keepalive_s + 0.01
         await anyio.sleep(30)
-        assert len(came) == times_heard
+        assert len(deliveries) == delivery_count
 
 
 @pytest.mark.parametrize("paused", ["", "a", "client/1"])
-async def test_an_answer_that_is_only_late_is_waited_for(paused: str) -> None:
-    network, came = MemoryNetwork(), list[Delivery]()
+async def test_keepalive_probe_does_not_fail_a_slow_call(paused: str) -> None:
+    network = MemoryNetwork()
+    deliveries = list[Delivery]()
     async with (
         ActorSystem(network) as system,
         Supervisor(system, name="root") as root,
         system.client("client/1") as actor,
     ):
-        root.start(Child("a", keep(came)))
+        root.start(Child("a", keep(deliveries)))
         system.stream_opened()
         network.set_fault("", "", delay_s=1.0)
         if paused:
             system.timers.after(2, system.ports[Address(paused)].pause)
             system.timers.after(25, system.ports[Address(paused)].resume)
-        system.timers.after(19.5, lambda: came[0].reply(Ask(7)))
+        system.timers.after(19.5, lambda: deliveries[0].reply(Ask(7)))
         assert await actor.call("a", Ask(), timeout_s=30) == Ask(7)

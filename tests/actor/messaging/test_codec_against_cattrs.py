@@ -1,6 +1,6 @@
 """The codec against cattrs: both give the same value, and both refuse the same damage.
 
-For every message class of the house. Damage is one change at any place: a field missing or one
+For every message class. Damage is one change at any place: a field missing or one
 too many, a value of another type (a bool for an int, an int for a float, text for bytes, a list
 for a tuple …), no member of an enumeration, another tag, a number that is too large, a blob of
 another length, too many or too few blobs. Some changes make another right message: then both
@@ -18,17 +18,17 @@ from hypothesis import strategies as st
 from kube_actors.actor import message
 from kube_actors.actor.messaging import codec as codecs
 from kube_actors.actor.messaging import wire
-from kube_actors.actor.messaging.codec import Codec, taker
-from tests.actor.messaging.any_message import classes, damaged, messages, picture, plain
+from kube_actors.actor.messaging.codec import Codec, blob_reader
+from tests.actor.messaging.any_message import classes, damaged, messages, plain, typed_form
 from tests.actor.messaging.cattrs_wire import CattrsWire
 from tests.actor.messaging.wire_messages import Colour, Everything, Leaf
 
 CLASSES = classes()
 CATTRS = CattrsWire()
 REFUSED = "refused"
-UNSAID = (ValueError, OverflowError)
-UNHEARD = (ValueError, LookupError, TypeError, StopIteration)
-"""What ``wire`` makes a MalformedMessage of; anything else is a mistake of the codec."""
+ENCODE_ERRORS = (ValueError, OverflowError)
+DECODE_ERRORS = (ValueError, LookupError, TypeError, StopIteration)
+"""The errors that ``wire`` converts to MalformedMessage; any other is a bug in the codec."""
 
 Reader = Codec | CattrsWire
 few = settings(
@@ -36,80 +36,80 @@ few = settings(
 )
 
 
-def said(by: Reader, sent: Any) -> Any:
+def try_encode(implementation: Reader, sent: Any) -> Any:
     """Encode as ``wire`` does: the header and the blobs, or that it was refused."""
     blobs: list[bytes] = []
     try:
-        return msgpack.packb(by.encoder(type(sent))(sent, blobs)), tuple(blobs)
-    except UNSAID:
+        return msgpack.packb(implementation.encoder(type(sent))(sent, blobs)), tuple(blobs)
+    except ENCODE_ERRORS:
         return REFUSED
 
 
-def heard(by: Reader, header: bytes, blobs: tuple[bytes, ...]) -> Any:
+def try_decode(implementation: Reader, header: bytes, blobs: tuple[bytes, ...]) -> Any:
     """Decode as ``wire`` does: a picture of the message, or that it was refused."""
-    take, left = taker(blobs)
+    take, unused_blobs = blob_reader(blobs)
     try:
         value = plain(header)
-        got = by.decoder(value[0])(value, take)
-    except UNHEARD:
+        decoded = implementation.decoder(value[0])(value, take)
+    except DECODE_ERRORS:
         return REFUSED
-    return REFUSED if list(left) else picture(got)
+    return REFUSED if list(unused_blobs) else typed_form(decoded)
 
 
-def agree_on_damage_heard(codec: Codec, cls: type, examples: settings) -> None:
+def check_decoders_agree(codec: Codec, cls: type, examples: settings) -> None:
     @examples
     @given(messages(cls), st.data())
     def check(value: Any, data: Any) -> None:
-        header, blobs = said(CATTRS, value)
-        broken = data.draw(damaged(plain(header)), "header")
-        beside = data.draw(st.just(blobs) | damaged(blobs), "blobs")
-        if type(beside) is not tuple:
-            beside = blobs
+        header, blobs = try_encode(CATTRS, value)
+        mutated_header = data.draw(damaged(plain(header)), "header")
+        mutated_blobs = data.draw(st.just(blobs) | damaged(blobs), "blobs")
+        if type(mutated_blobs) is not tuple:
+            mutated_blobs = blobs
         try:
-            packed = msgpack.packb(broken)
+            packed = msgpack.packb(mutated_header)
         except (ValueError, OverflowError, TypeError):
             return  # It has no bytes.
-        assert heard(codec, packed, beside) == heard(CATTRS, packed, beside)
+        assert try_decode(codec, packed, mutated_blobs) == try_decode(CATTRS, packed, mutated_blobs)
 
     check()
 
 
-def agree_on_damage_said(codec: Codec, cls: type, examples: settings) -> None:
+def check_encoders_agree(codec: Codec, cls: type, examples: settings) -> None:
     @examples
     @given(messages(cls).flatmap(damaged))
     def check(value: Any) -> None:
         if type(value) is cls:
-            assert said(codec, value) == said(CATTRS, value)
+            assert try_encode(codec, value) == try_encode(CATTRS, value)
 
     check()
 
 
 @pytest.mark.sample(92)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
-def test_both_write_the_same_bytes_and_read_the_same_value(cls: type) -> None:
+def test_codec_and_cattrs_agree_on_valid_messages(cls: type) -> None:
     @few
     @given(messages(cls))
     def check(value: Any) -> None:
         frame = wire.encode(value)
-        assert (frame.header, frame.blobs) == said(CATTRS, value)
-        assert heard(CATTRS, *frame) == picture(wire.decode(frame)) == picture(value)
+        assert (frame.header, frame.blobs) == try_encode(CATTRS, value)
+        assert try_decode(CATTRS, *frame) == typed_form(wire.decode(frame)) == typed_form(value)
 
     check()
 
 
 @pytest.mark.sample(46)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
-def test_both_refuse_the_same_damage_when_they_read(cls: type) -> None:
-    agree_on_damage_heard(wire._codec, cls, few)
+def test_codec_and_cattrs_agree_when_decoding_mutated_messages(cls: type) -> None:
+    check_decoders_agree(wire._codec, cls, few)
 
 
 @pytest.mark.sample(46)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
-def test_both_refuse_the_same_damage_when_they_write(cls: type) -> None:
-    agree_on_damage_said(wire._codec, cls, few)
+def test_codec_and_cattrs_agree_when_encoding_mutated_messages(cls: type) -> None:
+    check_encoders_agree(wire._codec, cls, few)
 
 
-# -- what it is worth ------------------------------------------------------------------------
+# -- the comparison can fail ------------------------------------------------------------------
 
 
 @message("wire.guarded")
@@ -129,28 +129,28 @@ many = settings(few, max_examples=1000, phases=[Phase.generate], database=None)
 @pytest.mark.parametrize(
     ("forgotten", "agree"),
     [
-        *[(kind, agree_on_damage_heard) for kind in ("int", "bool", "bytes", "Colour", "tuple")],
-        *[(kind, agree_on_damage_said) for kind in ("int", "bool", "bytes", "Colour", "Leaf")],
+        *[(kind, check_decoders_agree) for kind in ("int", "bool", "bytes", "Colour", "tuple")],
+        *[(kind, check_encoders_agree) for kind in ("int", "bool", "bytes", "Colour", "Leaf")],
     ],
 )
-def test_a_codec_that_forgets_a_check_is_found(
+def test_differential_test_detects_a_missing_type_check(
     forgotten: str, agree: Agree, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    checks = codecs._Source._check
+    emit_check = codecs._SourceBuilder._emit_check
     agree(Codec(), Guarded, settings(few, max_examples=50))
 
-    def forget(source: Any, test: str, expected: str, value: str) -> None:
+    def skip_check(source: Any, test: str, expected: str, value: str) -> None:
         if expected == forgotten:
-            source._put("pass")
+            source._emit("pass")
         else:
-            checks(source, test, expected, value)
+            emit_check(source, test, expected, value)
 
-    monkeypatch.setattr(codecs._Source, "_check", forget)
+    monkeypatch.setattr(codecs._SourceBuilder, "_emit_check", skip_check)
     with pytest.raises((AssertionError, AttributeError, TypeError)):
         agree(Codec(), Guarded, many)
 
 
-def test_a_codec_that_gives_another_value_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_differential_test_detects_a_wrong_conversion(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(codecs, "as_float", lambda _, value: value)
     with pytest.raises(AssertionError):
-        agree_on_damage_said(Codec(), Everything, many)
+        check_encoders_agree(Codec(), Everything, many)

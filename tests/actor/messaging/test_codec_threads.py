@@ -15,25 +15,25 @@ THREADS, ROUNDS = 4, 40
 
 
 @pytest.fixture
-def restless() -> Iterator[None]:
+def frequent_thread_switches() -> Iterator[None]:
     before = sys.getswitchinterval()
     sys.setswitchinterval(1e-5)
     yield
     sys.setswitchinterval(before)
 
 
-@pytest.mark.usefixtures("restless")
+@pytest.mark.usefixtures("frequent_thread_switches")
 def test_concurrent_codec_compilation_is_thread_safe() -> None:
-    together = threading.Barrier(THREADS)
+    barrier = threading.Barrier(THREADS)
     with ThreadPoolExecutor(THREADS) as pool:
         for _ in range(ROUNDS):
             codec = Codec()
 
-            def meet(number: int, codec: Codec = codec) -> object:
-                together.wait(120.0)
+            def compile_codec(number: int, codec: Codec = codec) -> object:
+                barrier.wait(120.0)
                 if number % 2:
                     return codec.decoder(tag_of(Txn))
                 return codec.encoder(Txn)
 
-            for found in [pool.submit(meet, number) for number in range(THREADS)]:
-                found.result(120.0)
+            for future in [pool.submit(compile_codec, number) for number in range(THREADS)]:
+                future.result(120.0)

@@ -1,4 +1,4 @@
-"""What arrives waits in order, at most as much as fits, and whoever waits for it is told."""
+"""Mailboxes are bounded FIFO queues that wake their receivers."""
 
 import anyio
 import pytest
@@ -6,26 +6,29 @@ import pytest
 from kube_actors.actor import (
     Actor,
     ActorSystem,
+    Address,
     Child,
     Delivery,
     Overflow,
     Overloaded,
     Supervisor,
 )
-from kube_actors.actor.messaging import TELL, Envelope, Frame
+from kube_actors.actor.messaging import CALL, TELL, Envelope, Frame
 from tests.actor.messaging.worlds import Ask, keep, world
 
 pytestmark = pytest.mark.anyio
 
 
-async def test_told_messages_arrive_in_order_with_their_source() -> None:
-    kept: list[Delivery] = []
-    async with world(Child("a", keep(kept))) as (_, actor):
+async def test_tell_delivers_in_order_with_the_source_address() -> None:
+    deliveries: list[Delivery] = []
+    async with world(Child("a", keep(deliveries))) as (_, actor):
         for number in range(100):
             actor.tell("a", Ask(number))
         await anyio.wait_all_tasks_blocked()
-    assert [delivery.message.number for delivery in kept] == list(range(100))
-    assert {(delivery.source, delivery.expects) for delivery in kept} == {("client/1", "nothing")}
+    assert [delivery.message.number for delivery in deliveries] == list(range(100))
+    assert {(delivery.source, delivery.expects) for delivery in deliveries} == {
+        ("client/1", "nothing")
+    }
 
 
 async def test_a_full_mailbox_rejects_calls_and_loses_tells() -> None:
@@ -39,12 +42,12 @@ async def test_a_full_mailbox_rejects_calls_and_loses_tells() -> None:
         assert (child.mailbox, child.accepted, child.given_up) == (2, 2, 2)
 
 
-async def test_a_full_mailbox_that_drops_its_oldest_fails_the_oldest_call() -> None:
-    kept: list[Delivery] = []
+async def test_drop_oldest_overflow_fails_the_oldest_call() -> None:
+    deliveries: list[Delivery] = []
 
     async def run_late(actor: Actor) -> None:
         await anyio.sleep(1)
-        await keep(kept)(actor)
+        await keep(deliveries)(actor)
 
     child = Child("a", run_late, mailbox_max=1, overflow=Overflow.DROP_OLDEST)
     async with world(child) as (_, actor):
@@ -58,29 +61,27 @@ async def test_a_full_mailbox_that_drops_its_oldest_fails_the_oldest_call() -> N
             with pytest.raises(Overloaded):
                 await actor.call("a", Ask(1))
         await anyio.sleep(2)
-    assert [delivery.message for delivery in kept] == [Ask(2)]
+    assert [delivery.message for delivery in deliveries] == [Ask(2)]
 
 
 async def test_malformed_messages_are_skipped_counted_and_rejected() -> None:
-    kept: list[Delivery] = []
+    deliveries: list[Delivery] = []
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root") as supervisor,
         system.client("client/1") as actor,
     ):
-        supervisor.start(Child("a", keep(kept)))
-        nonsense = Envelope(TELL, actor.address, kept_address := actor.address, 0, Frame(b"\xc1"))
-        system.network.send(nonsense._replace(target=type(kept_address)("a")))
-        system.network.send(
-            nonsense._replace(kind=1, target=type(kept_address)("a"), number=7, amount=1)
-        )
+        supervisor.start(Child("a", keep(deliveries)))
+        malformed = Envelope(TELL, actor.address, Address("a"), 0, Frame(b"\xc1"))
+        system.network.send(malformed)
+        system.network.send(malformed._replace(kind=CALL, number=7, amount=1))
         actor.tell("a", Ask(1))
         await anyio.wait_all_tasks_blocked()
-        assert [delivery.message for delivery in kept] == [Ask(1)]
+        assert [delivery.message for delivery in deliveries] == [Ask(1)]
         assert supervisor.statistics().children[0].malformed == 2
 
 
-async def test_a_busy_receiver_lets_others_run() -> None:
+async def test_busy_receiver_yields_to_other_tasks() -> None:
     async def run_busy(actor: Actor) -> None:
         while True:
             actor.tell(actor.address, Ask())
@@ -91,8 +92,8 @@ async def test_a_busy_receiver_lets_others_run() -> None:
             await anyio.lowlevel.checkpoint()
 
 
-async def test_several_tasks_share_one_mailbox_and_a_cancelled_one_loses_nothing() -> None:
-    got: list[int] = []
+async def test_cancelling_one_of_several_receivers_loses_no_message() -> None:
+    received: list[int] = []
     async with (
         ActorSystem() as system,
         system.client("client/1") as actor,
@@ -102,7 +103,7 @@ async def test_several_tasks_share_one_mailbox_and_a_cancelled_one_loses_nothing
 
         async def take() -> None:
             while True:
-                got.append((await receiver.receive()).message.number)
+                received.append((await receiver.receive()).message.number)
 
         scopes = [anyio.CancelScope() for _ in range(3)]
 
@@ -116,9 +117,9 @@ async def test_several_tasks_share_one_mailbox_and_a_cancelled_one_loses_nothing
         actor.tell("client/2", Ask(0))
         scopes[0].cancel()
         await anyio.wait_all_tasks_blocked()
-        assert got == [0]
+        assert received == [0]
         for number in range(1, 10):
             actor.tell("client/2", Ask(number))
         await anyio.wait_all_tasks_blocked()
         tasks.cancel_scope.cancel()
-    assert sorted(got) == list(range(10))
+    assert sorted(received) == list(range(10))

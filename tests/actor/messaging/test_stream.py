@@ -21,7 +21,7 @@ class Source:
             self.writers.append(delivery.open())
 
 
-async def test_a_writer_is_never_further_ahead_than_the_credit() -> None:
+async def test_stream_writer_cannot_exceed_its_credit() -> None:
     source = Source()
     async with (
         world(Child("a", source.run)) as (_, actor),
@@ -65,7 +65,7 @@ async def test_a_slow_reader_slows_only_its_own_stream() -> None:
         assert (await anext(slow)).number == 0
 
 
-async def test_an_end_comes_after_the_items_and_an_error_too() -> None:
+async def test_stream_end_or_error_arrives_after_all_items() -> None:
     source = Source()
     async with world(Child("a", source.run)) as (_, actor):
         async with actor.stream("a", Items()) as items:
@@ -86,8 +86,8 @@ async def test_an_end_comes_after_the_items_and_an_error_too() -> None:
                     await anext(items)
 
 
-async def test_leaving_a_stream_is_seen_by_a_writer_that_waits_for_credit() -> None:
-    gone: list[bool] = []
+async def test_closing_the_reader_unblocks_a_writer_waiting_for_credit() -> None:
+    cancellations: list[bool] = []
 
     async def run_source(actor: Actor) -> None:
         delivery = await actor.receive()
@@ -96,7 +96,7 @@ async def test_leaving_a_stream_is_seen_by_a_writer_that_waits_for_credit() -> N
         await writer.send(Item(1))
         with pytest.raises(anyio.BrokenResourceError):
             await writer.send(Item(2))
-        gone.append(delivery.cancelled)
+        cancellations.append(delivery.cancelled)
         with pytest.raises(anyio.BrokenResourceError):
             writer.send_nowait(Item(0))
         writer.close()
@@ -107,7 +107,7 @@ async def test_leaving_a_stream_is_seen_by_a_writer_that_waits_for_credit() -> N
         async with actor.stream("a", Items(), credit=2):
             await anyio.wait_all_tasks_blocked()
         await anyio.wait_all_tasks_blocked()
-        assert gone == [True]
+        assert cancellations == [True]
         assert supervisor.statistics().children[0].open_requests == 0
 
 
@@ -119,15 +119,15 @@ async def test_a_crash_of_the_source_breaks_the_stream_at_once() -> None:
         raise RuntimeError("on purpose")
 
     async with world(Child("a", run_crashing, Restart.TEMPORARY)) as (_, actor):
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         async with actor.stream("a", Items()) as items:
             assert (await anext(items)).number == 1
             with pytest.raises(ActorCrashed, match="a"):
                 await anext(items)
-        assert anyio.current_time() - began == pytest.approx(1)
+        assert anyio.current_time() - start_s == pytest.approx(1)
 
 
-async def test_a_crash_of_the_reader_is_seen_by_the_source() -> None:
+async def test_reader_crash_cancels_the_stream_at_the_writer() -> None:
     source = Source()
 
     async def run_reader(actor: Actor) -> None:
@@ -143,7 +143,7 @@ async def test_a_crash_of_the_reader_is_seen_by_the_source() -> None:
         assert source.deliveries[0].cancelled
 
 
-async def test_a_killed_reader_is_gone_for_the_source_at_once() -> None:
+async def test_killing_the_reader_cancels_the_stream_immediately() -> None:
     source = Source()
 
     async def run_reader(actor: Actor) -> None:
@@ -156,20 +156,20 @@ async def test_a_killed_reader_is_gone_for_the_source_at_once() -> None:
         assert source.deliveries[0].cancelled
 
 
-async def test_a_stream_nobody_accepts_ends_with_its_reader() -> None:
-    kept: list[Delivery] = []
+async def test_unaccepted_stream_is_cancelled_when_its_reader_leaves() -> None:
+    deliveries: list[Delivery] = []
 
-    async def run_keeper(actor: Actor) -> None:
+    async def run_recorder(actor: Actor) -> None:
         while True:
-            kept.append(await actor.receive())
+            deliveries.append(await actor.receive())
 
-    async with world(Child("a", run_keeper)) as (supervisor, actor):
+    async with world(Child("a", run_recorder)) as (supervisor, actor):
         with anyio.move_on_after(5):
             async with actor.stream("a", Items()) as items:
                 await anext(items)
-        assert kept[0].cancelled
+        assert deliveries[0].cancelled
         with pytest.raises(anyio.BrokenResourceError):
-            await kept[0].open().send(Item(1))
+            await deliveries[0].open().send(Item(1))
         assert supervisor.statistics().children[0].open_requests == 0
 
 
@@ -180,7 +180,7 @@ async def test_credit_must_be_positive() -> None:
 
 
 @pytest.mark.sample(1)
-async def test_a_quiet_stream_on_a_sound_network_lives_for_ever() -> None:
+async def test_idle_stream_on_a_reliable_network_never_times_out() -> None:
     source = Source()
     async with (
         world(Child("a", source.run)) as (_, actor),
@@ -191,7 +191,7 @@ async def test_a_quiet_stream_on_a_sound_network_lives_for_ever() -> None:
         assert (await anext(items)).number == 1
 
 
-async def test_a_stream_goes_on_when_its_message_is_forgotten() -> None:
+async def test_stream_keeps_working_after_forget_message() -> None:
     source = Source()
     async with world(Child("a", source.run)) as (_, actor), actor.stream("a", Items()) as items:
         await anyio.wait_all_tasks_blocked()

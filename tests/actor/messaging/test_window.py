@@ -15,24 +15,24 @@ class Ends:
     def __init__(self, credit: int) -> None:
         self.writer: SendWindow[int] = SendWindow(credit)
         self.reader: ReceiveWindow[int] = ReceiveWindow(credit)
-        self.under_way: list[tuple[str, int, int]] = []
+        self.in_flight: list[tuple[str, int, int]] = []
         self.read: list[int] = []
 
-    def step(self, verb: str, which: int) -> None:
-        writer, reader, way = self.writer, self.reader, self.under_way
-        if verb == "write" and writer.sent < writer.limit:
+    def step(self, action: str, choice: int) -> None:
+        writer, reader, packets = self.writer, self.reader, self.in_flight
+        if action == "write" and writer.sent < writer.limit:
             item = -writer.sent
-            way.append(("item", writer.add(item, 1), item))
-        elif verb == "read" and reader.items:
+            packets.append(("item", writer.add(item, 1), item))
+        elif action == "read" and reader.items:
             self.read.append(reader.take())
             if reader.is_due:
-                way.append(("credit", reader.move(), 0))
-        elif verb == "ask":
-            way += [("ack", reader.received, 0), ("credit", reader.move(), 0)]
-        elif verb in ("bring", "repeat", "lose") and way:
-            at = which % len(way)
-            kind, amount, item = way[at] if verb == "repeat" else way.pop(at)
-            if verb != "lose":
+                packets.append(("credit", reader.move(), 0))
+        elif action == "ask":
+            packets += [("ack", reader.received, 0), ("credit", reader.move(), 0)]
+        elif action in ("bring", "repeat", "lose") and packets:
+            index = choice % len(packets)
+            kind, amount, item = packets[index] if action == "repeat" else packets.pop(index)
+            if action != "lose":
                 self.arrive(kind, amount, item)
 
     def arrive(self, kind: str, amount: int, item: int) -> None:
@@ -41,7 +41,7 @@ class Ends:
         elif kind == "credit":
             self.writer.allow(amount)
         else:
-            self.under_way += [("item", *each) for each in self.writer.confirm(amount)]
+            self.in_flight += [("item", *resent) for resent in self.writer.confirm(amount)]
 
 
 @given(st.integers(1, 6), st.lists(STEPS, min_size=30, max_size=200))
@@ -52,25 +52,26 @@ def test_window_delivers_once_in_order_and_recovers_in_one_lossless_round(
     writer, reader = ends.writer, ends.reader
     for step in steps:
         ends.step(*step)
-        assert ends.read + reader.items == [-each for each in range(reader.received)]
+        assert ends.read + reader.items == [-number for number in range(reader.received)]
         assert writer.sent <= len(ends.read) + credit
         assert set(range(reader.received + 1, writer.sent + 1)) <= set(writer.kept)
         assert len(writer.kept) <= credit
     ends.step("ask", 0)
-    while ends.under_way:
+    while ends.in_flight:
         ends.step("bring", 0)
     assert (reader.received, writer.limit) == (writer.sent, len(ends.read) + credit)
     assert writer.confirm(reader.received) == []
 
 
-def test_a_large_window_that_was_lost_twice_comes_in_rounds_that_double() -> None:
+def test_retransmission_of_a_large_window_uses_slow_start() -> None:
     writer: SendWindow[int] = SendWindow(1000)
     for item in range(1000):
         writer.add(item, 1)
     assert len(writer.confirm(0)) == 1000
-    received, rounds = 0, []
-    while again := writer.confirm(received):
-        assert again[0][0] == received + 1
-        received = again[-1][0]
-        rounds.append(len(again))
+    received = 0
+    rounds = []
+    while resent := writer.confirm(received):
+        assert resent[0][0] == received + 1
+        received = resent[-1][0]
+        rounds.append(len(resent))
     assert rounds == [8, 24, 56, 120, 248, 504, 40]

@@ -52,34 +52,34 @@ everything = st.builds(
 
 
 @given(everything)
-def test_messages_round_trip(said: Everything) -> None:
-    frame = encode(said)
-    assert decode(frame) == said
-    assert decode(Frame.from_bytes(frame.to_bytes())) == said
+def test_messages_round_trip(original: Everything) -> None:
+    frame = encode(original)
+    assert decode(frame) == original
+    assert decode(Frame.from_bytes(frame.to_bytes())) == original
 
 
-def test_blobs_cross_by_reference_in_the_order_of_the_fields() -> None:
+def test_blobs_are_passed_by_reference_in_field_order() -> None:
     first, second, third = Blob(b"one" * 9), Blob(b"two" * 9), Blob(b"three" * 9)
     frame = encode(Node((Node((), first), Leaf(), Node((), second)), third))
     assert all(a is b for a, b in zip(frame.blobs, (first, second, third), strict=True))
-    heard = decode(frame)
-    assert heard.blob is third
-    assert heard.children[2].blob is second
+    decoded = decode(frame)
+    assert decoded.blob is third
+    assert decoded.children[2].blob is second
 
 
 def test_nested_transaction_round_trips() -> None:
     inner = Txn((), (Range(b"a"),))
     guard = Compare(b"k", CompareTarget.MOD, CompareResult.EQUAL, 3)
-    said = Txn((guard,), (Put(b"k", Blob(b"v")), inner), (inner,))
-    assert decode(encode(said)) == said
+    original = Txn((guard,), (Put(b"k", Blob(b"v")), inner), (inner,))
+    assert decode(encode(original)) == original
 
 
 def test_error_round_trips_with_its_fields() -> None:
-    heard = decode(encode(Refused("NotFound", Blob(b"{}"))))
-    assert type(heard) is Refused
-    assert (heard.reason, heard.body) == ("NotFound", b"{}")
+    decoded = decode(encode(Refused("NotFound", Blob(b"{}"))))
+    assert type(decoded) is Refused
+    assert (decoded.reason, decoded.body) == ("NotFound", b"{}")
     with pytest.raises(Refused, match="NotFound"):
-        raise heard
+        raise decoded
 
 
 def test_messages_are_frozen() -> None:
@@ -133,15 +133,15 @@ def test_invalid_encodings_are_malformed(value: Any) -> None:
         decode(Frame(msgpack.packb(value)))
 
 
-def test_a_right_message_decodes_so_the_wrong_ones_above_fail_for_their_reason() -> None:
+def test_valid_hand_written_encodings_decode() -> None:
     assert decode(Frame(msgpack.packb(["wire.leaf", 7, "a"]))) == Leaf(7, "a")
     tree = ["wire.node", [["wire.leaf", 1, "a"]], 0]
     assert decode(Frame(msgpack.packb(tree), (b"",))) == Node((Leaf(1, "a"),))
 
 
-def test_an_enumeration_refuses_what_is_not_its_member() -> None:
-    said = _sample()
-    frame = encode(said)
+def test_unknown_enum_value_is_malformed() -> None:
+    original = _sample()
+    frame = encode(original)
     with pytest.raises(MalformedMessage, match="Colour"):
         decode(Frame(frame.header.replace(b"blue", b"blux"), frame.blobs))
 
@@ -153,7 +153,7 @@ def test_trailing_and_missing_bytes_are_malformed() -> None:
             decode(Frame(damaged))
 
 
-def test_blobs_must_be_as_many_and_as_long_as_the_header_says() -> None:
+def test_blob_count_and_lengths_must_match_the_header() -> None:
     header, blobs = encode(Node((), Blob(b"abc")))
     for wrong in ((), (b"ab",), (b"abc", b""), ("abc",), (bytearray(b"abc"),)):
         with pytest.raises(MalformedMessage):
@@ -162,7 +162,7 @@ def test_blobs_must_be_as_many_and_as_long_as_the_header_says() -> None:
 
 
 @pytest.mark.parametrize(
-    "said",
+    "original",
     [
         Leaf("7"),  # type: ignore[arg-type]
         Leaf(True),
@@ -177,11 +177,11 @@ def test_blobs_must_be_as_many_and_as_long_as_the_header_says() -> None:
         object(),
         ["wire.leaf", 1, "a"],
     ],
-    ids=lambda said: type(said).__name__,
+    ids=lambda original: type(original).__name__,
 )
-def test_encoding_rejects_values_of_the_wrong_type(said: Any) -> None:
+def test_encoding_rejects_values_of_the_wrong_type(original: Any) -> None:
     with pytest.raises(MalformedMessage):
-        encode(said)
+        encode(original)
     assert decode(encode(Leaf(1, "a"))) == Leaf(1, "a")
 
 
@@ -198,13 +198,13 @@ def test_too_deep_a_message_is_malformed_on_both_sides() -> None:
         decode(Frame(nested + b"\x90\x00"))
 
 
-def test_a_whole_number_is_taken_where_a_float_is_meant_only_when_sending() -> None:
+def test_int_is_coerced_to_float_on_encode_but_not_on_decode() -> None:
     @message("wire.ratio")
     class Ratio:
         value: float
 
-    heard = decode(encode(Ratio(3)))
-    assert type(heard.value) is float
+    decoded = decode(encode(Ratio(3)))
+    assert type(decoded.value) is float
     with pytest.raises(MalformedMessage):
         decode(Frame(msgpack.packb(["wire.ratio", 3])))
 
@@ -222,10 +222,10 @@ def test_unsupported_types_are_rejected_on_first_use() -> None:
     class WithAny:
         anything: Any | None
 
-    for said in (WithSet(set()), WithAlike(Leaf()), WithAny(1)):
+    for original in (WithSet(set()), WithAlike(Leaf()), WithAny(1)):
         for _ in range(2):
             with pytest.raises(TypeError):
-                encode(said)
+                encode(original)
 
 
 @message("wire.everyday")
@@ -237,11 +237,11 @@ class Everyday:
     obj: dict[str, Any] = attrs.Factory(dict)
 
 
-def test_lists_literals_and_json_data_cross_as_copies() -> None:
-    said = Everyday([Leaf()], [[], [1]], "on", 2, {"spec": {"ports": [80, None]}})
-    heard = decode(encode(said))
-    assert heard == said
-    assert heard.obj["spec"] is not said.obj["spec"]
+def test_lists_literals_and_json_data_round_trip_as_copies() -> None:
+    original = Everyday([Leaf()], [[], [1]], "on", 2, {"spec": {"ports": [80, None]}})
+    decoded = decode(encode(original))
+    assert decoded == original
+    assert decoded.obj["spec"] is not original.obj["spec"]
     assert decode(encode(Everyday())) == Everyday()
 
 
@@ -253,14 +253,14 @@ def test_a_wrong_list_literal_or_json_value_is_malformed(wrong: dict[str, Any]) 
         encode(Everyday(**wrong))
 
 
-def test_a_misused_decorator_says_what_to_write() -> None:
+def test_misused_message_decorator_raises_a_helpful_error() -> None:
     with pytest.raises(TypeError, match="needs a tag"):
         message(Everyday)  # type: ignore[arg-type]
     with pytest.raises(TypeError, match="remove its other decorator"):
         message("wire.twice")(attrs.make_class("Twice", []))
 
 
-def test_a_tag_names_one_class() -> None:
+def test_duplicate_message_tag_is_rejected() -> None:
     with pytest.raises(ValueError, match="taken"):
 
         @message("wire.leaf")
@@ -268,7 +268,7 @@ def test_a_tag_names_one_class() -> None:
             pass
 
 
-def test_a_deep_message_met_deep_in_the_stack_is_malformed() -> None:
+def test_recursion_error_while_decoding_raises_malformed_message() -> None:
     tree = Node(())
     for _ in range(200):
         tree = Node((tree,))
@@ -291,7 +291,7 @@ def test_a_deep_message_met_deep_in_the_stack_is_malformed() -> None:
 @example(b"\xc7\x04\xff\x00\x00\x00\x00", ())
 @example(b"\x81\x91\x81\x01\x02\x03", ())
 @settings(max_examples=500)
-def test_random_bytes_are_malformed_or_a_message_and_never_anything_else(
+def test_random_bytes_decode_or_raise_malformed_message(
     header: bytes, blobs: tuple[bytes, ...]
 ) -> None:
     for read in (lambda: decode(Frame(header, blobs)), lambda: Frame.from_bytes(header)):
@@ -303,34 +303,36 @@ def test_random_bytes_are_malformed_or_a_message_and_never_anything_else(
 
 @given(everything, st.data())
 @settings(max_examples=300)
-def test_damaged_messages_are_malformed_or_messages(said: Everything, data: Any) -> None:
-    frame = encode(said)
+def test_corrupted_header_decodes_or_raises_malformed_message(
+    original: Everything, data: Any
+) -> None:
+    frame = encode(original)
     damaged = bytearray(frame.header)
-    at = data.draw(st.integers(0, len(damaged) - 1))
-    damaged[at] = data.draw(st.integers(0, 255))
+    offset = data.draw(st.integers(0, len(damaged) - 1))
+    damaged[offset] = data.draw(st.integers(0, 255))
     try:
-        heard = decode(Frame(bytes(damaged), frame.blobs))
+        decoded = decode(Frame(bytes(damaged), frame.blobs))
     except MalformedMessage:
         return
-    encode(heard)
+    encode(decoded)
 
 
 @given(everything, st.data())
 @settings(max_examples=200)
-def test_a_flipped_bit_on_a_socket_is_always_noticed(said: Everything, data: Any) -> None:
-    flat = bytearray(encode(said).to_bytes())
-    bit = data.draw(st.integers(0, len(flat) * 8 - 1))
-    flat[bit // 8] ^= 1 << bit % 8
+def test_frame_checksum_detects_any_bit_flip(original: Everything, data: Any) -> None:
+    serialized = bytearray(encode(original).to_bytes())
+    bit = data.draw(st.integers(0, len(serialized) * 8 - 1))
+    serialized[bit // 8] ^= 1 << bit % 8
     with pytest.raises(MalformedMessage):
-        Frame.from_bytes(bytes(flat))
+        Frame.from_bytes(bytes(serialized))
 
 
-def test_lengths_that_do_not_add_up_are_noticed() -> None:
+def test_frame_with_inconsistent_lengths_is_malformed() -> None:
     import zlib
 
-    rest = struct.pack("<II", 5, 4_000_000_000) + b"hello"
+    body = struct.pack("<II", 5, 4_000_000_000) + b"hello"
     with pytest.raises(MalformedMessage):
-        Frame.from_bytes(struct.pack("<III", zlib.crc32(rest), 1, len(rest)) + rest)
+        Frame.from_bytes(struct.pack("<III", zlib.crc32(body), 1, len(body)) + body)
 
 
 def _sample() -> Everything:

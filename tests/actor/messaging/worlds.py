@@ -56,11 +56,11 @@ async def run_silent(actor: Actor) -> None:
 
 
 def keep(deliveries: list[Delivery]) -> Run:
-    async def run_keeper(actor: Actor) -> None:
+    async def run_recorder(actor: Actor) -> None:
         while True:
             deliveries.append(await actor.receive())
 
-    return run_keeper
+    return run_recorder
 
 
 @message("stream.items")

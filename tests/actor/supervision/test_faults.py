@@ -14,12 +14,12 @@ from kube_actors.actor import (
     Unreachable,
 )
 from tests.actor.messaging.worlds import run_echo
-from tests.actor.supervision.worlds import Ask, Lives, state
+from tests.actor.supervision.worlds import Ask, LifecycleLog, state
 
 pytestmark = pytest.mark.anyio
 
 
-async def test_a_killed_actor_is_gone_at_once_and_stays_down_until_revived() -> None:
+async def test_killed_actor_is_unreachable_until_revived() -> None:
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root") as supervisor,
@@ -87,7 +87,7 @@ async def test_an_injected_crash_fails_callers_and_restarts_by_policy() -> None:
         assert (child.state, child.crashes, child.restarts) == (State.RUNNING, 1, 1)
 
 
-async def test_a_paused_actor_is_silent_and_goes_on_with_what_was_held() -> None:
+async def test_paused_actor_buffers_messages_until_resumed() -> None:
     async def run_ticking(actor: Actor) -> None:
         async def tick() -> None:
             while True:
@@ -105,7 +105,7 @@ async def test_a_paused_actor_is_silent_and_goes_on_with_what_was_held() -> None
         supervisor.start(Child("a", run_ticking))
         await anyio.wait_all_tasks_blocked()
         supervisor.pause("a")
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         with pytest.raises(DeadlineExceeded):
             await actor.call("a", Ask(1), timeout_s=2.5)
         actor.tell("a", Ask(2))
@@ -115,7 +115,7 @@ async def test_a_paused_actor_is_silent_and_goes_on_with_what_was_held() -> None
         supervisor.resume("a")
         assert await actor.call("a", Ask(3)) == Ask(3)
         assert [(await actor.receive()).message for _ in range(2)] == [Ask(7), Ask(7)]
-        assert anyio.current_time() - began == pytest.approx(2.5)
+        assert anyio.current_time() - start_s == pytest.approx(2.5)
 
 
 async def test_a_paused_actor_can_be_killed_and_stopped() -> None:
@@ -137,48 +137,48 @@ async def test_a_paused_actor_can_be_killed_and_stopped() -> None:
         assert "b" not in supervisor
 
 
-async def test_a_stopped_child_is_gone_and_its_address_is_free() -> None:
-    lives = Lives()
+async def test_stopping_a_child_frees_its_address() -> None:
+    lifecycle = LifecycleLog()
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
-        supervisor.start(Child("a", lives.run))
+        supervisor.start(Child("a", lifecycle.run))
         with pytest.raises(ValueError, match="taken"):
-            supervisor.start(Child("a", lives.run))
+            supervisor.start(Child("a", lifecycle.run))
         await anyio.wait_all_tasks_blocked()
         await supervisor.stop("a")
-        assert lives.take() == "+a -a"
-        supervisor.start(Child("a", lives.run))
+        assert lifecycle.take() == "+a -a"
+        supervisor.start(Child("a", lifecycle.run))
         await anyio.wait_all_tasks_blocked()
-        assert lives.take() == "+a"
+        assert lifecycle.take() == "+a"
         with pytest.raises(KeyError):
             await supervisor.stop("b")
 
 
 async def test_a_child_that_waits_for_its_restart_can_be_stopped_or_killed() -> None:
-    lives = Lives()
+    lifecycle = LifecycleLog()
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root", backoff_s=(5, 5)) as supervisor,
         system.client("client/1") as actor,
     ):
         for address in "ab":
-            supervisor.start(Child(address, lives.run))
+            supervisor.start(Child(address, lifecycle.run))
             actor.tell(address, Ask(1))
         await anyio.sleep(1)
         assert state(supervisor, "a") is State.WAITING
         await supervisor.stop("a")
         supervisor.kill("b")
         await anyio.sleep(100)
-        assert lives.take() in {"+a -a +b -b", "+a +b -a -b", "+b -b +a -a", "+a +b -b -a"}
+        assert lifecycle.take() in {"+a -a +b -b", "+a +b -a -b", "+b -b +a -a", "+a +b -b -a"}
         supervisor.revive("b")
         await anyio.wait_all_tasks_blocked()
-        assert lives.take() == "+b"
+        assert lifecycle.take() == "+b"
 
 
 async def test_stopping_a_child_again_does_nothing() -> None:
-    lives = Lives()
+    lifecycle = LifecycleLog()
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
-        supervisor.start(Child("a", lives.run))
+        supervisor.start(Child("a", lifecycle.run))
         await anyio.wait_all_tasks_blocked()
         await supervisor.stop("a")
         await supervisor.stop("a")
-        assert lives.take() == "+a -a"
+        assert lifecycle.take() == "+a -a"

@@ -1,4 +1,4 @@
-"""A mailbox is answered though no task waits for it."""
+"""``OnDemandHandler`` serves a mailbox without keeping an idle task."""
 
 import anyio
 import pytest
@@ -40,24 +40,24 @@ async def test_queued_and_later_requests_are_served_without_an_idle_task() -> No
                 assert len(anyio.get_running_tasks()) == tasks
 
 
-async def test_a_flood_is_answered_in_its_order_and_lets_others_run() -> None:
-    heard: list[int] = []
+async def test_message_burst_is_handled_in_order_and_yields_to_other_tasks() -> None:
+    received: list[int] = []
     async with ActorSystem() as system, system.client("client/1") as actor:
-        with OnDemandHandler(actor, lambda delivery: heard.append(delivery.message.number)):
+        with OnDemandHandler(actor, lambda delivery: received.append(delivery.message.number)):
             for number in range(1000):
                 actor.tell(actor.address, Ask(number))
-            while not heard:
+            while not received:
                 await anyio.lowlevel.checkpoint()
-            assert len(heard) < 1000
+            assert len(received) < 1000
             await anyio.sleep(1)
-    assert heard == list(range(1000))
+    assert received == list(range(1000))
 
 
 async def test_requests_queued_during_a_pause_are_served_after_it() -> None:
-    heard: list[Delivery] = []
+    received: list[Delivery] = []
 
     async def run(actor: Actor) -> None:
-        with OnDemandHandler(actor, heard.append):
+        with OnDemandHandler(actor, received.append):
             await anyio.sleep_forever()
 
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
@@ -67,19 +67,19 @@ async def test_requests_queued_during_a_pause_are_served_after_it() -> None:
             actor.tell("ear/1", Ask())
             supervisor.pause("ear/1")
             await anyio.sleep(1)
-            assert not heard
+            assert not received
             supervisor.resume("ear/1")
             await anyio.sleep(1)
-            assert len(heard) == 1
+            assert len(received) == 1
 
 
-async def test_messages_stay_in_the_mailbox_after_the_block() -> None:
-    heard: list[Delivery] = []
+async def test_messages_stay_in_the_mailbox_after_the_handler_exits() -> None:
+    received: list[Delivery] = []
     async with ActorSystem() as system, system.client("client/1") as actor:
-        with OnDemandHandler(actor, heard.append):
+        with OnDemandHandler(actor, received.append):
             actor.tell(actor.address, Ask(1))
         await anyio.sleep(1)
-        assert not heard
+        assert not received
         assert actor.receive_nowait().message == Ask(1)
 
 

@@ -1,4 +1,4 @@
-"""An actor that rests has no task, and lives, crashes and ends as any other."""
+"""A passivated actor has no task, but starts, crashes and stops like any other."""
 
 import asyncio
 import gc
@@ -9,29 +9,29 @@ import anyio
 import pytest
 
 from kube_actors.actor import Actor, ActorSystem, Child, Escalated, State, Supervisor
-from tests.actor.supervision.worlds import Ask, Lives, state
+from tests.actor.supervision.worlds import Ask, LifecycleLog, state
 
 pytestmark = pytest.mark.anyio
 
 
 class Machine:
-    """Rests around a supervisor of one who rests and has a task that is slow to end."""
+    """A passivating actor that supervises a passivating child whose task is slow to end."""
 
     def __init__(self) -> None:
-        self.lives = Lives()
+        self.lifecycle = LifecycleLog()
         self.child = Child("machine/1", self._run, passivates=True)
 
     async def _run(self, actor: Actor) -> None:
         try:
             async with Supervisor(actor.runtime, name="in", intensity=1, within=actor) as inner:
                 inner.start(Child("part/1", self._part, passivates=True))
-                await self.lives.run(actor)
+                await self.lifecycle.run(actor)
         finally:
-            self.lives.log.append("off")
+            self.lifecycle.log.append("off")
 
     async def _part(self, actor: Actor) -> None:
         actor.spawn(self._linger)
-        await self.lives.run(actor)
+        await self.lifecycle.run(actor)
 
     async def _linger(self) -> None:
         try:
@@ -39,7 +39,7 @@ class Machine:
         finally:
             with anyio.CancelScope(shield=True):
                 await anyio.sleep(0.5)
-            self.lives.log.append("lingered")
+            self.lifecycle.log.append("lingered")
 
 
 ENDING = "-machine/1 -part/1 lingered off"
@@ -73,26 +73,26 @@ async def test_killed_actor_unwinds_after_its_children_and_can_be_revived() -> N
         supervisor.start(machine.child)
         for _ in range(2):
             await anyio.sleep(1)
-            assert machine.lives.take() == "+machine/1 +part/1"
+            assert machine.lifecycle.take() == "+machine/1 +part/1"
             supervisor.kill("machine/1")
             await anyio.sleep(1)
-            assert machine.lives.take() == ENDING
+            assert machine.lifecycle.take() == ENDING
             assert not system.ports
             supervisor.revive("machine/1")
 
 
 @pytest.mark.parametrize("cancelled", [False, True])
-async def test_it_unwinds_before_the_block_of_its_supervisor_is_left(cancelled: bool) -> None:
+async def test_passivated_actor_unwinds_before_its_supervisor_exits(cancelled: bool) -> None:
     machine = Machine()
     with anyio.CancelScope() as scope:
         async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
             supervisor.start(machine.child)
             await anyio.sleep(1)
-            machine.lives.take()
+            machine.lifecycle.take()
             if cancelled:
                 scope.cancel()
                 await anyio.sleep_forever()
-    assert machine.lives.take() == ENDING
+    assert machine.lifecycle.take() == ENDING
 
 
 async def test_cancellation_by_the_parent_is_not_a_crash() -> None:
@@ -108,18 +108,18 @@ async def test_cancellation_by_the_parent_is_not_a_crash() -> None:
 
 
 async def test_actor_killed_before_its_start_never_runs() -> None:
-    lives = Lives()
+    lifecycle = LifecycleLog()
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
-        supervisor.start(Child("a/1", lives.run, passivates=True))
+        supervisor.start(Child("a/1", lifecycle.run, passivates=True))
         supervisor.kill("a/1")
         await anyio.sleep(1)
-        assert (lives.take(), state(supervisor, "a/1")) == ("", State.KILLED)
+        assert (lifecycle.take(), state(supervisor, "a/1")) == ("", State.KILLED)
 
 
-async def test_a_crash_loop_of_its_child_is_its_crash_and_its_own_escalates() -> None:
+async def test_crash_loop_escalates_through_a_passivated_supervisor() -> None:
     machine = Machine()
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with ActorSystem() as system, Supervisor(system, name="root", intensity=1) as root:
             root.start(machine.child)
             async with system.client("client/1") as actor:
@@ -128,30 +128,30 @@ async def test_a_crash_loop_of_its_child_is_its_crash_and_its_own_escalates() ->
                     actor.tell("part/1", Ask(1))
                 await anyio.sleep(2)
                 assert root.statistics().children[0].crash.startswith("Escalated: in gave up")
-                assert machine.lives.take().endswith("off +machine/1 +part/1")
+                assert machine.lifecycle.take().endswith("off +machine/1 +part/1")
                 actor.tell("machine/1", Ask(1))
                 await anyio.sleep(2)
 
     with pytest.raises(Escalated, match="root gave up"):
-        await story()
+        await scenario()
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_passivating_inside_a_cancel_scope_raises(backend: str) -> None:
-    async def careless(actor: Actor) -> None:
+    async def run_in_cancel_scope(actor: Actor) -> None:
         with anyio.CancelScope():
             await actor.receive()
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
-            supervisor.start(Child("a/1", careless, passivates=True))
+            supervisor.start(Child("a/1", run_in_cancel_scope, passivates=True))
             await anyio.wait_all_tasks_blocked()
 
     with pytest.raises(RuntimeError, match="ancel scope"):
-        anyio.run(story, backend=backend)
+        anyio.run(scenario, backend=backend)
 
 
-# So it is with every task of anyio's that a loop drops; a later test shall not hear of it.
+# Every anyio task that a closing loop drops causes this warning; keep it out of later tests.
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize("turns", range(5))
 @pytest.mark.parametrize("killed", [True, False])
@@ -176,8 +176,8 @@ def test_loop_shutdown_ends_an_actor_whose_task_has_not_started(killed: bool, tu
         return task
 
     asyncio.run(main())
-    for each in gc.get_objects():
-        if type(each) is CoroutineType and each.__qualname__ == "PassivatedActor._run":
-            each.close()
-    assert "-part/1" in machine.lives.log
-    assert machine.lives.log[-1] == "off"
+    for obj in gc.get_objects():
+        if type(obj) is CoroutineType and obj.__qualname__ == "PassivatedActor._run":
+            obj.close()
+    assert "-part/1" in machine.lifecycle.log
+    assert machine.lifecycle.log[-1] == "off"

@@ -25,7 +25,7 @@ def test_backoff_doubles_up_to_its_maximum() -> None:
     assert Backoff(0, 0).delay_s(3) == 0
 
 
-def test_one_restart_more_than_the_intensity_within_the_window_is_too_many() -> None:
+def test_restart_intensity_counts_only_restarts_within_the_window() -> None:
     intensity = Intensity(2, 10)
     assert [intensity.exceeded(now) for now in (0, 9, 10)] == [False, False, True]
     intensity = Intensity(2, 10)
@@ -53,13 +53,13 @@ def test_invalid_restart_settings_are_rejected() -> None:
         ("store/1", "store", False),
     ],
 )
-def test_a_prefix_covers_whole_parts_of_an_address(
+def test_address_prefix_matches_whole_path_segments(
     prefix: str, address: str, covered: bool
 ) -> None:
     assert (prefix in covering(address)) is covered
 
 
-def test_the_latest_matching_rule_decides_and_repeating_one_replaces_it() -> None:
+def test_latest_link_rule_wins_and_replaces_an_identical_one() -> None:
     rules: Rules[bool] = Rules(False)
     rules.put(("a",), ("b",), True)
     rules.put(("a",), ("",), False)
@@ -74,7 +74,7 @@ def test_the_latest_matching_rule_decides_and_repeating_one_replaces_it() -> Non
     assert len(rules) == 0
 
 
-def test_a_border_rule_matches_links_that_cross_it_either_way() -> None:
+def test_isolation_rule_matches_links_into_and_out_of_the_group() -> None:
     rules: Rules[bool] = Rules(False)
     rules.put(prefixes(["a", "b"]), None, True)
     crossing = {("a", "c"), ("c", "b")}

@@ -1,4 +1,4 @@
-"""What crashes is started again, as the strategy says and not for ever."""
+"""Supervisors restart crashed children by their strategy, and escalate crash loops."""
 
 import logging
 from collections.abc import Awaitable, Callable
@@ -20,7 +20,7 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.supervision.actor import Runtime
 from tests.actor.messaging.worlds import run_echo
-from tests.actor.supervision.worlds import Ask, Lives, state
+from tests.actor.supervision.worlds import Ask, LifecycleLog, state
 
 pytestmark = pytest.mark.anyio
 
@@ -36,19 +36,19 @@ pytestmark = pytest.mark.anyio
 async def test_crash_restarts_the_children_that_the_strategy_selects(
     strategy: Strategy, expected: str
 ) -> None:
-    lives = Lives()
+    lifecycle = LifecycleLog()
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root", strategy=strategy) as supervisor,
         system.client("client/1") as actor,
     ):
         for address in "abc":
-            supervisor.start(Child(address, lives.run))
+            supervisor.start(Child(address, lifecycle.run))
             await anyio.wait_all_tasks_blocked()
-        assert lives.take() == "+a +b +c"
+        assert lifecycle.take() == "+a +b +c"
         actor.tell("b", Ask(1))
         await anyio.sleep(1)
-        log = lives.take()
+        log = lifecycle.take()
         assert log.split()[0] == "-b"
         assert sorted(log.split()) == sorted(expected.split())
         assert all(child.state is State.RUNNING for child in supervisor.statistics().children)
@@ -57,27 +57,27 @@ async def test_crash_restarts_the_children_that_the_strategy_selects(
 @pytest.mark.parametrize("restart", Restart)
 @pytest.mark.parametrize("crash", [True, False])
 async def test_restart_type_decides_whether_a_child_restarts(restart: Restart, crash: bool) -> None:
-    lives = Lives()
+    lifecycle = LifecycleLog()
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root") as supervisor,
         system.client("client/1") as actor,
     ):
-        supervisor.start(Child("a", lives.run, restart))
+        supervisor.start(Child("a", lifecycle.run, restart))
         actor.tell("a", Ask(int(crash)))
         await anyio.sleep(1)
-        back = restart is Restart.PERMANENT or (restart is Restart.TRANSIENT and crash)
-        assert lives.take() == ("+a -a +a" if back else "+a -a")
-        assert ("a" in supervisor) is back
+        restarts = restart is Restart.PERMANENT or (restart is Restart.TRANSIENT and crash)
+        assert lifecycle.take() == ("+a -a +a" if restarts else "+a -a")
+        assert ("a" in supervisor) is restarts
         assert supervisor.statistics().crashes == int(crash)
 
 
-async def test_a_sibling_that_takes_long_to_end_is_waited_for() -> None:
-    lives = Lives()
+async def test_one_for_all_restart_waits_for_a_slow_sibling_to_stop() -> None:
+    lifecycle = LifecycleLog()
 
     async def run_slow(actor: Actor) -> None:
         try:
-            await lives.run(actor)
+            await lifecycle.run(actor)
         finally:
             with anyio.CancelScope(shield=True):
                 await anyio.sleep(3)
@@ -88,48 +88,48 @@ async def test_a_sibling_that_takes_long_to_end_is_waited_for() -> None:
         system.client("client/1") as actor,
     ):
         supervisor.start(Child("slow", run_slow))
-        supervisor.start(Child("b", lives.run))
+        supervisor.start(Child("b", lifecycle.run))
         await anyio.wait_all_tasks_blocked()
-        lives.take()
+        lifecycle.take()
         actor.tell("b", Ask(1))
         await anyio.sleep(2)
-        assert lives.take() == "-b -slow"
+        assert lifecycle.take() == "-b -slow"
         await anyio.sleep(2)
-        assert sorted(lives.take().split()) == ["+b", "+slow"]
+        assert sorted(lifecycle.take().split()) == ["+b", "+slow"]
 
 
 async def test_a_crash_loop_escalates_with_its_cause() -> None:
-    lives = Lives()
-    with pytest.raises(Escalated, match="root gave up: more than 2 restarts within 60 s") as up:
-        await crash_in_a_loop(lives, intensity=2, window_s=60)
-    assert isinstance(up.value.__cause__, RuntimeError)
-    assert lives.take() == "+a -a +a -a +a -a"
+    lifecycle = LifecycleLog()
+    with pytest.raises(Escalated, match="root gave up: more than 2 restarts within 60 s") as caught:
+        await crash_in_a_loop(lifecycle, intensity=2, window_s=60)
+    assert isinstance(caught.value.__cause__, RuntimeError)
+    assert lifecycle.take() == "+a -a +a -a +a -a"
 
 
-async def crash_in_a_loop(lives: Lives, intensity: int, window_s: float) -> None:
+async def crash_in_a_loop(lifecycle: LifecycleLog, intensity: int, window_s: float) -> None:
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root", intensity=intensity, window_s=window_s) as supervisor,
         system.client("client/1") as actor,
     ):
-        supervisor.start(Child("a", lives.run))
+        supervisor.start(Child("a", lifecycle.run))
         for _ in range(6):
             actor.tell("a", Ask(1))
             await anyio.sleep(11)
 
 
 async def test_crashes_that_are_far_apart_do_not_escalate() -> None:
-    lives = Lives()
-    await crash_in_a_loop(lives, intensity=1, window_s=10)
-    assert lives.take().count("+a") == 7
+    lifecycle = LifecycleLog()
+    await crash_in_a_loop(lifecycle, intensity=1, window_s=10)
+    assert lifecycle.take().count("+a") == 7
 
 
 async def test_restart_backoff_resets_after_a_long_uptime() -> None:
-    began: list[float] = []
+    start_times: list[float] = []
 
     async def run_once(actor: Actor) -> None:
-        began.append(anyio.current_time())
-        if len(began) == 6:
+        start_times.append(anyio.current_time())
+        if len(start_times) == 6:
             await anyio.sleep(100)
         raise RuntimeError("on purpose")
 
@@ -141,17 +141,17 @@ async def test_restart_backoff_resets_after_a_long_uptime() -> None:
     ):
         supervisor.start(Child("a", run_once))
         await anyio.sleep(8 + 3.5 + 100 + 0.9)
-    gaps = [round(b - a, 3) for a, b in pairwise(began)]
+    gaps = [round(later - earlier, 3) for earlier, later in pairwise(start_times)]
     assert gaps == [0.5, 1, 2, 4, 4, 100.5]
 
 
-async def test_an_escalation_is_a_crash_of_the_actor_above() -> None:
+async def test_escalation_crashes_the_parent_actor() -> None:
     inners: list[Supervisor] = []
 
     async def run_master(actor: Actor) -> None:
         async with Supervisor(actor.runtime, name="inner", intensity=0) as inner:
             inners.append(inner)
-            inner.start(Child("worker", Lives().run))
+            inner.start(Child("worker", LifecycleLog().run))
             await actor.receive()
 
     async with (
@@ -203,14 +203,14 @@ async def test_spawned_tasks_are_linked_to_their_actor() -> None:
         assert supervisor.statistics().crashes == 1
 
 
-async def test_leaving_the_block_ends_the_children_last_started_first() -> None:
-    lives = Lives()
+async def test_supervisor_stops_children_in_reverse_start_order() -> None:
+    lifecycle = LifecycleLog()
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
         for address in "abc":
-            supervisor.start(Child(address, lives.run))
+            supervisor.start(Child(address, lifecycle.run))
         await anyio.wait_all_tasks_blocked()
-        lives.take()
-    assert lives.take() == "-c -b -a"
+        lifecycle.take()
+    assert lifecycle.take() == "-c -b -a"
 
 
 @pytest.mark.parametrize("after_s", [0, 0.05, 0.1, 0.15, 0.31, 1.0])
@@ -256,36 +256,36 @@ async def test_cancelling_at_any_moment_leaves_no_task(after_s: float) -> None:
 async def test_environment_error_is_logged_once_without_a_traceback(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    lives: list[str] = []
+    starts: list[str] = []
 
     async def full(actor: Actor) -> None:
-        lives.append("begun")
+        starts.append("begun")
         await anyio.sleep(0.01)
-        raise ExternalError("no room" if len(lives) < 4 else "still no room")
+        raise ExternalError("no room" if len(starts) < 4 else "still no room")
 
     async with ActorSystem() as system, Supervisor(system, name="root", intensity=99) as supervisor:
         supervisor.start(Child("a", full))
         await anyio.sleep(30)
-    assert len(lives) > 5
-    errors = [one for one in caplog.records if one.levelno == logging.ERROR]
-    assert [one.getMessage() for one in errors] == [
+    assert len(starts) > 5
+    errors = [log_record for log_record in caplog.records if log_record.levelno == logging.ERROR]
+    assert [log_record.getMessage() for log_record in errors] == [
         "a cannot continue: no room",
         "a cannot continue: still no room",
     ]
-    assert all(one.exc_info is None for one in errors)
+    assert all(log_record.exc_info is None for log_record in errors)
 
 
 async def test_a_crash_is_reported_to_the_log(caplog: pytest.LogCaptureFixture) -> None:
-    lives = Lives()
+    lifecycle = LifecycleLog()
     async with (
         ActorSystem() as system,
         Supervisor(system, name="root") as supervisor,
         system.client("client/1") as actor,
     ):
-        supervisor.start(Child("a", lives.run))
+        supervisor.start(Child("a", lifecycle.run))
         actor.tell("a", Ask(1))
         await anyio.sleep(1)
-    [record] = [one for one in caplog.records if one.levelno == logging.ERROR]
+    [record] = [log_record for log_record in caplog.records if log_record.levelno == logging.ERROR]
     assert record.getMessage() == "a crashed: RuntimeError: on purpose"
     assert record.exc_info is not None
 
@@ -293,11 +293,11 @@ async def test_a_crash_is_reported_to_the_log(caplog: pytest.LogCaptureFixture) 
 async def test_out_of_memory_escalates_soon_with_one_log_line(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    lives = 0
+    starts = 0
 
     async def greedy(_: Actor) -> None:
-        nonlocal lives
-        lives += 1
+        nonlocal starts
+        starts += 1
         raise MemoryError
 
     async def middle(actor: Actor) -> None:
@@ -311,6 +311,6 @@ async def test_out_of_memory_escalates_soon_with_one_log_line(
     async with ActorSystem() as system:
         with pytest.raises(Escalated, match="top gave up: there is no memory for middle"):
             await supervise(system, "top", Child("middle", middle))
-    assert lives == 36
+    assert starts == 36
     assert "Traceback" not in caplog.text
     assert caplog.messages.count("middle cannot continue: this process has no more memory") == 1

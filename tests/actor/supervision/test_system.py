@@ -1,4 +1,4 @@
-"""A system is a world of its own: its clock, its seed, its addresses."""
+"""Each actor system has its own clock, seed and addresses."""
 
 import anyio
 import pytest
@@ -42,10 +42,10 @@ async def test_a_call_is_answered_and_a_stream_is_read_to_its_end() -> None:
 
 
 @pytest.mark.anyio
-async def test_an_hour_passes_in_no_time() -> None:
-    began = anyio.current_time()
+async def test_long_sleep_runs_on_virtual_time() -> None:
+    start_s = anyio.current_time()
     await anyio.sleep(3600)
-    assert anyio.current_time() - began == pytest.approx(3600)
+    assert anyio.current_time() - start_s == pytest.approx(3600)
 
 
 @pytest.mark.anyio
@@ -59,12 +59,12 @@ async def test_systems_in_one_process_share_nothing() -> None:
 @pytest.mark.anyio
 async def test_uids_come_from_the_seed_and_never_repeat_after_a_restart() -> None:
     async def uids(seed: int) -> list[str]:
-        made: list[str] = []
+        generated: list[str] = []
         async with ActorSystem(seed=seed) as system:
             for _ in range(2):
                 async with system.client("client/1") as actor:
-                    made += [actor.uid(), actor.uid()]
-        return made
+                    generated += [actor.uid(), actor.uid()]
+        return generated
 
     first = await uids(1)
     assert len(set(first)) == 4
@@ -83,7 +83,7 @@ async def test_the_clock_of_a_system_follows_virtual_time() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_failure_inside_the_blocks_comes_out_as_itself() -> None:
+async def test_exception_in_the_system_block_is_not_wrapped_in_a_group() -> None:
     with pytest.raises(ZeroDivisionError):
         async with world():
             raise ZeroDivisionError

@@ -1,10 +1,10 @@
-"""Workers are there for as long as there is work, and a little longer."""
+"""The worker pool reuses tasks and reaps idle ones."""
 
 import anyio
 import pytest
 
 from kube_actors.actor import ActorSystem, Workers
-from kube_actors.actor.supervision.workers import PATIENCE_S
+from kube_actors.actor.supervision.workers import IDLE_TIMEOUT_S
 
 pytestmark = pytest.mark.anyio
 
@@ -17,7 +17,7 @@ class Jobs:
         self.tasks: set[int] = set()
 
     async def work(self, job: int) -> None:
-        await anyio.sleep(PATIENCE_S / 100)
+        await anyio.sleep(IDLE_TIMEOUT_S / 100)
         self.done.append(job)
         self.tasks.add(anyio.get_current_task().id)
 
@@ -32,9 +32,9 @@ async def test_idle_workers_are_reaped_after_a_burst() -> None:
         for _ in range(2):
             for job in range(40):
                 workers.give(job)
-            await anyio.sleep(PATIENCE_S / 2)
+            await anyio.sleep(IDLE_TIMEOUT_S / 2)
             assert jobs.living() == 40
-            await anyio.sleep(2 * PATIENCE_S)
+            await anyio.sleep(2 * IDLE_TIMEOUT_S)
             assert jobs.living() == 3
     assert sorted(jobs.done) == sorted(2 * list(range(40)))
 
@@ -46,16 +46,16 @@ async def test_busy_workers_are_not_reaped() -> None:
         for _ in range(20):
             for job in range(10):
                 workers.give(job)
-            await anyio.sleep(PATIENCE_S / 3)
+            await anyio.sleep(IDLE_TIMEOUT_S / 3)
             assert jobs.living() == 10
         assert len(jobs.tasks) == 10
 
 
-async def test_an_actor_may_end_before_its_workers_are_dismissed() -> None:
+async def test_actor_can_exit_before_its_idle_workers_are_reaped() -> None:
     jobs = Jobs()
     async with ActorSystem() as system:
         async with system.client("client/1") as actor:
             Workers(actor, jobs.work, kept=0).give(1)
-            await anyio.sleep(PATIENCE_S / 2)
-        await anyio.sleep(3 * PATIENCE_S)
+            await anyio.sleep(IDLE_TIMEOUT_S / 2)
+        await anyio.sleep(3 * IDLE_TIMEOUT_S)
     assert jobs.done == [1]

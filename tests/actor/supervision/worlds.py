@@ -1,4 +1,4 @@
-"""Actors that live and die as they are told, and what their supervisor says of them."""
+"""Test actors that log their starts and exits, and crash on request."""
 
 from kube_actors.actor import (
     Actor,
@@ -13,7 +13,7 @@ class Ask:
     number: int = 0
 
 
-class Lives:
+class LifecycleLog:
     """Actors that write down when they begin and end, and crash when told to."""
 
     def __init__(self) -> None:

@@ -14,24 +14,26 @@ from kube_actors.apiserver.auth import create_authority, issue_server, server_co
 
 
 def flood(library: str, sock: socket.socket) -> bytes:
-    """Shake hands; return many KeyUpdates, a word and the end. Python's ssl can send none."""
+    """Do a handshake; return many KeyUpdates, data and close_notify. Python's ssl cannot."""
 
     def call(name: str, *arguments: object) -> ctypes.c_void_p:
         function = getattr(openssl, name)
         function.restype = ctypes.c_void_p
         return ctypes.c_void_p(function(*arguments))
 
-    openssl, buffer = ctypes.CDLL(library), ctypes.create_string_buffer(1 << 20)
+    openssl = ctypes.CDLL(library)
+    buffer = ctypes.create_string_buffer(1 << 20)
     tls = call("SSL_new", call("SSL_CTX_new", call("TLS_client_method")))
     call("SSL_set_fd", tls, sock.fileno())
     call("SSL_connect", tls)
-    call("SSL_set0_wbio", tls, kept := call("BIO_new", call("BIO_s_mem")))
+    output_bio = call("BIO_new", call("BIO_s_mem"))
+    call("SSL_set0_wbio", tls, output_bio)
     for _ in range(4000):
         call("SSL_key_update", tls, 0)
         call("SSL_do_handshake", tls)
     call("SSL_write", tls, b"word", 4)
     call("SSL_shutdown", tls)
-    size = openssl.BIO_read(kept, buffer, len(buffer))
+    size = openssl.BIO_read(output_bio, buffer, len(buffer))
     return buffer.raw[:size]
 
 
@@ -40,20 +42,21 @@ def flood(library: str, sock: socket.socket) -> bytes:
 async def test_empty_tls_records_do_not_starve_the_loop() -> None:
     async def count() -> None:
         while True:
-            turns.append(await anyio.lowlevel.checkpoint())
+            iterations.append(await anyio.lowlevel.checkpoint())
 
     library = ctypes.util.find_library("ssl") or pytest.skip("there is no libssl")
-    made = {"now_s": time.time(), "entropy": Random(1).randbytes}
-    pair = issue_server(create_authority("a", **made), "a", ["a"], **made)
-    (ours, theirs), turns = socket.socketpair(), []
-    with theirs, anyio.fail_after(60):
-        async with SecureStream(BareStream(ours), server_context(pair, None)) as stream:
+    options = {"now_s": time.time(), "entropy": Random(1).randbytes}
+    pair = issue_server(create_authority("a", **options), "a", ["a"], **options)
+    (server_sock, client_sock) = socket.socketpair()
+    iterations = []
+    with client_sock, anyio.fail_after(60):
+        async with SecureStream(BareStream(server_sock), server_context(pair, None)) as stream:
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(stream.handshake)
-                records = await anyio.to_thread.run_sync(flood, library, theirs)
-            theirs.sendall(records)
+                records = await anyio.to_thread.run_sync(flood, library, client_sock)
+            client_sock.sendall(records)
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(count)
-                assert [each async for each in stream] == [b"word"]
+                assert [chunk async for chunk in stream] == [b"word"]
                 tasks.cancel_scope.cancel()
-    assert len(turns) >= len(records) // 16384 >= 6
+    assert len(iterations) >= len(records) // 16384 >= 6

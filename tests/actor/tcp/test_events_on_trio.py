@@ -33,11 +33,11 @@ def events_in(tasks: Tasks) -> Events:
 
 @pytest.fixture
 def pair() -> Iterator[tuple[socket.socket, socket.socket]]:
-    ours, theirs = socket.socketpair()
-    for each in (ours, theirs):
-        each.setblocking(False)
-    with ours, theirs:
-        yield ours, theirs
+    local, remote = socket.socketpair()
+    for sock in (local, remote):
+        sock.setblocking(False)
+    with local, remote:
+        yield local, remote
 
 
 Pair = tuple[socket.socket, socket.socket]
@@ -52,63 +52,64 @@ def fill(sock: socket.socket) -> None:
 
 
 async def test_releasing_a_socket_ends_its_waiters_without_error(pair: Pair) -> None:
-    ours, theirs = pair
+    local, remote = pair
     calls: list[str] = []
     async with trio.open_nursery() as nursery:
         tasks = Tasks(nursery)
         events = events_in(tasks)
-        fill(ours)
-        events.watch(ours, lambda: calls.append("readable"))
-        events.when_writable(ours, lambda: calls.append("writable"))
+        fill(local)
+        events.watch(local, lambda: calls.append("readable"))
+        events.when_writable(local, lambda: calls.append("writable"))
         await wait_all_tasks_blocked()
         assert tasks.names() == ["tcp", "tcp read", "tcp write"]
-        events.unwatch(ours)
-        theirs.send(b"late")
+        events.unwatch(local)
+        remote.send(b"late")
         await wait_all_tasks_blocked()
         assert (tasks.names(), calls) == (["tcp"], [])
         nursery.cancel_scope.cancel()
 
 
 async def test_other_waiters_are_notified_when_a_socket_is_released(pair: Pair) -> None:
-    ours, _ = pair
+    local, _ = pair
     async with trio.open_nursery() as nursery:
         events = events_in(Tasks(nursery))
 
         async def wait() -> None:
             with pytest.raises(trio.ClosedResourceError):
-                await trio.lowlevel.wait_readable(ours)
+                await trio.lowlevel.wait_readable(local)
             nursery.cancel_scope.cancel()
 
         nursery.start_soon(wait)
         await wait_all_tasks_blocked()
-        events.unwatch(ours)
+        events.unwatch(local)
 
 
-async def test_a_descriptor_that_is_used_again_belongs_to_its_new_socket(pair: Pair) -> None:
-    """Two become readable at once, and the first to run puts a new socket in the other's place."""
+async def test_reused_descriptor_runs_only_the_callback_of_its_new_socket(pair: Pair) -> None:
+    """Two sockets become readable at once; the first callback reuses the other's descriptor."""
     calls: list[str] = []
-    (old, far), (fresh, _) = socket.socketpair(), pair
-    other, far_of_other = socket.socketpair()
-    made: list[socket.socket] = []
+    (old, old_peer) = socket.socketpair()
+    (fresh, _) = pair
+    other, other_peer = socket.socketpair()
+    replacements: list[socket.socket] = []
     async with trio.open_nursery() as nursery:
         tasks = Tasks(nursery)
         events = events_in(tasks)
 
-        def replace(mine: socket.socket, gone: socket.socket) -> None:
+        def replace(readable: socket.socket, replaced: socket.socket) -> None:
             calls.append("first")
-            mine.recv(9)
-            events.unwatch(gone)
-            descriptor = gone.fileno()
-            gone.close()
-            made.append(socket.socket(fileno=os.dup2(fresh.fileno(), descriptor)))
-            events.watch(made[0], lambda: calls.append(made[0].recv(9).decode()))
+            readable.recv(9)
+            events.unwatch(replaced)
+            descriptor = replaced.fileno()
+            replaced.close()
+            replacements.append(socket.socket(fileno=os.dup2(fresh.fileno(), descriptor)))
+            events.watch(replacements[0], lambda: calls.append(replacements[0].recv(9).decode()))
 
         events.watch(old, lambda: replace(old, other))
         events.watch(other, lambda: replace(other, old))
         await wait_all_tasks_blocked()
-        far.send(b"a")
-        far_of_other.send(b"b")
-        while not made:
+        old_peer.send(b"a")
+        other_peer.send(b"b")
+        while not replacements:
             await trio.lowlevel.checkpoint()
         for sock in (old, other):
             events.unwatch(sock)
@@ -118,34 +119,34 @@ async def test_a_descriptor_that_is_used_again_belongs_to_its_new_socket(pair: P
         await wait_all_tasks_blocked()
         assert calls == ["first", "hello"]
         nursery.cancel_scope.cancel()
-    for sock in (old, other, far, far_of_other, *made):
+    for sock in (old, other, old_peer, other_peer, *replacements):
         sock.close()
 
 
 async def test_data_that_races_with_cancellation_stays_in_the_socket(pair: Pair) -> None:
-    ours, theirs = pair
-    heard: list[bytes] = []
+    local, remote = pair
+    received: list[bytes] = []
     async with trio.open_nursery() as nursery:
-        events_in(Tasks(nursery)).watch(ours, lambda: heard.append(ours.recv(9)))
+        events_in(Tasks(nursery)).watch(local, lambda: received.append(local.recv(9)))
         await wait_all_tasks_blocked()
-        theirs.send(b"hello")
+        remote.send(b"hello")
         nursery.cancel_scope.cancel()
-    assert heard == []
-    assert ours.recv(9) == b"hello"
+    assert received == []
+    assert local.recv(9) == b"hello"
 
 
-async def test_two_that_are_readable_in_the_turn_of_a_cancellation_lose_nothing(
+async def test_sockets_already_readable_at_cancellation_are_both_read(
     pair: Pair,
 ) -> None:
     left, right = socket.socketpair()
     left.setblocking(False)
-    heard: list[bytes] = []
+    received: list[bytes] = []
     with left, right:
         async with trio.open_nursery() as nursery:
             events = events_in(Tasks(nursery))
 
             def read(sock: socket.socket) -> None:
-                heard.append(sock.recv(9))
+                received.append(sock.recv(9))
                 nursery.cancel_scope.cancel()
 
             events.watch(pair[0], lambda: read(pair[0]))
@@ -154,49 +155,49 @@ async def test_two_that_are_readable_in_the_turn_of_a_cancellation_lose_nothing(
             pair[1].send(b"hello")
             right.send(b"world")
             await trio.sleep_forever()
-        assert sorted(heard) == [b"hello", b"world"], "both were ready before the first ran"
+        assert sorted(received) == [b"hello", b"world"], "both were ready before the first ran"
 
 
-async def test_the_deadline_around_the_tasks_ends_them_all(
+async def test_outer_deadline_cancels_all_socket_tasks(
     pair: Pair, autojump_clock: MockClock
 ) -> None:
     calls: list[str] = []
-    with trio.move_on_after(30) as around:
+    with trio.move_on_after(30) as outer_scope:
         async with trio.open_nursery() as nursery:
             events = events_in(Tasks(nursery))
             events.watch(pair[0], lambda: calls.append("readable"))
             await wait_all_tasks_blocked()
             events.soon(lambda: calls.append("soon"))
-    assert around.cancelled_caught
+    assert outer_scope.cancelled_caught
     assert calls == ["soon"]
     assert trio.current_time() == 30
 
 
 async def test_callback_exception_cancels_the_tasks(pair: Pair) -> None:
-    ours, theirs = pair
+    local, remote = pair
 
     def fail() -> None:
-        raise LookupError(ours.recv(9))
+        raise LookupError(local.recv(9))
 
     with pytest.RaisesGroup(LookupError):
         async with trio.open_nursery() as nursery:
-            events_in(Tasks(nursery)).watch(ours, fail)
-            theirs.send(b"hello")
+            events_in(Tasks(nursery)).watch(local, fail)
+            remote.send(b"hello")
             await trio.sleep_forever()
 
 
 async def test_callbacks_run_in_fifo_order() -> None:
-    done: list[int] = []
+    order: list[int] = []
     async with trio.open_nursery() as nursery:
         events = events_in(Tasks(nursery))
 
         def first() -> None:
-            done.append(1)
-            events.soon(lambda: done.append(3))
+            order.append(1)
+            events.soon(lambda: order.append(3))
 
         await wait_all_tasks_blocked()
         events.soon(first)
-        events.soon(lambda: done.append(2))
+        events.soon(lambda: order.append(2))
         await wait_all_tasks_blocked()
-        assert done == [1, 2, 3]
+        assert order == [1, 2, 3]
         nursery.cancel_scope.cancel()

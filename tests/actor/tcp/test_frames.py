@@ -1,4 +1,4 @@
-"""Envelopes as bytes: exact there and back, and nothing but MalformedMessage for anything else."""
+"""TCP frames round-trip exactly, and invalid input raises only MalformedMessage."""
 
 import math
 import struct
@@ -30,80 +30,84 @@ envelopes = st.builds(
 
 
 @given(st.lists(envelopes, max_size=5), st.integers(1, 60))
-def test_frames_round_trip_under_any_fragmentation(sent: list[Envelope], piece: int) -> None:
+def test_frames_round_trip_under_any_fragmentation(sent: list[Envelope], chunk_bytes: int) -> None:
     data = b"".join(map(to_bytes, sent))
     reader = FrameReader(MAX)
-    found = [
-        each for at in range(0, len(data), piece) for each in reader.feed(data[at : at + piece])
+    parsed = [
+        envelope
+        for start in range(0, len(data), chunk_bytes)
+        for envelope in reader.feed(data[start : start + chunk_bytes])
     ]
-    assert found == sent
+    assert parsed == sent
     assert reader.held_bytes == 0
 
 
 @given(envelopes)
 def test_frame_size_is_known_before_encoding(envelope: Envelope) -> None:
     size = len(to_bytes(envelope))
-    texts = len(envelope.source.encode()) - len(envelope.source)
-    texts += len(envelope.target.encode()) - len(envelope.target)
-    assert size_of(envelope) == size - texts
+    extra_utf8_bytes = len(envelope.source.encode()) - len(envelope.source)
+    extra_utf8_bytes += len(envelope.target.encode()) - len(envelope.target)
+    assert size_of(envelope) == size - extra_utf8_bytes
 
 
 @given(envelopes, st.data())
-def test_a_flipped_bit_is_noticed(envelope: Envelope, data: st.DataObject) -> None:
-    whole = bytearray(to_bytes(envelope))
-    bit = data.draw(st.integers(0, len(whole) * 8 - 1))
-    whole[bit // 8] ^= 1 << bit % 8
+def test_frame_with_a_flipped_bit_is_never_delivered(
+    envelope: Envelope, data: st.DataObject
+) -> None:
+    encoded = bytearray(to_bytes(envelope))
+    bit = data.draw(st.integers(0, len(encoded) * 8 - 1))
+    encoded[bit // 8] ^= 1 << bit % 8
     reader = FrameReader(MAX)
     try:
-        found = list(reader.feed(bytes(whole)))
+        parsed = list(reader.feed(bytes(encoded)))
     except MalformedMessage:
         return
     # A larger length waits for more; it never gives another envelope.
-    assert found == []
-    assert reader.held_bytes == len(whole)
+    assert parsed == []
+    assert reader.held_bytes == len(encoded)
 
 
 @given(st.binary(max_size=300))
 def test_foreign_bytes_yield_no_frame(data: bytes) -> None:
     reader = FrameReader(MAX)
     try:
-        found = list(reader.feed(data))
+        parsed = list(reader.feed(data))
     except MalformedMessage:
         return
-    assert found == []
+    assert parsed == []
     assert reader.held_bytes <= MAX + LEAD_BYTES
 
 
 @given(st.binary(min_size=HEAD_BYTES - LEAD_BYTES, max_size=200))
 def test_garbage_with_a_valid_checksum_is_rejected_or_round_trips(body: bytes) -> None:
-    """Somebody who speaks the protocol can still say nonsense."""
+    """A valid checksum does not imply a valid frame."""
     data = struct.pack("<II", len(body), zlib.crc32(body)) + body
     try:
-        found = list(FrameReader(MAX).feed(data))
+        parsed = list(FrameReader(MAX).feed(data))
     except MalformedMessage:
         return
-    assert [to_bytes(each) for each in found] == [data]
+    assert [to_bytes(envelope) for envelope in parsed] == [data]
 
 
-def test_a_frame_that_is_too_large_is_refused_before_it_comes() -> None:
+def test_oversized_frame_is_rejected_from_its_length_prefix() -> None:
     reader = FrameReader(1000)
     with pytest.raises(MalformedMessage, match="4000"):
         list(reader.feed(struct.pack("<II", 4000, 0)))
     assert reader.held_bytes == 0
 
 
-def test_the_limit_can_be_raised_between_two_frames_of_one_piece() -> None:
+def test_frame_size_limit_can_be_raised_between_frames_of_one_read() -> None:
     small = to_bytes(Envelope(TELL, Address("a"), Address("b")))
     large = to_bytes(Envelope(TELL, Address("a"), Address("b"), 0, Frame(b"x" * 5000)))
     reader = FrameReader(1000)
-    found = []
+    parsed = []
     for envelope in reader.feed(small + large):
-        found.append(envelope)
+        parsed.append(envelope)
         reader.frame_bytes_max = 10_000
-    assert len(found) == 2
+    assert len(parsed) == 2
 
 
-def test_only_a_deadline_may_be_infinite() -> None:
+def test_infinite_amount_is_valid_only_as_a_call_deadline() -> None:
     endless = Envelope(CALL, Address("a"), Address("b"), 1, amount=math.inf)
     assert list(FrameReader(MAX).feed(to_bytes(endless))) == [endless]
     for amount in (math.inf, math.nan, -2.0):

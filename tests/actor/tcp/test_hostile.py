@@ -1,4 +1,4 @@
-"""What a process hears from strangers closes their connection, in one line, and nobody else's."""
+"""Invalid input from a peer closes only its connection, and is logged in one line."""
 
 import logging
 import ssl
@@ -25,13 +25,15 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 QUICK = TcpConfig(ping_s=0.05, silence_s=0.3, handshake_s=0.2, backoff_s=(0.01, 0.05))
 HASTY = attrs.evolve(PATIENT, handshake_s=0.2, ping_s=0.05)
-"""Quick with strangers only: who is connected stays so on a machine that is busy elsewhere."""
+"""Short timeouts for handshakes only, so that connected peers survive a busy machine."""
 
 
-def lines(caplog: pytest.LogCaptureFixture, teller: str = "") -> list[str]:
+def lines(caplog: pytest.LogCaptureFixture, prefix: str = "") -> list[str]:
     """Return what was logged, by one process if it is named, in order."""
-    found = [r.getMessage() for r in caplog.records if r.levelno >= logging.WARNING]
-    return [line for line in found if line.startswith(teller)]
+    messages = [
+        record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING
+    ]
+    return [line for line in messages if line.startswith(prefix)]
 
 
 @asynccontextmanager
@@ -50,20 +52,20 @@ async def mutual(
         assert b.network.statistics().connected == 1
 
 
-async def knock(end: End, data: bytes) -> bytes:
-    """Say something to a listener and read until it hangs up."""
-    answer = b""
+async def send_raw(end: End, data: bytes) -> bytes:
+    """Send bytes to a listener and read until it closes the connection."""
+    response = b""
     async with await anyio.connect_tcp(*end.endpoint) as stream:
         await stream.send(data)
         with anyio.fail_after(60):
             try:
                 while True:
-                    answer += await stream.receive()
+                    response += await stream.receive()
             except (anyio.EndOfStream, anyio.BrokenResourceError):
-                return answer
+                return response
 
 
-def stranger(certificates: Certificates, directory: Path, pair: Any) -> ssl.SSLContext:
+def client_context(certificates: Certificates, directory: Path, pair: Any) -> ssl.SSLContext:
     """Make a client context that trusts the authority and shows ``pair``, if any."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(str(certificates.directory / "ca.crt"))
@@ -82,9 +84,9 @@ REFUSED_BECAUSE = {
 }
 
 
-@pytest.mark.parametrize("what", list(REFUSED_BECAUSE))
-async def test_a_bad_certificate_is_refused_in_one_line(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, what: str
+@pytest.mark.parametrize("defect", list(REFUSED_BECAUSE))
+async def test_bad_certificate_is_rejected_and_logged_once(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, defect: str
 ) -> None:
     async with mutual(tmp_path / "ours") as (_, b, certificates):
         pair = {
@@ -92,8 +94,8 @@ async def test_a_bad_certificate_is_refused_in_one_line(
             "another authority": lambda: Certificates(tmp_path / "theirs").issue("c"),
             "expired": lambda: certificates.issue("c", now_s=1e9, valid_s=3600.0),
             "wrong name": lambda: certificates.issue("d"),
-        }[what]()
-        context = stranger(certificates, tmp_path, pair)
+        }[defect]()
+        context = client_context(certificates, tmp_path, pair)
         hello = to_bytes(
             Envelope(HELLO, Address(""), Address(""), 0, Frame(Hello("c", 1, {}).to_bytes()))
         )
@@ -109,22 +111,24 @@ async def test_a_bad_certificate_is_refused_in_one_line(
                             await stream.receive()
                 except (anyio.EndOfStream, anyio.BrokenResourceError, ssl.SSLError):
                     pass
-        said = lines(caplog, "b:")[before:]
-        assert len(said) == 1, said
-        assert REFUSED_BECAUSE[what] in said[0]
+        logged = lines(caplog, "b:")[before:]
+        assert len(logged) == 1, logged
+        assert REFUSED_BECAUSE[defect] in logged[0]
 
 
-async def test_a_process_with_a_bad_certificate_hears_why_and_does_not_keep_asking(
+async def test_dialer_logs_the_rejection_of_its_certificate_once(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The same from the other side: the dialler's own log."""
     config = attrs.evolve(PATIENT, backoff_s=(0.01, 0.05))
     async with mutual(tmp_path / "ours", config=config) as (_, b, certificates):
-        theirs = Certificates(tmp_path / "theirs")
-        pair = theirs.issue("c")
-        # It trusts ours, but only its own authority vouches for it.
-        theirs.directory.joinpath("ca.crt").write_bytes(certificates.authority.certificate_pem)
-        tls: Tls = theirs.tls("c", pair)
+        other_authority = Certificates(tmp_path / "theirs")
+        pair = other_authority.issue("c")
+        # It trusts the listener's CA, but its own certificate is from another CA.
+        other_authority.directory.joinpath("ca.crt").write_bytes(
+            certificates.authority.certificate_pem
+        )
+        tls: Tls = other_authority.tls("c", pair)
         async with process("c", tls=tls, peers={"b": b.endpoint}, config=config) as c:
             await until(lambda: lines(caplog, "c:"))
             assert "rejected this process's certificate" in lines(caplog, "c:")[0]
@@ -132,7 +136,7 @@ async def test_a_process_with_a_bad_certificate_hears_why_and_does_not_keep_aski
             assert len(lines(caplog, "c:")) == 1
 
 
-async def test_a_process_that_bears_another_ones_certificate_is_told_so_once(
+async def test_certificate_name_mismatch_is_logged_once_on_each_side(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The other side is known to the dialler before it has refused the dialler."""
@@ -140,14 +144,14 @@ async def test_a_process_that_bears_another_ones_certificate_is_told_so_once(
     async with mutual(tmp_path / "ours", config=config) as (_, b, certificates):
         tls = certificates.tls("c", certificates.issue("d"))
         async with process("c", tls=tls, peers={"b": b.endpoint}, config=config):
-            # It waits as whoever was refused does, not as after a connection that was lost.
+            # It redials after ``refused_backoff_s``, not after the much longer ``backoff_s``.
             await until(lambda: b.network.statistics().refused >= 5)
             assert len(lines(caplog, "c:")) == 1
             assert "the peer calls itself c, but its certificate is for d" in lines(caplog, "c:")[0]
             assert len(lines(caplog, "b:")) == 1
 
 
-async def test_processes_of_different_releases_refuse_each_other_once(
+async def test_schema_mismatch_is_rejected_and_logged_once_on_each_side(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     fast = attrs.evolve(PATIENT, refused_backoff_s=0.01)
@@ -158,11 +162,11 @@ async def test_processes_of_different_releases_refuse_each_other_once(
     ):
         await until(lambda: b.network.statistics().refused >= 5)
         assert a.network.connected == b.network.connected == ()
-    # Which of the two looks first is chance; each says it once.
-    for teller in ("a:", "b:"):
-        said = lines(caplog, teller)
-        assert sum("wire.leaf" in line for line in said) == 1, said
-        assert len(said) <= 2, said
+    # Either side may detect the mismatch first; each logs it once.
+    for prefix in ("a:", "b:"):
+        logged = lines(caplog, prefix)
+        assert sum("wire.leaf" in line for line in logged) == 1, logged
+        assert len(logged) <= 2, logged
 
 
 @settings(
@@ -176,49 +180,49 @@ async def test_foreign_protocol_closes_the_connection(
 ) -> None:
     if not secure:
         async with process("b", config=QUICK) as b:
-            await knock(b, data)
+            await send_raw(b, data)
             assert b.network.connected == ()
         return
     async with mutual(tmp_path, listening=HASTY) as (_, b, _):
-        await knock(b, data)
+        await send_raw(b, data)
 
 
 @pytest.mark.parametrize(
-    ("data", "why"),
+    ("data", "reason"),
     [
         (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "the peer sent a frame of 542393671 bytes"),
         (to_bytes(Envelope(TELL, Address("a"), Address("b"))), "another frame before its hello"),
         (b"\0\0", "the peer did not complete the handshake in time"),
     ],
 )
-async def test_the_reason_is_logged(
-    caplog: pytest.LogCaptureFixture, data: bytes, why: str
+async def test_handshake_failure_is_logged_with_its_reason(
+    caplog: pytest.LogCaptureFixture, data: bytes, reason: str
 ) -> None:
     async with process("b", config=QUICK) as b:
-        await knock(b, data)
+        await send_raw(b, data)
         await until(lambda: lines(caplog))
-    assert [line for line in lines(caplog) if why in line] == lines(caplog)
+    assert [line for line in lines(caplog) if reason in line] == lines(caplog)
     assert lines(caplog)[0].startswith("b: 127.0.0.1: ")
 
 
 class Peer:
-    """Somebody who speaks the protocol by hand, in the clear."""
+    """A peer that speaks the protocol over a raw socket, without TLS."""
 
     def __init__(self, stream: anyio.abc.SocketStream) -> None:
         self.stream = stream
         self.reader = FrameReader(1 << 20)
-        self.heard: list[Envelope] = []
+        self.received: list[Envelope] = []
 
-    async def say(self, kind: int, said: bytes) -> None:
-        envelope = Envelope(kind, Address(""), Address(""), 0, Frame(said))
+    async def send_control(self, kind: int, payload: bytes) -> None:
+        envelope = Envelope(kind, Address(""), Address(""), 0, Frame(payload))
         await self.stream.send(to_bytes(envelope))
 
-    async def hear(self) -> None:
+    async def read_until_closed(self) -> None:
         """Read until hung up on."""
         with anyio.fail_after(60):
             try:
                 while True:
-                    self.heard.extend(self.reader.feed(await self.stream.receive()))
+                    self.received.extend(self.reader.feed(await self.stream.receive()))
             except (anyio.EndOfStream, anyio.BrokenResourceError):
                 return
 
@@ -226,24 +230,24 @@ class Peer:
 @asynccontextmanager
 async def peer(end: End, name: str = "x", incarnation: int = 7) -> AsyncIterator[Peer]:
     async with await anyio.connect_tcp(*end.endpoint) as stream:
-        found = Peer(stream)
-        await found.say(HELLO, Hello(name, incarnation, {}).to_bytes())
-        yield found
+        raw_peer = Peer(stream)
+        await raw_peer.send_control(HELLO, Hello(name, incarnation, {}).to_bytes())
+        yield raw_peer
 
 
 async def test_silent_peer_is_disconnected(caplog: pytest.LogCaptureFixture) -> None:
     async with process("b", config=QUICK) as b, peer(b) as silent:
         await until(lambda: b.network.connected)
-        await silent.hear()
+        await silent.read_until_closed()
         assert b.network.connected == ()
         assert any("silent for 0.3 s" in line for line in lines(caplog, "b: x"))
 
 
 async def test_peer_that_never_reads_affects_only_its_own_connection() -> None:
-    """Its queue is bounded: callers are told at once, the rest is dropped and counted."""
+    """The send queue is bounded: calls fail at once, other messages are dropped and counted."""
     config = attrs.evolve(PATIENT, queue_bytes_max=200_000)
     async with process("b", config=config) as b, peer(b) as deaf:
-        await deaf.say(HELD, b'["sink"]')
+        await deaf.send_control(HELD, b'["sink"]')
         await b.network.wait_for(Address("sink"))
         async with b.system.client("client/b") as client:
             for _ in range(2000):
@@ -259,27 +263,29 @@ async def test_peer_that_never_reads_affects_only_its_own_connection() -> None:
 
 
 async def test_partial_writes_arrive_whole() -> None:
-    """Far more than a socket's buffers hold, to somebody who reads slowly."""
+    """Send far more than a socket's buffers hold to a slow reader."""
     messages = [bytes([number]) * 3_000_000 for number in range(8)]
     async with process("b") as b, peer(b) as slow:
         slow.reader = FrameReader(1 << 24)
-        await slow.say(HELD, b'["sink"]')
+        await slow.send_control(HELD, b'["sink"]')
         await b.network.wait_for(Address("sink"))
         async with b.system.client("client/b") as client:
             for data in messages:
                 client.tell("sink", Node((), Blob(data)))
-            came: list[bytes] = []
+            delivered: list[bytes] = []
             with anyio.fail_after(60):
-                while len(came) < len(messages):
-                    found = slow.reader.feed(await slow.stream.receive(65_536))
-                    came += [each.frame.blobs[0] for each in found if each.kind == TELL]
-    assert came == messages
+                while len(delivered) < len(messages):
+                    envelopes = slow.reader.feed(await slow.stream.receive(65_536))
+                    delivered += [
+                        envelope.frame.blobs[0] for envelope in envelopes if envelope.kind == TELL
+                    ]
+    assert delivered == messages
 
 
 async def test_a_message_over_the_limit_fails_at_the_sender() -> None:
     config = attrs.evolve(PATIENT, frame_bytes_max=50_000)
     async with process("b", config=config) as b, peer(b) as other:
-        await other.say(HELD, b'["sink"]')
+        await other.send_control(HELD, b'["sink"]')
         await b.network.wait_for(Address("sink"))
         async with b.system.client("client/b") as client:
             with pytest.raises(MalformedMessage, match="50000"):
@@ -287,44 +293,46 @@ async def test_a_message_over_the_limit_fails_at_the_sender() -> None:
             assert b.network.connected == ("x",)
 
 
-@pytest.mark.parametrize("said", [b"", b"\xff", b"{}", b"[1]"])
+@pytest.mark.parametrize("payload", [b"", b"\xff", b"{}", b"[1]"])
 async def test_invalid_address_announcement_closes_the_connection(
-    caplog: pytest.LogCaptureFixture, said: bytes
+    caplog: pytest.LogCaptureFixture, payload: bytes
 ) -> None:
     async with process("b") as b, peer(b) as other:
         await until(lambda: b.network.connected)
-        await other.say(HELD, said)
-        await other.hear()
+        await other.send_control(HELD, payload)
+        await other.read_until_closed()
         assert b.network.connected == ()
         assert lines(caplog)[0].startswith("b: x: the peer sent ")
 
 
-async def test_an_address_that_a_process_may_not_have_closes_the_connection(
+async def test_announcing_a_forbidden_address_closes_the_connection(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with process("b", may_hold=lambda name, address: address == name) as b:
         async with peer(b) as honest:
-            await honest.say(HELD, b'["x"]')
+            await honest.send_control(HELD, b'["x"]')
             await b.network.wait_for(Address("x"))
-        async with peer(b, name="y") as posing:
-            await posing.say(HELD, b'["store/1"]')
-            await posing.hear()
+        async with peer(b, name="y") as impostor:
+            await impostor.send_control(HELD, b'["store/1"]')
+            await impostor.read_until_closed()
         assert not b.network.knows(Address("store/1"))
         assert "b: y: refused: the peer claims the address store/1, which y may not have" in lines(
             caplog
         )
 
 
-async def test_peer_with_excessive_claims_gets_the_reason(caplog: pytest.LogCaptureFixture) -> None:
+async def test_peer_that_announces_a_forbidden_address_gets_the_rejection_reason(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     async with (
         process("b", may_hold=lambda name, address: False) as b,
         process("a", peers={"b": b.endpoint}) as a,
         a.system.client("store/1"),
     ):
         await until(lambda: a.network.refusals)
-        said = "the peer claims the address store/1, which a may not have"
-        assert a.network.refusals == {"b": said}
-        assert f"a: b: the peer closed the connection: {said}" in lines(caplog)
+        logged = "the peer claims the address store/1, which a may not have"
+        assert a.network.refusals == {"b": logged}
+        assert f"a: b: the peer closed the connection: {logged}" in lines(caplog)
 
 
 async def test_spoofed_source_closes_the_connection(
@@ -333,18 +341,18 @@ async def test_spoofed_source_closes_the_connection(
     def may_send(name: str, source: Address, target: Address) -> bool:
         return source == name
 
-    came: list[Envelope] = []
+    delivered: list[Envelope] = []
     async with process("b", may_send=may_send) as b:
-        b.network.attach(Address("store/1"), came.append, b.system.timers)
+        b.network.attach(Address("store/1"), delivered.append, b.system.timers)
         for source in ("x", "controllers/1"):
             async with peer(b) as other:
                 envelope = Envelope(TELL, Address(source), Address("store/1"))
                 await other.stream.send(to_bytes(envelope))
                 if source == "x":
-                    await until(lambda: came)
+                    await until(lambda: delivered)
                     continue
-                await other.hear()
-        assert [envelope.source for envelope in came] == ["x"]
+                await other.read_until_closed()
+        assert [envelope.source for envelope in delivered] == ["x"]
         assert (
             "b: x: the peer sent a message from controllers/1 to store/1, which x is not allowed"
             in "\n".join(lines(caplog))
@@ -353,19 +361,21 @@ async def test_spoofed_source_closes_the_connection(
 
 async def test_too_many_addresses_close_the_connection(caplog: pytest.LogCaptureFixture) -> None:
     async with process("b", config=attrs.evolve(PATIENT, addresses_max=2)) as b, peer(b) as other:
-        await other.say(HELD, b'["p", "q", "r"]')
-        await other.hear()
+        await other.send_control(HELD, b'["p", "q", "r"]')
+        await other.read_until_closed()
         await until(lambda: b.network.connected == ())
         assert not b.network.knows(Address("p"))
         assert lines(caplog) == ["b: x: the peer has more than 2 addresses"]
 
 
-async def test_two_incarnations_of_one_name_do_not_flap(caplog: pytest.LogCaptureFixture) -> None:
+async def test_second_process_with_a_connected_name_is_rejected(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     async with process("b") as b, peer(b, incarnation=7) as first:
         await until(lambda: b.network.connected)
         async with peer(b, incarnation=8) as second:
-            await second.hear()
-            refusals = [each for each in second.heard if each.kind == REFUSED]
+            await second.read_until_closed()
+            refusals = [envelope for envelope in second.received if envelope.kind == REFUSED]
             assert refusals[0].frame.header == b"another process called x is connected"
         assert b.network.connected == ("x",)
         # The first is gone: now the name is free.
@@ -375,24 +385,24 @@ async def test_two_incarnations_of_one_name_do_not_flap(caplog: pytest.LogCaptur
             await until(lambda: b.network.connected == ("x",))
 
 
-async def test_both_may_dial_and_one_connection_stays() -> None:
+async def test_simultaneous_dials_settle_on_one_connection() -> None:
     config = attrs.evolve(PATIENT, patience_s=0, backoff_s=(0.01, 0.05))
     async with process("b", config=config) as probe:
-        where = probe.endpoint
+        endpoint = probe.endpoint
     async with (
-        process("a", peers={"b": where}, config=config) as a,
-        process("b", listen=where, peers={"a": a.endpoint}, config=config) as b,
+        process("a", peers={"b": endpoint}, config=config) as a,
+        process("b", listen=endpoint, peers={"a": a.endpoint}, config=config) as b,
         a.system.client("client/a") as client,
         b.system.client("client/b") as other,
         anyio.create_task_group() as tasks,
     ):
 
-        async def answer() -> None:
+        async def echo() -> None:
             while True:
                 delivery = await other.receive()
                 delivery.reply(delivery.message)
 
-        tasks.start_soon(answer)
+        tasks.start_soon(echo)
         await a.network.wait_for(Address("client/b"))
         await until(lambda: a.network.connected == ("b",) and b.network.connected == ("a",))
         assert await answer_of(client, "client/b", Leaf(1)) == Leaf(1)

@@ -1,4 +1,4 @@
-"""Connections are taken in, and none is lost when who accepts is cancelled."""
+"""Accepting connections leaks none, even when it is cancelled."""
 
 import socket
 import ssl
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 HOST = "127.0.0.1"
 
 
-def no_trouble(text: str) -> None:
+def fail_on_error(text: str) -> None:
     raise AssertionError(text)
 
 
@@ -28,11 +28,11 @@ async def greet(stream: SocketStream) -> None:
 async def start(tasks: TaskGroup) -> int:
     """Serve at a free port and return it."""
     listener = await anyio.create_tcp_listener(local_host=HOST)
-    tasks.start_soon(serve, listener, greet, tasks, no_trouble)
+    tasks.start_soon(serve, listener, greet, tasks, fail_on_error)
     return int(listener.extra(SocketAttribute.local_port))
 
 
-async def test_each_connection_is_handled_and_the_listener_goes_with_its_task() -> None:
+async def test_serve_handles_each_connection_and_closes_the_listener_on_cancel() -> None:
     async with anyio.create_task_group() as tasks:
         port = await start(tasks)
         for _ in range(3):
@@ -44,7 +44,7 @@ async def test_each_connection_is_handled_and_the_listener_goes_with_its_task() 
 
 
 @pytest.mark.parametrize("checkpoints", range(8))
-async def test_a_connection_that_comes_as_the_accepting_is_cancelled_ends(checkpoints: int) -> None:
+async def test_connection_that_races_with_cancellation_is_closed(checkpoints: int) -> None:
     """With asyncio's own ``sock_accept`` it would be open for ever, with one checkpoint."""
     with socket.socket() as client:
         async with anyio.create_task_group() as tasks:
@@ -60,46 +60,46 @@ async def test_a_connection_that_comes_as_the_accepting_is_cancelled_ends(checkp
                 pass
 
 
-async def test_a_peer_that_has_gone_again_is_passed_over() -> None:
+async def test_accept_skips_a_connection_that_was_already_reset() -> None:
     async with await anyio.create_tcp_listener(local_host=HOST) as listener:
         address = (HOST, listener.extra(SocketAttribute.local_port))
-        with socket.socket() as gone:
-            gone.connect(address)
+        with socket.socket() as reset_client:
+            reset_client.connect(address)
             # No lingering: a reset, before anybody has accepted it.
-            gone.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
+            reset_client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
         with socket.socket() as client:
             client.connect(address)
             raw = listener.extra(SocketAttribute.raw_socket)
-            async with await accept_stream(raw, no_trouble) as stream:
+            async with await accept_stream(raw, fail_on_error) as stream:
                 assert stream.extra(SocketAttribute.remote_port) == client.getsockname()[1]
 
 
 async def test_non_tls_client_affects_only_its_own_connection() -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    for said, trouble in ((b"GET / HTTP/1.1\r\n\r\n", 1), (b"", 0)):
-        told: list[str] = []
-        ours, theirs = socket.socketpair()
-        with theirs:
-            theirs.sendall(said)
-            stream = await SocketStream.from_socket(ours)
-            # Who says nothing is given up after a time, without a word.
-            timeout_s = 30.0 if said else 0.01
-            assert await secure(stream, context, timeout_s=timeout_s, trouble=told.append) is None
-            assert len(told) == trouble
-            theirs.settimeout(30)
+    for payload, error_count in ((b"GET / HTTP/1.1\r\n\r\n", 1), (b"", 0)):
+        errors: list[str] = []
+        local, remote = socket.socketpair()
+        with remote:
+            remote.sendall(payload)
+            stream = await SocketStream.from_socket(local)
+            # A silent client times out without an error report.
+            timeout_s = 30.0 if payload else 0.01
+            assert await secure(stream, context, timeout_s=timeout_s, trouble=errors.append) is None
+            assert len(errors) == error_count
+            remote.settimeout(30)
             with suppress(ConnectionResetError):
-                while theirs.recv(100):
+                while remote.recv(100):
                     pass
 
 
 async def test_simultaneous_connections_are_accepted_in_a_batch() -> None:
     """One by one, each would cost some turns of a loop that others keep busy."""
-    turns = 0
+    iterations = 0
 
     async def count() -> None:
-        nonlocal turns
+        nonlocal iterations
         while True:
-            turns += 1
+            iterations += 1
             await anyio.lowlevel.checkpoint()
 
     clients = [socket.socket() for _ in range(60)]
@@ -117,5 +117,5 @@ async def test_simultaneous_connections_are_accepted_in_a_batch() -> None:
                     break
                 await anyio.lowlevel.checkpoint()
             client.close()
-        assert turns < 40
+        assert iterations < 40
         tasks.cancel_scope.cancel()

@@ -1,4 +1,4 @@
-"""What one other process may keep open here."""
+"""Limits on the requests that one peer may keep open."""
 
 import attrs
 import pytest
@@ -16,12 +16,12 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 async def test_peer_with_too_many_open_requests_is_disconnected(
     kind: int, caplog: pytest.LogCaptureFixture
 ) -> None:
-    came: list[Envelope] = []
+    delivered: list[Envelope] = []
     config = attrs.evolve(HASTY, conversations_max=2, handshake_s=60)
     async with process("b", config=config) as b, peer(b) as other:
-        b.network.attach(Address("here"), came.append, b.system.timers)
+        b.network.attach(Address("here"), delivered.append, b.system.timers)
         for number in range(3):
             await other.stream.send(to_bytes(Envelope(kind, Address("x"), Address("here"), number)))
-        await other.hear()
-        assert [envelope.kind for envelope in came] == [kind] * 3 + [CANCEL] * 3
+        await other.read_until_closed()
+        assert [envelope.kind for envelope in delivered] == [kind] * 3 + [CANCEL] * 3
         assert lines(caplog) == ["b: x: the peer has more than 2 calls and streams open"]

@@ -1,4 +1,4 @@
-"""What cannot be helped at once is not written into the log ten times a second."""
+"""Repeated warnings are rate-limited."""
 
 import anyio
 import pytest
@@ -8,10 +8,10 @@ from kube_actors.actor.tcp import rate_limited
 
 @pytest.mark.anyio
 async def test_repeated_warning_is_logged_once_a_minute() -> None:
-    told: list[str] = []
-    tell = rate_limited(told.append)
+    logged: list[str] = []
+    log = rate_limited(logged.append)
     for _ in range(1300):
-        tell("no descriptors")
+        log("no descriptors")
         await anyio.sleep(0.1)
-    tell("gone")
-    assert told == ["no descriptors"] * 3 + ["gone"]
+    log("gone")
+    assert logged == ["no descriptors"] * 3 + ["gone"]

@@ -1,4 +1,4 @@
-"""Waiting for a socket again and again loses nothing, and costs nothing while nobody waits."""
+"""Repeated socket reads lose no data, and an unread socket causes no wake-ups."""
 
 import asyncio
 import socket
@@ -17,9 +17,9 @@ Pair = tuple[socket.socket, socket.socket]
 
 @pytest.fixture
 def pair() -> Iterator[Pair]:
-    ours, theirs = socket.socketpair()
-    with ours, theirs:
-        yield ours, theirs
+    local, remote = socket.socketpair()
+    with local, remote:
+        yield local, remote
 
 
 @pytest.mark.parametrize("turns", range(4))
@@ -27,14 +27,16 @@ def pair() -> Iterator[Pair]:
 async def test_cancelled_read_loses_no_bytes(
     pair: Pair, turns: int, native: bool, anyio_backend_name: str
 ) -> None:
-    got: list[bytes] = []
+    received: list[bytes] = []
     cancel: list[Any] = []
 
     async def receive() -> None:
         with anyio.CancelScope() as scope, suppress(asyncio.CancelledError):
-            own = asyncio.current_task() if native and anyio_backend_name == "asyncio" else scope
-            cancel.append(own)
-            got.append(await stream.receive())
+            cancellable = (
+                asyncio.current_task() if native and anyio_backend_name == "asyncio" else scope
+            )
+            cancel.append(cancellable)
+            received.append(await stream.receive())
 
     async with BareStream(pair[0]) as stream:
         async with anyio.create_task_group() as tasks:
@@ -47,9 +49,9 @@ async def test_cancelled_read_loses_no_bytes(
         pair[1].close()
         with suppress(anyio.EndOfStream):
             while True:
-                got.append(await stream.receive(2))
-                assert len(got[-1]) <= 2
-    assert b"".join(got) == b"abc"
+                received.append(await stream.receive(2))
+                assert len(received[-1]) <= 2
+    assert b"".join(received) == b"abc"
 
 
 @pytest.mark.parametrize("anyio_backend", ["asyncio"])
@@ -65,19 +67,20 @@ async def test_unread_data_stays_in_the_kernel_without_wakeups(pair: Pair) -> No
         assert pair[0].recv(1, socket.MSG_PEEK) == b"b"
 
 
-async def test_closing_ends_a_wait_and_frees_the_descriptors_number(pair: Pair) -> None:
+async def test_close_wakes_the_reader_and_lets_the_descriptor_be_reused(pair: Pair) -> None:
     async def receive() -> None:
         with pytest.raises(anyio.ClosedResourceError):
             await stream.receive()
 
-    stream, number = BareStream(pair[0]), pair[0].fileno()
+    stream = BareStream(pair[0])
+    descriptor = pair[0].fileno()
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(receive)
         await anyio.wait_all_tasks_blocked()
         await stream.aclose()
-        ours, theirs = socket.socketpair()
-        with theirs:
-            async with BareStream(ours) as again:
-                assert ours.fileno() == number
-                theirs.sendall(b"a")
-                assert await again.receive() == b"a"
+        local, remote = socket.socketpair()
+        with remote:
+            async with BareStream(local) as new_stream:
+                assert local.fileno() == descriptor
+                remote.sendall(b"a")
+                assert await new_stream.receive() == b"a"

@@ -1,4 +1,4 @@
-"""Two processes that take a message for different things find out before they talk."""
+"""The handshake detects peers with a different identity, protocol or message schema."""
 
 import attrs
 import pytest
@@ -14,10 +14,10 @@ from kube_actors.actor.tcp.handshake import (
 from kube_actors.actor.tcp.schema import differences, layout_of, schema_digests
 from tests.actor.messaging import wire_messages
 
-OURS = Hello("a", 1, {"x": "1", "y": "2"})
+LOCAL = Hello("a", 1, {"x": "1", "y": "2"})
 
 
-def test_a_layout_names_fields_in_their_order_as_they_cross() -> None:
+def test_message_layout_lists_fields_in_wire_order() -> None:
     assert wire_messages.Leaf is not None
     assert layout_of("wire.leaf") == "wire.leaf(number: int, text: str)"
     text = layout_of("wire.everything")
@@ -40,7 +40,7 @@ def test_only_shared_message_tags_are_compared() -> None:
 
 
 @pytest.mark.parametrize(
-    ("theirs", "expected", "certified", "why"),
+    ("remote", "expected", "certified", "reason"),
     [
         (Hello("b", 1, {"x": "other"}), "", None, "a different schema for 1 messages (x)"),
         (Hello("b", 1, {}), "c", None, "calls itself b, but c was expected"),
@@ -50,28 +50,28 @@ def test_only_shared_message_tags_are_compared() -> None:
     ],
 )
 def test_incompatible_peer_is_rejected_with_the_reason(
-    theirs: Hello, expected: str, certified: str | None, why: str
+    remote: Hello, expected: str, certified: str | None, reason: str
 ) -> None:
-    with pytest.raises(HandshakeRejected) as refused:
-        check_hello(OURS, theirs, expected=expected, certified=certified)
-    assert why in str(refused.value)
+    with pytest.raises(HandshakeRejected) as caught:
+        check_hello(LOCAL, remote, expected=expected, certified=certified)
+    assert reason in str(caught.value)
 
 
 def test_compatible_peer_is_accepted() -> None:
-    check_hello(OURS, Hello("b", 1, {"y": "2", "z": "3"}), expected="b", certified="b")
+    check_hello(LOCAL, Hello("b", 1, {"y": "2", "z": "3"}), expected="b", certified="b")
 
 
 def test_hello_round_trips() -> None:
-    assert Hello.from_bytes(OURS.to_bytes()) == OURS
+    assert Hello.from_bytes(LOCAL.to_bytes()) == LOCAL
 
 
-def test_another_protocol_is_refused_whatever_else_it_says() -> None:
+def test_other_protocol_version_is_rejected_before_parsing_the_hello() -> None:
     with pytest.raises(HandshakeRejected, match=f"protocol 99, this process speaks {PROTOCOL}"):
         Hello.from_bytes(b'{"protocol": 99}')
 
 
 @pytest.mark.parametrize(
-    "said",
+    "payload",
     [
         b"",
         b"\xff",
@@ -85,12 +85,12 @@ def test_another_protocol_is_refused_whatever_else_it_says() -> None:
         b"[" * 100_000,
     ],
 )
-def test_invalid_hello_is_malformed(said: bytes) -> None:
+def test_invalid_hello_is_malformed(payload: bytes) -> None:
     with pytest.raises(MalformedMessage):
-        Hello.from_bytes(said)
+        Hello.from_bytes(payload)
 
 
-def test_a_certificate_is_for_the_name_that_is_both_common_and_dns() -> None:
+def test_certified_name_must_be_both_common_name_and_dns_name() -> None:
     subject = ((("commonName", "m1"),),)
     assert certified_name({"subject": subject, "subjectAltName": (("DNS", "m1"),)}) == "m1"
     assert certified_name({"subject": subject, "subjectAltName": (("DNS", "m2"),)}) == ""
@@ -101,4 +101,4 @@ def test_a_certificate_is_for_the_name_that_is_both_common_and_dns() -> None:
 
 def test_a_hello_is_frozen() -> None:
     with pytest.raises(attrs.exceptions.FrozenInstanceError):
-        OURS.name = "b"  # type: ignore[misc]
+        LOCAL.name = "b"  # type: ignore[misc]

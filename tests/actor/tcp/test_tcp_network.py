@@ -42,9 +42,9 @@ async def pair(tmp_path: Path, secure: bool = True) -> AsyncIterator[tuple[End, 
         yield a, b
 
 
-async def heard(asking: Actor, address: str) -> None:
-    """Wait until an address is known where ``asking`` lives."""
-    await eventually(lambda: asking.call(address, Leaf()), Unreachable)
+async def wait_until_reachable(caller: Actor, address: str) -> None:
+    """Wait until an address is known where ``caller`` lives."""
+    await eventually(lambda: caller.call(address, Leaf()), Unreachable)
 
 
 @pytest.mark.parametrize("secure", [True, False])
@@ -55,7 +55,7 @@ async def test_calls_and_streams_work_over_tcp(tmp_path: Path, secure: bool) -> 
         a.system.client("client/a") as client,
     ):
         supervisor.start(Child("echo", echo))
-        await heard(client, "echo")
+        await wait_until_reachable(client, "echo")
         assert await client.call("echo", Leaf(7, "ü")) == Leaf(7, "ü")
         big = Node((Leaf(1),), Blob(bytes(range(256)) * 8000))
         assert await client.call("echo", big) == big
@@ -63,10 +63,10 @@ async def test_calls_and_streams_work_over_tcp(tmp_path: Path, secure: bool) -> 
             assert [item async for item in items] == [Leaf(3)] * 3
         async with anyio.create_task_group() as tasks:
             for number in range(200):
-                tasks.start_soon(ask, client, number)
+                tasks.start_soon(check_echo, client, number)
 
 
-async def ask(client: Actor, number: int) -> None:
+async def check_echo(client: Actor, number: int) -> None:
     assert await client.call("echo", Leaf(number)) == Leaf(number)
 
 
@@ -76,8 +76,8 @@ async def test_unbound_address_is_unreachable(tmp_path: Path) -> None:
             await client.call("nobody", Leaf())
         async with b.system.client("client/b") as other, anyio.create_task_group() as tasks:
             tasks.start_soon(answer_one, other)
-            await heard(client, "client/b")
-        # It has left: whether the news came first or not, nobody waits.
+            await wait_until_reachable(client, "client/b")
+        # The actor has exited: the call fails whether or not that was announced yet.
         with pytest.raises(Unreachable):
             await client.call("client/b", Leaf())
 
@@ -98,9 +98,9 @@ async def test_remote_error_keeps_its_type(tmp_path: Path) -> None:
         a.system.client("client/a") as client,
     ):
         supervisor.start(Child("refusing", refusing))
-        with pytest.raises(Refused) as refused:
-            await heard(client, "refusing")
-        assert refused.value.body == b"body"
+        with pytest.raises(Refused) as caught:
+            await wait_until_reachable(client, "refusing")
+        assert caught.value.body == b"body"
 
 
 async def test_lost_process_fails_pending_requests(tmp_path: Path) -> None:
@@ -144,23 +144,23 @@ async def test_lost_process_fails_pending_requests(tmp_path: Path) -> None:
         supervisor.start(Child("hold/a", hold))
         async with (
             process("b", tls=tls_b, peers={"a": a.endpoint}) as b,
-            Supervisor(b.system, name="b") as theirs,
-            b.system.client("client/b") as they,
+            Supervisor(b.system, name="b") as remote_supervisor,
+            b.system.client("client/b") as remote_client,
         ):
-            theirs.start(Child("hold/b", hold))
+            remote_supervisor.start(Child("hold/b", hold))
             await until(lambda: "hold/b" in a.network.addresses_of("b"))
             await until(lambda: "hold/a" in b.network.addresses_of("a"))
             async with anyio.create_task_group() as calls:
                 tasks.start_soon(expect_crash, client)
                 tasks.start_soon(expect_end, client)
-                calls.start_soon(call_into, they)
+                calls.start_soon(call_into, remote_client)
                 await until(lambda: len(held) == 3)
-                # What is cut may be on its way still.
+                # Wait for the first item, or the cut could drop it in flight.
                 await begun.wait()
                 b.network.cut("a")
         await until(lambda: len(failed) == 2)
-        mine = next(each for each in held if each.source == "client/b")
-        await until(lambda: mine.cancelled)
+        incoming = next(delivery for delivery in held if delivery.source == "client/b")
+        await until(lambda: incoming.cancelled)
         with pytest.raises(Unreachable):
             await client.call("hold/b", Leaf())
 
@@ -179,21 +179,21 @@ async def test_cancellation_at_any_moment_leaks_no_socket(checkpoints: int) -> N
         assert open_sockets() == before
 
 
-async def test_an_answer_that_did_not_fit_the_queue_is_missed_and_the_connection_stays() -> None:
+async def test_reply_dropped_at_a_full_send_queue_fails_the_call_but_keeps_the_connection() -> None:
     async with (
         process("b", config=evolve(PATIENT, queue_max=1)) as b,
         process("a", peers={"b": b.endpoint}) as a,
         a.system.client("client/a") as client,
-        b.system.client("client/b") as asked,
+        b.system.client("client/b") as callee,
         anyio.create_task_group() as tasks,
     ):
 
         async def answer_behind_another() -> None:
-            delivery = await asked.receive()
-            asked.tell("client/a", Leaf())
+            delivery = await callee.receive()
+            callee.tell("client/a", Leaf())
             delivery.reply(Leaf())
 
-        await a.network.wait_for(asked.address)
+        await a.network.wait_for(callee.address)
         await b.network.wait_for(client.address)
         tasks.start_soon(answer_behind_another)
         a.system.keepalive_s = 0.05

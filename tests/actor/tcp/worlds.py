@@ -37,14 +37,14 @@ class Certificates:
         (directory / "ca.crt").write_bytes(self.authority.certificate_pem)
 
     def issue(self, name: str, **options: Any) -> KeyPair:
-        given = {"now_s": time.time(), "entropy": os.urandom, **options}
-        return issue_process(self.authority, name, **given)
+        arguments = {"now_s": time.time(), "entropy": os.urandom, **options}
+        return issue_process(self.authority, name, **arguments)
 
     def tls(self, name: str, pair: KeyPair | None = None) -> Tls:
-        chosen = pair or self.issue(name)
+        key_pair = pair or self.issue(name)
         certificate, key = self.directory / f"{name}.crt", self.directory / f"{name}.key"
-        certificate.write_bytes(chosen.certificate_pem)
-        key.write_bytes(chosen.key_pem)
+        certificate.write_bytes(key_pair.certificate_pem)
+        key.write_bytes(key_pair.key_pem)
         return mutual_tls(str(self.directory / "ca.crt"), str(certificate), str(key))
 
 
@@ -61,7 +61,7 @@ class End:
 
 @asynccontextmanager
 async def process(name: str, **options: Any) -> AsyncIterator[End]:
-    """Open what one process would have: its network and its system."""
+    """Open the network and the actor system of one process."""
     options = {"listen": ("127.0.0.1", 0), "config": PATIENT, **options}
     if options.get("tls") is None:
         options.setdefault("plain", True)
@@ -80,9 +80,9 @@ async def until(condition: Callable[[], object]) -> None:
             await anyio.sleep(0.002)
 
 
-async def answer_of(client: Actor, to: str, said: object) -> object:
+async def answer_of(client: Actor, to: str, request: object) -> object:
     """Call until the connection that carries the call is the one that stays."""
     with anyio.fail_after(WAIT_S):
         while True:
             with suppress(ActorCrashed, Unreachable):
-                return await client.call(to, said)
+                return await client.call(to, request)

@@ -18,7 +18,7 @@ from kube_actors.raft import (
     Vote,
     VoteReply,
 )
-from tests.raft.raft_group import Group, member, out
+from tests.raft.raft_group import Group, drain_messages, member
 
 NEWER: list[Message] = [
     Append(2, 1, 9, 0, 0, (), 0),
@@ -51,38 +51,41 @@ def test_higher_term_converts_any_role_to_follower(role: Role, message: Message)
     assert raft.term == 9
 
 
-@pytest.mark.parametrize("from_leader", NEWER[:1] + NEWER[2:3] + NEWER[7:])
-def test_a_newer_leader_is_known_as_such(from_leader: Message) -> None:
+@pytest.mark.parametrize(
+    "from_leader",
+    [message for message in NEWER if isinstance(message, Append | Heartbeat | InstallSnapshot)],
+)
+def test_follower_adopts_the_leader_of_a_higher_term(from_leader: Message) -> None:
     raft = member()
     raft.step(from_leader)
     assert raft.leader == 2
 
 
 @pytest.mark.parametrize("message", NEWER, ids=lambda message: type(message).__name__)
-def test_an_older_term_changes_nothing(message: Message) -> None:
+def test_message_of_a_stale_term_changes_no_state(message: Message) -> None:
     raft = member((9, 10), term=10)
     before = raft.status()
     raft.step(message)
-    out(raft)
+    drain_messages(raft)
     assert raft.status() == before
 
 
-def test_a_deposed_leader_is_told_the_newer_term() -> None:
+def test_stale_leader_gets_a_reply_with_the_current_term() -> None:
     raft = member(term=10)
     raft.step(Append(2, 1, 9, 0, 0, (), 0))
     raft.step(Heartbeat(3, 1, 9, 0, 0))
-    assert out(raft) == [AppendReply(1, 2, 10, 0), AppendReply(1, 3, 10, 0)]
+    assert drain_messages(raft) == [AppendReply(1, 2, 10, 0), AppendReply(1, 3, 10, 0)]
 
 
-def test_a_pre_vote_of_a_newer_term_changes_no_term() -> None:
+def test_pre_vote_for_a_higher_term_does_not_advance_the_term() -> None:
     raft = member(term=3)
     raft.step(PreVote(2, 1, 9, 0, 0))
-    assert out(raft) == [PreVoteReply(1, 2, 9, True)]
+    assert drain_messages(raft) == [PreVoteReply(1, 2, 9, True)]
     assert raft.term == 3
 
 
 def test_misaddressed_or_unknown_message_is_rejected() -> None:
     raft = member()
-    for wrong in (Append(2, 3, 1, 0, 0, (), 0), TimeoutNow(1, 1, 1), "append"):
+    for invalid in (Append(2, 3, 1, 0, 0, (), 0), TimeoutNow(1, 1, 1), "append"):
         with pytest.raises(UnknownMessage):
-            raft.step(wrong)  # type: ignore[arg-type]
+            raft.step(invalid)  # type: ignore[arg-type]

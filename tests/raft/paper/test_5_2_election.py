@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.raft import Append, Heartbeat, Raft, Role, SafetyViolation, Vote, VoteReply
-from tests.raft.raft_group import Group, member, out
+from tests.raft.raft_group import Group, drain_messages, member
 
 PLAIN = {"pre_vote": False, "check_quorum": False}
 
@@ -30,26 +30,26 @@ def test_a_leader_sends_heartbeats_every_heartbeat_timeout() -> None:
     assert [message.target for message in group.of(Heartbeat)] == [2, 3, 2, 3]
 
 
-def test_a_follower_that_hears_nothing_campaigns_and_votes_for_itself() -> None:
+def test_follower_campaigns_and_votes_for_itself_after_the_election_timeout() -> None:
     raft = member(term=2, **PLAIN)
     ticks_until_campaign(raft)
     assert (raft.role, raft.term, raft.vote) == (Role.CANDIDATE, 3, 1)
-    assert out(raft) == [Vote(1, 2, 3, 0, 0), Vote(1, 3, 3, 0, 0)]
+    assert drain_messages(raft) == [Vote(1, 2, 3, 0, 0), Vote(1, 3, 3, 0, 0)]
 
 
-def test_the_timeout_is_redrawn_at_every_campaign() -> None:
+def test_election_timeout_is_randomized_for_every_campaign() -> None:
     raft = member(**PLAIN)
-    waits = [ticks_until_campaign(raft) for _ in range(200)]
-    assert set(waits) == set(range(10, 20))
+    timeouts = [ticks_until_campaign(raft) for _ in range(200)]
+    assert set(timeouts) == set(range(10, 20))
 
 
 def test_members_rarely_time_out_together() -> None:
-    together = 0
+    collisions = 0
     for seed in range(200):
         group = Group(3, seed=seed, **PLAIN)
-        first = sorted(ticks_until_campaign(raft) for raft in group.members.values())[:2]
-        together += first[0] == first[1]
-    assert together < 80
+        earliest = sorted(ticks_until_campaign(raft) for raft in group.members.values())[:2]
+        collisions += earliest[0] == earliest[1]
+    assert collisions < 80
 
 
 @pytest.mark.parametrize(
@@ -68,20 +68,22 @@ def test_members_rarely_time_out_together() -> None:
         (5, {2: False, 3: False, 4: False}, Role.FOLLOWER),
     ],
 )
-def test_a_majority_of_votes_decides(count: int, replies: dict[int, bool], role: Role) -> None:
+def test_majority_of_votes_decides_the_election(
+    count: int, replies: dict[int, bool], role: Role
+) -> None:
     raft = member(count=count, **PLAIN)
     raft.campaign()
-    out(raft)
+    drain_messages(raft)
     for voter, granted in replies.items():
         raft.step(VoteReply(voter, 1, 1, granted))
     assert raft.role is role
     assert raft.term == 1
 
 
-def test_a_vote_counts_once() -> None:
+def test_duplicate_vote_reply_is_counted_once() -> None:
     raft = member(count=5, **PLAIN)
     raft.campaign()
-    out(raft)
+    drain_messages(raft)
     for _ in range(5):
         raft.step(VoteReply(2, 1, 1, True))
     assert raft.role is Role.CANDIDATE
@@ -95,7 +97,7 @@ def test_one_vote_per_term_first_come_first_served(
 ) -> None:
     raft = member(term=1, vote=vote, **PLAIN)
     raft.step(Vote(candidate, 1, 1, 0, 0))
-    assert out(raft) == [VoteReply(1, candidate, 1, granted)]
+    assert drain_messages(raft) == [VoteReply(1, candidate, 1, granted)]
 
 
 def test_a_vote_survives_a_restart() -> None:
@@ -115,7 +117,7 @@ def test_a_vote_survives_a_restart() -> None:
 def test_a_candidate_follows_a_leader_of_its_term_or_later(term: int) -> None:
     raft = member(**PLAIN)
     raft.campaign()
-    out(raft)
+    drain_messages(raft)
     raft.step(Append(2, 1, term, 0, 0, (), 0))
     assert (raft.role, raft.leader, raft.term) == (Role.FOLLOWER, 2, term)
 
@@ -133,7 +135,7 @@ def test_a_split_vote_is_resolved_in_a_later_term() -> None:
     assert len(group.leaders()) == 1
 
 
-def test_a_refused_candidate_does_not_keep_others_from_campaigning() -> None:
+def test_rejected_vote_request_does_not_reset_the_election_timer() -> None:
     raft = member((1, 1), **PLAIN)
     for _ in range(9):
         raft.tick()
@@ -141,14 +143,14 @@ def test_a_refused_candidate_does_not_keep_others_from_campaigning() -> None:
     assert ticks_until_campaign(raft) <= 10
 
 
-def test_two_leaders_in_one_term_are_noticed() -> None:
+def test_two_leaders_in_one_term_raise_safety_violation() -> None:
     raft = member()
     raft.step(Heartbeat(2, 1, 4, 0, 0))
     with pytest.raises(SafetyViolation, match="both leaders of term 4"):
         raft.step(Heartbeat(3, 1, 4, 0, 0))
 
 
-def test_a_group_of_one_leads_and_commits_alone() -> None:
+def test_single_member_group_elects_itself_and_commits() -> None:
     group = Group(1)
     group.tick(20)
     assert group[1].is_leader

@@ -11,14 +11,14 @@ from kube_actors.raft import (
     RaftConfig,
     SafetyViolation,
 )
-from tests.raft.raft_group import Group, entries, member, out
+from tests.raft.raft_group import Group, drain_messages, entries, member
 
 
 def test_a_proposal_is_committed_by_a_majority_and_applied_by_all() -> None:
     group = Group(3)
     assert group.elect(1).propose(b"x") == 2
     group.deliver()
-    assert [group.data(i) for i in (1, 2, 3)] == [[b"x"]] * 3
+    assert [group.data(member_id) for member_id in (1, 2, 3)] == [[b"x"]] * 3
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_follower_forwards_proposals() -> None:
     assert group.data(3) == [b"from 2"]
 
 
-def test_a_follower_refuses_proposals_when_forwarding_is_off() -> None:
+def test_follower_drops_proposals_when_forwarding_is_off() -> None:
     group = Group(3, forward_proposals=False)
     group.elect(1)
     with pytest.raises(ProposalDropped) as caught:
@@ -61,7 +61,7 @@ def test_a_follower_refuses_proposals_when_forwarding_is_off() -> None:
     assert caught.value.reason is DropReason.NOT_LEADER
 
 
-def test_without_a_leader_a_proposal_is_refused_at_once() -> None:
+def test_proposal_is_dropped_without_a_leader() -> None:
     with pytest.raises(ProposalDropped) as caught:
         member().propose(b"x")
     assert caught.value.reason is DropReason.NO_LEADER
@@ -78,12 +78,12 @@ def test_without_a_leader_a_proposal_is_refused_at_once() -> None:
         (9, 3, AppendReply(1, 2, 3, 9, True, 2, 2)),
     ],
 )
-def test_an_append_needs_the_previous_entry(
+def test_append_is_rejected_unless_the_previous_entry_matches(
     previous: int, previous_term: int, reply: AppendReply
 ) -> None:
     raft = member((1, 2), term=3)
     raft.step(Append(2, 1, 3, previous, previous_term, (), 0))
-    assert out(raft) == [reply]
+    assert drain_messages(raft) == [reply]
 
 
 @pytest.mark.parametrize(
@@ -112,12 +112,12 @@ def test_entries_are_replaced_only_where_they_conflict(
     ("leader_commit", "previous", "new", "commit"),
     [(0, 2, 0, 0), (1, 2, 0, 1), (9, 2, 0, 2), (9, 2, 1, 3), (9, 1, 0, 1)],
 )
-def test_a_follower_commits_no_further_than_what_surely_matches(
+def test_follower_commit_index_is_capped_at_the_last_matching_entry(
     leader_commit: int, previous: int, new: int, commit: int
 ) -> None:
     raft = member((1, 1), term=1)
-    fresh = tuple(entries(*[1] * new, first=previous + 1))
-    raft.step(Append(2, 1, 1, previous, 1, fresh, leader_commit))
+    new_entries = tuple(entries(*[1] * new, first=previous + 1))
+    raft.step(Append(2, 1, 1, previous, 1, new_entries, leader_commit))
     assert raft.commit_index == commit
 
 
@@ -136,7 +136,7 @@ def test_new_leader_repairs_every_log_of_figure_7(name: str) -> None:
     group = Group(3)
     leader_log = (1, 1, 1, 4, 4, 5, 5, 6, 6, 6)
     for number, terms in ((1, leader_log), (2, FIGURE_7[name]), (3, ())):
-        group.disks[number].entries = [Entry(e.index, e.term) for e in entries(*terms)]
+        group.disks[number].entries = [Entry(entry.index, entry.term) for entry in entries(*terms)]
         group.disks[number].hard_state = type(group.disks[number].hard_state)(7)
         group.restart(number)
     group.elect(1)
@@ -147,12 +147,14 @@ def test_new_leader_repairs_every_log_of_figure_7(name: str) -> None:
 def test_backtracking_takes_a_probe_per_term_not_per_entry() -> None:
     group = Group(3, message_bytes_max=1000)
     for number, terms in ((1, (1,) * 5 + (5,)), (2, (1,) * 2 + (3,) * 400 + (4,) * 400), (3, ())):
-        group.disks[number].entries = [Entry(e.index, e.term) for e in entries(*terms)]
+        group.disks[number].entries = [Entry(entry.index, entry.term) for entry in entries(*terms)]
         group.disks[number].hard_state = type(group.disks[number].hard_state)(5)
         group.restart(number)
     group.elect(1)
-    refusals = [m for m in group.of(AppendReply) if m.source == 2 and m.rejected]
-    assert len(refusals) <= 2
+    rejections = [
+        message for message in group.of(AppendReply) if message.source == 2 and message.rejected
+    ]
+    assert len(rejections) <= 2
     assert group.log(2) == group.log(1)
 
 
@@ -167,7 +169,7 @@ def test_a_deposed_leader_discards_its_uncommitted_entries() -> None:
     group.heal()
     group.tick(3)
     assert group[1].role.value == "follower"
-    assert [group.data(i) for i in (1, 2, 3)] == [[b"kept"]] * 3
+    assert [group.data(member_id) for member_id in (1, 2, 3)] == [[b"kept"]] * 3
 
 
 def test_a_committed_entry_is_never_replaced() -> None:
@@ -177,14 +179,18 @@ def test_a_committed_entry_is_never_replaced() -> None:
         raft.log.append(entries(2, first=2))
 
 
-def test_messages_stay_within_their_size() -> None:
+def test_appends_respect_the_message_size_limit() -> None:
     group = Group(3, message_bytes_max=100)
     leader = group.elect(1)
     group.sent.clear()
     leader.propose_many([b"x" * 30] * 10)
     leader.propose(b"y" * 500)
     group.deliver()
-    sizes = [len(m.entries) for m in group.of(Append) if m.entries and m.target == 2]
+    sizes = [
+        len(message.entries)
+        for message in group.of(Append)
+        if message.entries and message.target == 2
+    ]
     assert sizes == [2] * 5 + [1]
     assert len(group.data(2)) == 11
 
@@ -197,7 +203,10 @@ def test_appends_in_flight_stay_within_their_limit() -> None:
     for _ in range(10):
         leader.propose(b"x")
     group.deliver()
-    assert len([m for m in group.of(Append) if m.entries and m.target == 2]) == 4
+    assert (
+        len([message for message in group.of(Append) if message.entries and message.target == 2])
+        == 4
+    )
     assert {peer.id: peer.inflight for peer in leader.status().peers}[2] == 4
 
 
@@ -224,7 +233,7 @@ def test_uncommitted_bytes_stay_within_their_limit() -> None:
     leader.propose(b"x")
 
 
-def test_committed_entries_are_handed_out_within_a_size() -> None:
+def test_committed_entries_per_ready_respect_the_size_limit() -> None:
     group = Group(1, committed_bytes_max=100)
     leader = group.elect(1)
     leader.propose_many([b"x" * 40] * 6)
@@ -237,7 +246,7 @@ def test_committed_entries_are_handed_out_within_a_size() -> None:
     assert sizes == [1, 1, 1, 1, 1, 1]
 
 
-def test_a_config_that_cannot_work_is_refused() -> None:
-    for wrong in ({"id": 0}, {"id": 1, "heartbeat_ticks": 10}, {"id": 1, "message_bytes_max": 0}):
+def test_invalid_raft_config_is_rejected() -> None:
+    for options in ({"id": 0}, {"id": 1, "heartbeat_ticks": 10}, {"id": 1, "message_bytes_max": 0}):
         with pytest.raises(ValueError):
-            RaftConfig(**wrong)  # type: ignore[arg-type]
+            RaftConfig(**options)  # type: ignore[arg-type]

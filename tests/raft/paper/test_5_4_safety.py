@@ -1,13 +1,13 @@
-"""Paper §5.4: who may lead, and what a leader may call committed."""
+"""Paper §5.4: the election restriction and the commit rule."""
 
 import pytest
 
 from kube_actors.raft import Append, AppendReply, HardState, PreVote, PreVoteReply, Vote, VoteReply
-from tests.raft.raft_group import Group, entries, member, out
+from tests.raft.raft_group import Group, drain_messages, entries, member
 
 
 @pytest.mark.parametrize(
-    ("mine", "last_index", "last_term", "granted"),
+    ("voter_log", "last_index", "last_term", "granted"),
     [
         ((), 0, 0, True),
         ((1,), 0, 0, False),
@@ -20,12 +20,12 @@ from tests.raft.raft_group import Group, entries, member, out
     ],
 )
 def test_votes_go_only_to_logs_at_least_as_up_to_date(
-    mine: tuple[int, ...], last_index: int, last_term: int, granted: bool
+    voter_log: tuple[int, ...], last_index: int, last_term: int, granted: bool
 ) -> None:
-    raft = member(mine, term=5)
+    raft = member(voter_log, term=5)
     raft.step(Vote(2, 1, 6, last_index, last_term))
     raft.step(PreVote(3, 1, 7, last_index, last_term))
-    assert out(raft) == [
+    assert drain_messages(raft) == [
         VoteReply(1, 2, 6, granted),
         PreVoteReply(1, 3, 7 if granted else 6, granted),
     ]
@@ -47,17 +47,17 @@ def test_a_member_without_the_committed_entry_cannot_win() -> None:
     assert group.elect(2).is_leader
 
 
-def test_a_leader_never_commits_an_older_term_by_counting() -> None:
+def test_leader_never_commits_an_entry_of_an_older_term_by_counting_replicas() -> None:
     """Figure 8: entry 2 of term 2 reaches a majority in term 4 and is still not committed."""
     raft = member((1, 2), term=4, commit=1)
     raft._state.term = 3
     raft.campaign()
-    out(raft)
+    drain_messages(raft)
     raft.step(PreVoteReply(2, 1, 4, True))
-    out(raft)
+    drain_messages(raft)
     raft.step(VoteReply(2, 1, 4, True))
     assert raft.is_leader
-    out(raft)
+    drain_messages(raft)
     raft.step(AppendReply(2, 1, 4, 2))
     assert raft.commit_index == 1
     raft.step(AppendReply(2, 1, 4, 3))
@@ -78,9 +78,9 @@ def test_median_match_index_is_committed(
 ) -> None:
     raft = member(terms, term=1, pre_vote=False)
     raft.campaign()
-    out(raft)
+    drain_messages(raft)
     raft.step(VoteReply(2, 1, 2, True))
-    out(raft)
+    drain_messages(raft)
     for source, match in zip((2, 3), matches, strict=True):
         if match:
             raft.step(AppendReply(source, 1, 2, match))
@@ -97,13 +97,13 @@ def test_new_leader_commits_entries_of_the_previous_term() -> None:
     assert [group[number].commit_index for number in (1, 2, 3)] == [4, 4, 4]
 
 
-def test_appends_and_votes_may_be_repeated_without_harm() -> None:
+def test_appends_and_vote_requests_are_idempotent() -> None:
     """§5.5: members are retried for ever, so every request is idempotent."""
     raft = member()
     vote = Vote(2, 1, 1, 0, 0)
     raft.step(vote)
     raft.step(vote)
-    assert out(raft) == [VoteReply(1, 2, 1, True)] * 2
+    assert drain_messages(raft) == [VoteReply(1, 2, 1, True)] * 2
     append = Append(2, 1, 1, 0, 0, tuple(entries(1, 1)), 1)
     raft.step(append)
     raft.step(append)
@@ -111,7 +111,7 @@ def test_appends_and_votes_may_be_repeated_without_harm() -> None:
     assert raft.commit_index == 1
 
 
-def test_a_lost_append_is_found_by_the_next_heartbeat() -> None:
+def test_lost_append_is_resent_after_the_next_heartbeat() -> None:
     """§5.5: a follower that was away gets everything when it is back."""
     group = Group(3)
     leader = group.elect(1)

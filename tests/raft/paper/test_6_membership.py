@@ -1,4 +1,4 @@
-"""Paper §6 and thesis chapter 4: changing who is in the group."""
+"""Paper §6 and thesis chapter 4: membership changes."""
 
 import pytest
 
@@ -55,7 +55,7 @@ def change(
         ),
     ],
 )
-def test_a_change_gives_this_configuration(
+def test_config_change_yields_the_expected_configuration(
     before: ConfigState, items: list[tuple[ChangeType, int]], after: ConfigState
 ) -> None:
     assert changed(before, change(*items)) == after
@@ -87,12 +87,12 @@ def test_a_malformed_change_is_an_error(data: bytes) -> None:
         decode_config(b"\x02" + data[:3])
 
 
-def test_a_change_survives_its_encoding() -> None:
+def test_config_change_round_trips_through_bytes() -> None:
     original = ConfigChange((MemberChange(ADD, 7), MemberChange(REMOVE, 1)), Transition.EXPLICIT)
     assert ConfigChange.from_bytes(original.to_bytes()) == original
 
 
-def test_a_new_voter_catches_up_and_counts() -> None:
+def test_new_voter_catches_up_and_counts_toward_the_quorum() -> None:
     group = Group(3)
     leader = group.elect(1)
     leader.propose(b"before")
@@ -109,7 +109,7 @@ def test_a_new_voter_catches_up_and_counts() -> None:
     assert group.data(1) == [b"before"]
 
 
-def test_a_learner_gets_the_log_and_is_never_counted() -> None:
+def test_learner_replicates_but_does_not_count_toward_the_quorum() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.join(4)
@@ -141,7 +141,7 @@ def test_a_learner_is_promoted_only_when_it_has_caught_up() -> None:
     assert leader.config_state.voters == (1, 2)
 
 
-def test_one_change_at_a_time() -> None:
+def test_config_change_is_dropped_while_another_is_uncommitted() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.isolate(1)
@@ -151,7 +151,7 @@ def test_one_change_at_a_time() -> None:
     assert caught.value.reason is DropReason.CHANGE_PENDING
 
 
-def test_a_leader_changes_nothing_before_it_commits_in_its_term() -> None:
+def test_config_change_is_dropped_until_the_leader_commits_in_its_term() -> None:
     group = Group(3)
     group.lose = lambda message: type(message).__name__ == "AppendReply"
     leader = group.elect(1)
@@ -160,7 +160,7 @@ def test_a_leader_changes_nothing_before_it_commits_in_its_term() -> None:
     assert caught.value.reason is DropReason.CHANGE_PENDING
 
 
-def test_a_joint_change_replaces_most_members_and_leaves_by_itself() -> None:
+def test_joint_consensus_replaces_a_majority_and_is_left_automatically() -> None:
     group = Group(3)
     leader = group.elect(1)
     for number in (4, 5):
@@ -213,7 +213,7 @@ def test_a_removed_leader_steps_down_once_its_removal_is_committed() -> None:
     assert group[2].term == 2
 
 
-def test_a_change_that_was_not_committed_is_undone_with_its_entry() -> None:
+def test_uncommitted_config_change_is_rolled_back_when_its_entry_is_overwritten() -> None:
     group = Group(3)
     group.elect(1)
     group.isolate(1)
@@ -227,7 +227,7 @@ def test_a_change_that_was_not_committed_is_undone_with_its_entry() -> None:
     assert group[1].config_state.voters == (1, 2, 3)
 
 
-def test_a_dropped_voter_that_is_still_needed_campaigns_without_counting_itself() -> None:
+def test_voter_with_an_uncommitted_removal_campaigns_without_counting_its_own_vote() -> None:
     """Thesis 4.2.2: the longest log is on a member that the configuration in it drops."""
     group = Group(2, check_quorum=False)
     group.elect(1)
@@ -273,7 +273,7 @@ def test_membership_survives_a_restart_and_a_snapshot() -> None:
         ((), (), (), (), VoteResult.WON),
     ],
 )
-def test_votes_are_counted_in_both_halves(
+def test_joint_election_needs_a_majority_of_both_configurations(
     voters: tuple[int, ...],
     outgoing: tuple[int, ...],
     yes: tuple[int, ...],

@@ -1,12 +1,12 @@
-"""§7: a snapshot says who belongs to the group, so a member that does not know takes none."""
+"""§7: a snapshot includes the membership, so a member without a configuration takes none."""
 
 import pytest
 
-from kube_actors.raft import ChangeType, ConfigChange, LogCompacted, MemberChange
+from kube_actors.raft import ChangeType, ConfigChange, LogCompacted, MemberChange, Raft, Ready
 from tests.raft.raft_group import Group
 
 
-def test_a_member_that_joined_takes_no_snapshot_before_it_knows_the_configuration() -> None:
+def test_joining_member_cannot_snapshot_before_it_applies_a_configuration() -> None:
     group = Group(3, message_bytes_max=1, committed_bytes_max=1)
     leader = group.elect(1)
     for number in range(4):
@@ -15,23 +15,22 @@ def test_a_member_that_joined_takes_no_snapshot_before_it_knows_the_configuratio
     group.join(4)
     leader.propose_change(ConfigChange((MemberChange(ChangeType.ADD_LEARNER, 4),)))
     joined = group[4]
-    refused = 0
+    rejections = 0
     advance = type(joined).advance
 
-    def look() -> None:
-        nonlocal refused
+    def advance_and_check(raft: Raft, ready: Ready) -> None:
+        nonlocal rejections
+        advance(raft, ready)
         if 0 < joined.applied_index < 6:
             with pytest.raises(LogCompacted):
                 joined.snapshot_metadata()
-            refused += 1
+            rejections += 1
 
-    # One entry at a time reaches it, as its limits say; look after each.
+    # The size limits make it apply one entry at a time; check after each.
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(
-            type(joined), "advance", lambda self, ready: (advance(self, ready), look())[0]
-        )
+        patch.setattr(type(joined), "advance", advance_and_check)
         group.deliver()
         group.tick(2)
-    assert refused
+    assert rejections
     assert joined.applied_index == 6
     assert joined.snapshot_metadata().config == leader.config_state

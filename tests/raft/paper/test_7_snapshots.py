@@ -18,7 +18,7 @@ from kube_actors.raft import (
     Snapshot,
     SnapshotMetadata,
 )
-from tests.raft.raft_group import Group, entries, member, out
+from tests.raft.raft_group import Group, drain_messages, entries, member
 
 
 def compacted_group() -> Group:
@@ -35,7 +35,7 @@ def compacted_group() -> Group:
     return group
 
 
-def test_a_member_behind_the_log_gets_a_snapshot_and_follows_on() -> None:
+def test_follower_behind_the_compacted_log_catches_up_from_a_snapshot() -> None:
     group = compacted_group()
     group.heal()
     group[1].propose(b"after")
@@ -46,7 +46,7 @@ def test_a_member_behind_the_log_gets_a_snapshot_and_follows_on() -> None:
     assert group.disks[3].snapshot.metadata == SnapshotMetadata(11, 1, ConfigState((1, 2, 3)))
 
 
-def test_no_snapshot_goes_to_a_silent_member() -> None:
+def test_snapshot_is_not_sent_to_an_unresponsive_follower() -> None:
     group = compacted_group()
     group.tick(20, 1, 2)
     assert group.of(InstallSnapshot) == []
@@ -119,18 +119,18 @@ def test_nothing_is_applied_before_a_received_snapshot_is_installed() -> None:
     assert [entry.index for entry in raft.ready().committed_entries] == [6]
 
 
-def test_compaction_goes_no_further_than_what_is_applied() -> None:
+def test_compaction_beyond_the_applied_index_is_rejected() -> None:
     raft = member((1, 1), term=1)
     with pytest.raises(LogUnavailable):
         raft.compact(Snapshot(SnapshotMetadata(2, 1), b""))
 
 
-def test_an_older_snapshot_is_not_taken() -> None:
+def test_compaction_with_an_older_snapshot_is_ignored() -> None:
     group = compacted_group()
     assert not group[1].compact(Snapshot(SnapshotMetadata(3, 1), b"old"))
 
 
-def test_a_restart_applies_what_follows_the_snapshot() -> None:
+def test_restart_reapplies_committed_entries_after_the_snapshot() -> None:
     raft = Raft(
         RaftConfig(id=1),
         random=Random(1),
@@ -143,7 +143,7 @@ def test_a_restart_applies_what_follows_the_snapshot() -> None:
     ready = raft.ready()
     assert [entry.index for entry in ready.committed_entries] == [6, 7]
     raft.advance(ready)
-    assert out(raft) == []
+    assert drain_messages(raft) == []
 
 
 @pytest.mark.parametrize(
@@ -178,8 +178,8 @@ def test_entries_newer_than_the_hard_state_raise_the_term() -> None:
     assert (raft.term, raft.vote) == (4, 0)
 
 
-def test_the_answer_to_an_append_of_an_older_term_asks_for_no_snapshot() -> None:
-    """It says only which term there is, and comes while the new leader knows nothing of the log."""
+def test_reply_to_a_stale_append_does_not_trigger_a_snapshot() -> None:
+    """The reply only reports the term, and arrives while the new leader is still probing."""
     group = Group(3)
     group.elect(1)
     for number in range(5):

@@ -22,14 +22,14 @@ def test_a_read_is_answered_with_the_commit_index(reader: int) -> None:
     assert group.reads[reader] == [ReadState(2, b"r")]
 
 
-def test_a_group_of_one_reads_at_once() -> None:
+def test_single_member_group_confirms_a_read_immediately() -> None:
     group = Group(1)
     group.elect(1)
     group[1].read_index(b"r")
     assert list(group[1].ready().read_states) == [ReadState(1, b"r")]
 
 
-def test_many_reads_share_one_round() -> None:
+def test_concurrent_reads_share_one_heartbeat_round() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.sent.clear()
@@ -42,7 +42,7 @@ def test_many_reads_share_one_round() -> None:
     assert len(group.of(Heartbeat)) <= 4
 
 
-def test_a_leader_that_was_replaced_answers_no_read() -> None:
+def test_deposed_leader_confirms_no_read() -> None:
     group = Group(3, check_quorum=False)
     group.elect(1)
     group.isolate(1)
@@ -65,7 +65,7 @@ def test_a_new_leader_makes_reads_wait_for_its_first_commit() -> None:
     assert group.reads[1] == [ReadState(1, b"early")]
 
 
-def test_a_lost_round_is_made_up_for_by_the_next_heartbeat() -> None:
+def test_next_heartbeat_confirms_reads_whose_round_was_lost() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.lose = lambda message: isinstance(message, HeartbeatReply)
@@ -89,26 +89,26 @@ def test_an_old_heartbeat_reply_confirms_no_newer_read() -> None:
     assert group.reads[1] == []
 
 
-def test_without_a_leader_a_read_is_refused_at_once() -> None:
+def test_read_index_is_dropped_without_a_leader() -> None:
     with pytest.raises(ReadDropped):
         Group(3)[1].read_index(b"r")
 
 
-def test_an_answer_to_an_earlier_incarnation_is_ignored() -> None:
+def test_read_index_reply_from_before_a_restart_is_ignored() -> None:
     group = Group(3)
     group.elect(1)
     group.lose = lambda message: isinstance(message, ReadIndexReply)
     group[2].read_index(b"1")
     group.deliver()
-    old = group.of(ReadIndexReply)[0]
+    stale_reply = group.of(ReadIndexReply)[0]
     group.heal()
     group.restart(2)
-    group[2].step(old)
+    group[2].step(stale_reply)
     group.deliver()
     assert group.reads[2] == []
 
 
-def test_a_five_member_read_needs_two_answers() -> None:
+def test_read_in_a_group_of_five_needs_two_heartbeat_replies() -> None:
     group = Group(5)
     leader = group.elect(1)
     group.isolate(3, 4, 5)

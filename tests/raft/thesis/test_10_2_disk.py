@@ -49,7 +49,7 @@ def test_followers_commit_while_the_leader_is_still_writing() -> None:
     assert group.data(1) == [b"x"]
 
 
-def test_the_leader_does_not_count_what_it_has_not_written() -> None:
+def test_leader_counts_its_own_entry_only_once_it_is_durable() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.isolate(3)
@@ -62,7 +62,7 @@ def test_the_leader_does_not_count_what_it_has_not_written() -> None:
     assert leader.commit_index == 2
 
 
-def test_proposals_are_taken_while_a_write_is_in_flight() -> None:
+def test_proposals_are_accepted_while_a_write_is_in_flight() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.slow.add(1)
@@ -85,7 +85,7 @@ def test_heartbeats_are_answered_while_a_write_is_in_flight() -> None:
     assert raft.ready().messages == [HeartbeatReply(1, 2, 1, 4)]
 
 
-def test_an_old_write_says_nothing_about_entries_that_replaced_it() -> None:
+def test_completed_write_does_not_mark_overwritten_entries_as_persisted() -> None:
     """The ABA race: 1@1 is being written, is replaced by 1@2, and comes back as 1@1's twin."""
     raft = member(term=1, count=3)
     raft.step(Append(2, 1, 1, 0, 0, tuple(entries(1, 1)), 0))
@@ -104,7 +104,7 @@ def test_an_old_write_says_nothing_about_entries_that_replaced_it() -> None:
     assert len(raft.ready().committed_entries) == 2
 
 
-def test_one_advance_may_acknowledge_several_readys() -> None:
+def test_advance_acknowledges_all_earlier_ready_batches() -> None:
     group = Group(1)
     leader = group.elect(1)
     readys = []
@@ -115,7 +115,7 @@ def test_one_advance_may_acknowledge_several_readys() -> None:
     assert leader.commit_index == 4
 
 
-def test_a_commit_alone_needs_no_sync() -> None:
+def test_commit_index_change_alone_needs_no_fsync() -> None:
     group = Group(3)
     leader = group.elect(1)
     leader.propose(b"x")

@@ -1,4 +1,4 @@
-"""Thesis 3.10: leadership goes where it is wanted, or stays where it was."""
+"""Thesis 3.10: leadership transfer."""
 
 import pytest
 
@@ -31,7 +31,7 @@ def test_leadership_is_transferred_to_a_caught_up_voter() -> None:
     assert group.data(3) == [b"x"]
 
 
-def test_a_follower_may_ask_for_the_transfer() -> None:
+def test_follower_forwards_a_leader_transfer_request() -> None:
     group = Group(3)
     group.elect(1)
     group[2].transfer_leadership(2)
@@ -39,7 +39,7 @@ def test_a_follower_may_ask_for_the_transfer() -> None:
     assert group.leaders() == [2]
 
 
-def test_a_transfer_waits_until_the_log_is_complete() -> None:
+def test_leader_transfer_waits_for_the_target_to_catch_up() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.isolate(3)
@@ -53,7 +53,7 @@ def test_a_transfer_waits_until_the_log_is_complete() -> None:
     assert group.leaders() == [3]
 
 
-def test_a_transfer_to_a_silent_member_is_given_up() -> None:
+def test_leader_transfer_to_an_unreachable_member_times_out() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.isolate(3)
@@ -86,7 +86,7 @@ def test_a_learner_cannot_be_made_leader() -> None:
         leader.transfer_leadership(4)
 
 
-def test_the_successor_asks_for_votes_at_once_and_overrides_the_lease() -> None:
+def test_transferee_skips_pre_vote_and_sends_forced_vote_requests() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.sent.clear()
@@ -96,7 +96,7 @@ def test_the_successor_asks_for_votes_at_once_and_overrides_the_lease() -> None:
     assert {(vote.source, vote.force) for vote in group.of(Vote)} == {(2, True)}
 
 
-def test_a_second_transfer_takes_the_place_of_the_first() -> None:
+def test_second_leader_transfer_replaces_the_first() -> None:
     group = Group(3)
     leader = group.elect(1)
     group.isolate(2)
@@ -106,7 +106,7 @@ def test_a_second_transfer_takes_the_place_of_the_first() -> None:
     assert group.leaders() == [3]
 
 
-def test_only_the_leader_of_the_term_can_make_a_follower_campaign() -> None:
+def test_timeout_now_is_ignored_unless_it_is_from_the_current_leader() -> None:
     group = Group(3)
     group.elect(1)
     for source, term in ((3, 1), (1, 0)):

@@ -1,4 +1,4 @@
-"""A removed member hears of it and goes quiet, with nothing to restrain it (thesis 4.2.2)."""
+"""A removed member stops campaigning, even without pre-vote and check-quorum (thesis 4.2.2)."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,19 +12,19 @@ from tests.raft.raft_group import Group
 REMOVE_3 = ConfigChange((MemberChange(ChangeType.REMOVE, 3),))
 
 
-def unrestrained(count: int = 3) -> Group:
+def group_without_pre_vote(count: int = 3) -> Group:
     return Group(count, pre_vote=False, check_quorum=False)
 
 
-def terms_of(group: Group, ticks: int = 400) -> int:
+def term_growth(group: Group, ticks: int = 400) -> int:
     """Let time pass; return by how much the term grew."""
     before = max(raft.term for raft in group.members.values())
     group.tick(ticks)
     return max(raft.term for raft in group.members.values()) - before
 
 
-def removed_behind_its_back(group: Group) -> None:
-    """Member 3 hears nothing from before its removal is proposed until it is long decided."""
+def removed_while_partitioned(group: Group) -> None:
+    """Member 3 is partitioned from before its removal is proposed until long after the commit."""
     group.elect(1)
     group.isolate(3)
     group.members[1].propose_change(REMOVE_3)
@@ -34,16 +34,16 @@ def removed_behind_its_back(group: Group) -> None:
     group.heal()
 
 
-def removed_in_its_sight(group: Group) -> None:
-    """Member 3 has the entry, and what would tell it that it is committed is lost."""
+def removed_without_commit_notice(group: Group) -> None:
+    """Member 3 has the entry, but the messages that carry its commit index are lost."""
     group.elect(1)
-    decided = group[1].log.last_index + 1
+    removal_index = group[1].log.last_index + 1
 
-    def too_late(message: Message) -> bool:
+    def reveals_commit(message: Message) -> bool:
         commit = getattr(message, "commit", 0)
-        return message.target == 3 and commit >= decided
+        return message.target == 3 and commit >= removal_index
 
-    group.lose = too_late
+    group.lose = reveals_commit
     group[1].propose_change(REMOVE_3)
     group.deliver()
     group.tick(1)
@@ -51,32 +51,32 @@ def removed_in_its_sight(group: Group) -> None:
 
 
 @contextmanager
-def untold(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Who was removed is forgotten at once, and a stranger is not noticed."""
-    with monkeypatch.context() as planted:
-        planted.setattr(departing, "note_non_member", lambda *_: None)
-        planted.setattr("kube_actors.raft.rules.membership.note_leaving", lambda *_: None)
+def without_removal_notices(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Stop the leader from telling removed members and non-members of their removal."""
+    with monkeypatch.context() as patch:
+        patch.setattr(departing, "note_non_member", lambda *_: None)
+        patch.setattr("kube_actors.raft.rules.membership.note_leaving", lambda *_: None)
         yield
 
 
-@pytest.mark.parametrize("removed", [removed_behind_its_back, removed_in_its_sight])
-def test_a_removed_member_stops_disturbing(
+@pytest.mark.parametrize("removed", [removed_while_partitioned, removed_without_commit_notice])
+def test_removed_member_stops_campaigning(
     removed: Callable[[Group], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    group = unrestrained()
+    group = group_without_pre_vote()
     removed(group)
-    terms_of(group)
-    assert terms_of(group) == 0
+    term_growth(group)
+    assert term_growth(group) == 0
     assert group[3].config_state.voters == (1, 2)
-    with untold(monkeypatch):
-        group = unrestrained()
+    with without_removal_notices(monkeypatch):
+        group = group_without_pre_vote()
         removed(group)
-        terms_of(group)
-        assert terms_of(group) > 5, "it would campaign for ever"
+        term_growth(group)
+        assert term_growth(group) > 5, "it would campaign for ever"
 
 
 def test_replication_to_a_removed_member_ends() -> None:
-    group = unrestrained()
+    group = group_without_pre_vote()
     group.elect(1)
     group[1].propose_change(REMOVE_3)
     group.deliver()
@@ -87,7 +87,7 @@ def test_replication_to_a_removed_member_ends() -> None:
 
 
 def test_removed_member_can_be_added_again() -> None:
-    group = unrestrained()
+    group = group_without_pre_vote()
     leader = group.elect(1)
     leader.propose_change(REMOVE_3)
     group.deliver()

@@ -31,11 +31,20 @@ def change(*changes: tuple[ChangeType, int], mode: Transition = Transition.AUTO)
 ADD, REMOVE, LEARN = ChangeType.ADD_VOTER, ChangeType.REMOVE, ChangeType.ADD_LEARNER
 
 
-def winners(config: ConfigState, members: Iterable[int]) -> list[set[int]]:
+def election_quorums(config: ConfigState, members: Iterable[int]) -> list[set[int]]:
     """Every set of members whose votes elect a leader."""
-    quorum, everyone = Quorum.of(config), sorted(members)
-    sets = [set(s) for size in range(len(everyone) + 1) for s in combinations(everyone, size)]
-    return [s for s in sets if quorum.vote_result({m: m in s for m in everyone}) is VoteResult.WON]
+    quorum = Quorum.of(config)
+    member_ids = sorted(members)
+    sets = [
+        set(subset)
+        for size in range(len(member_ids) + 1)
+        for subset in combinations(member_ids, size)
+    ]
+    return [
+        subset
+        for subset in sets
+        if quorum.vote_result({member: member in subset for member in member_ids}) is VoteResult.WON
+    ]
 
 
 # -- 4.1 safety, and 4.3 arbitrary changes -------------------------------------------------
@@ -54,32 +63,42 @@ CHANGES = [
 
 @pytest.mark.parametrize("before", [(1, 2), (1, 2, 3), (1, 2, 3, 6)], ids=str)
 @pytest.mark.parametrize(
-    "step", CHANGES, ids=lambda step: "".join(f"{c.type.name[0]}{c.member}" for c in step.changes)
+    "step",
+    CHANGES,
+    ids=lambda step: "".join(
+        f"{member_change.type.name[0]}{member_change.member}" for member_change in step.changes
+    ),
 )
-def test_no_two_leaders_can_be_elected_on_either_side_of_a_step(
+def test_quorums_of_consecutive_configurations_intersect(
     before: tuple[int, ...], step: ConfigChange
 ) -> None:
     configs = [ConfigState(before)]
     try:
         configs.append(changed(configs[0], step))
     except ValueError:
-        assert {c.member for c in step.changes} >= set(before), "only the last voters may not go"
+        assert {member_change.member for member_change in step.changes} >= set(before), (
+            "only the last voters may not go"
+        )
         return
     if configs[-1].voters_outgoing:
         configs.append(changed(configs[-1], LEAVE_JOINT))
     for old, new in pairwise(configs):
-        for one in winners(old, range(1, 7)):
-            for other in winners(new, range(1, 7)):
-                assert one & other, (old, new)
+        for old_quorum in election_quorums(old, range(1, 7)):
+            for new_quorum in election_quorums(new, range(1, 7)):
+                assert old_quorum & new_quorum, (old, new)
 
 
-def test_two_voters_at_once_without_a_joint_configuration_would_be_unsafe() -> None:
+def test_adding_two_voters_without_joint_consensus_allows_disjoint_quorums() -> None:
     """Why the check above can fail: figure 4.3 of the thesis."""
     old, new = ConfigState((1, 2, 3)), ConfigState((1, 2, 3, 4, 5))
-    assert any(not a & b for a in winners(old, range(1, 6)) for b in winners(new, range(1, 6)))
+    assert any(
+        not old_quorum & new_quorum
+        for old_quorum in election_quorums(old, range(1, 6))
+        for new_quorum in election_quorums(new, range(1, 6))
+    )
 
 
-def test_a_joint_configuration_outlives_its_leader_and_is_left_by_the_next() -> None:
+def test_next_leader_leaves_the_joint_configuration() -> None:
     group = Group(3)
     leader = group.elect(1)
     for member in (4, 5):
@@ -94,7 +113,9 @@ def test_a_joint_configuration_outlives_its_leader_and_is_left_by_the_next() -> 
     group.isolate(1)
     group.elect(2)
     group.tick(3)
-    assert [group[m].config_state for m in (2, 3, 4, 5)] == [ConfigState((2, 3, 4, 5))] * 4
+    assert [group[member].config_state for member in (2, 3, 4, 5)] == [
+        ConfigState((2, 3, 4, 5))
+    ] * 4
 
 
 def test_in_a_joint_configuration_neither_half_commits_alone() -> None:
@@ -107,11 +128,11 @@ def test_in_a_joint_configuration_neither_half_commits_alone() -> None:
     )
     group.tick(3)
     committed = leader.commit_index
-    for away in ((2, 3), (4, 5)):
-        group.isolate(*away)
+    for isolated in ((2, 3), (4, 5)):
+        group.isolate(*isolated)
         leader.propose(b"x")
-        group.tick(2, *({1, 2, 3, 4, 5} - set(away)))
-        assert leader.commit_index == committed, away
+        group.tick(2, *({1, 2, 3, 4, 5} - set(isolated)))
+        assert leader.commit_index == committed, isolated
         group.heal()
         group.tick(3)
         committed = leader.commit_index
@@ -120,7 +141,7 @@ def test_in_a_joint_configuration_neither_half_commits_alone() -> None:
 # -- 4.2.1 catching up new members ---------------------------------------------------------
 
 
-def test_a_learner_far_behind_costs_no_availability_and_is_not_promoted() -> None:
+def test_lagging_learner_does_not_block_commits_and_cannot_be_promoted() -> None:
     group = Group(3, promote_lag_max=5)
     leader = group.elect(1)
     leader.propose_change(change((LEARN, 4)))
@@ -167,7 +188,7 @@ def test_a_removed_leader_hands_over_without_waiting_for_a_timeout() -> None:
     assert group[1].role is not Role.LEADER
 
 
-def test_a_leader_may_be_told_to_lead_on_after_its_removal() -> None:
+def test_removed_leader_keeps_leading_without_step_down_on_removal() -> None:
     group = Group(3, step_down_on_removal=False)
     leader = group.elect(1)
     leader.propose_change(change((REMOVE, 1)))
@@ -178,7 +199,7 @@ def test_a_leader_may_be_told_to_lead_on_after_its_removal() -> None:
     assert caught.value.reason is DropReason.REMOVED
 
 
-def test_a_leader_made_a_learner_steps_down_too() -> None:
+def test_leader_demoted_to_learner_steps_down() -> None:
     group = Group(3)
     leader = group.elect(1)
     leader.propose_change(change((LEARN, 1)))
@@ -190,7 +211,7 @@ def test_a_leader_made_a_learner_steps_down_too() -> None:
 # -- 4.2.3 disruptive members --------------------------------------------------------------
 
 
-def test_a_removed_member_that_never_heard_of_it_disturbs_nobody() -> None:
+def test_member_unaware_of_its_removal_does_not_disrupt_the_leader() -> None:
     group = Group(4, pre_vote=False)
     leader = group.elect(1)
     group.isolate(4)
@@ -208,7 +229,7 @@ def test_a_removed_member_that_never_heard_of_it_disturbs_nobody() -> None:
 # -- the bug found in single-member changes (raft-dev, July 2015) --------------------------
 
 
-def test_a_new_leader_changes_nothing_before_it_has_committed_in_its_term() -> None:
+def test_new_leader_drops_config_changes_until_it_commits_in_its_term() -> None:
     group = Group(4)
     group.elect(1)
     group.isolate(1)
@@ -229,15 +250,16 @@ def test_every_member_of_a_group_is_replaced_while_it_serves() -> None:
     group = Group(3)
     group.elect(1)
     for old, new in ((1, 4), (2, 5), (3, 6)):
-        (number,) = group.leaders()
+        (leader_id,) = group.leaders()
         group.join(new)
-        group[number].propose_change(change((LEARN, new)))
+        group[leader_id].propose_change(change((LEARN, new)))
         group.tick(2)
-        group[number].propose_change(change((ADD, new), (REMOVE, old)))
-        group[number].propose(b"%d" % new) if number != old else None
+        group[leader_id].propose_change(change((ADD, new), (REMOVE, old)))
+        if leader_id != old:
+            group[leader_id].propose(b"%d" % new)
         group.tick(40)
-        (number,) = group.leaders()
-        group[number].propose(b"after %d" % new)
+        (leader_id,) = group.leaders()
+        group[leader_id].propose(b"after %d" % new)
         group.tick(2)
     assert group[6].config_state == ConfigState((4, 5, 6))
     assert group.data(4) == group.data(5) == group.data(6)
@@ -248,7 +270,7 @@ def test_every_member_of_a_group_is_replaced_while_it_serves() -> None:
     ]
 
 
-def test_new_voters_have_an_election_timeout_to_be_heard_and_no_longer() -> None:
+def test_check_quorum_gives_new_voters_one_election_timeout_to_respond() -> None:
     """They cannot have answered when they come; if they never do, the leader must know."""
     group = Group(3)
     leader = group.elect(1)

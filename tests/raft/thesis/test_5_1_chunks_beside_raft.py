@@ -1,4 +1,4 @@
-"""Ongaro's thesis, §5.1: chunks carry the data, Raft only hears how far they got."""
+"""Ongaro's thesis, §5.1: chunks carry the snapshot, and Raft only learns of their progress."""
 
 from kube_actors.raft import (
     InstallSnapshot,
@@ -13,7 +13,7 @@ from tests.raft.raft_group import Group
 DATA = bytes(range(256)) * 4
 
 
-def behind(**options: int) -> Group:
+def group_with_lagging_follower(**options: int) -> Group:
     """A group whose leader has compacted what member 2 lacks."""
     group = Group(3, snapshot_resend_ticks=5, **options)
     leader = group.elect(1)
@@ -29,8 +29,8 @@ def behind(**options: int) -> Group:
     return group
 
 
-def test_a_member_is_brought_up_to_date_in_chunks() -> None:
-    group = behind()
+def test_lagging_follower_catches_up_from_a_chunked_snapshot() -> None:
+    group = group_with_lagging_follower()
     (install,) = group.of(InstallSnapshot)
     sender = SnapshotSending(
         install,
@@ -39,18 +39,19 @@ def test_a_member_is_brought_up_to_date_in_chunks() -> None:
         chunk_bytes=100,
         window_bytes=100,
     )
-    receiving, kept = SnapshotReceiving(2), b""
+    receiving = SnapshotReceiving(2)
+    data = b""
     while sender.state is SendingState.SENDING:
         for chunk in sender.chunks():
             reply = receiving.on_chunk(chunk, group[2].term, group[2].commit_index)
-            pieces, _ = receiving.take()
-            kept += b"".join(piece.data for piece in pieces)
+            received_chunks, _ = receiving.take()
+            data += b"".join(received.data for received in received_chunks)
             if sender.on_reply(reply):
                 group[1].report_snapshot_progress(sender.target)
         group.tick(1, 1)
     assert len(group.of(InstallSnapshot)) == 1, "progress keeps the leader from sending another"
     assert receiving.is_complete
-    group[2].step(receiving.install(kept))
+    group[2].step(receiving.install(data))
     group.deliver()
     group[1].propose(b"after")
     group.deliver()
@@ -58,8 +59,8 @@ def test_a_member_is_brought_up_to_date_in_chunks() -> None:
     assert group.data(2) == [b"after"]
 
 
-def test_without_progress_the_leader_asks_for_another_transfer() -> None:
-    group = behind()
+def test_leader_resends_a_snapshot_whose_transfer_makes_no_progress() -> None:
+    group = group_with_lagging_follower()
     for _ in range(8):
         group.tick(1, 1)
     assert len(group.of(InstallSnapshot)) == 2

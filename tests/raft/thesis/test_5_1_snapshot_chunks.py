@@ -1,4 +1,4 @@
-"""Ongaro's thesis, §5.1: a snapshot crosses in chunks by offset, and survives what links do."""
+"""Ongaro's thesis, §5.1: chunked snapshot transfer, including under network faults."""
 
 from collections.abc import Sequence
 from random import Random
@@ -28,23 +28,23 @@ DATA = bytes(range(256)) * 4
 METADATA = SnapshotMetadata(9, 2, ConfigState((1, 2, 3)))
 
 
-def sending(
+def make_sender(
     data: bytes = DATA, *, term: int = 3, attempt: int = 1, source: int = 1, **limits: int
 ) -> SnapshotSending:
     install = InstallSnapshot(source, 2, term, Snapshot(METADATA))
     options = {"chunk_bytes": 100, "window_bytes": 400, "resend_ticks": 2, "give_up_ticks": 20}
-    blocks = SnapshotBlocks([data[at : at + 37] for at in range(0, len(data), 37)])
+    blocks = SnapshotBlocks([data[start : start + 37] for start in range(0, len(data), 37)])
     return SnapshotSending(install, blocks, attempt=attempt, **{**options, **limits})
 
 
 class Receiver:
-    """A member that keeps what it takes, as a file would: a piece at 0 begins anew."""
+    """Stores received chunks as a file would: a chunk at offset 0 starts over."""
 
     def __init__(self, **limits: int) -> None:
         self.receiving = SnapshotReceiving(2, **limits)
         self.term = 3
         self.commit = 0
-        self.kept = b""
+        self.stored = b""
         self.installed: list[InstallSnapshot] = []
 
     def step(self, chunk: SnapshotChunk) -> list[SnapshotChunkReply]:
@@ -55,15 +55,15 @@ class Receiver:
         pieces, reply = self.receiving.take()
         self.keep(pieces)
         if self.receiving.is_complete:
-            self.installed.append(self.receiving.install(self.kept))
+            self.installed.append(self.receiving.install(self.stored))
         return [] if reply is None else [reply]
 
     def keep(self, pieces: Sequence[ReceivedChunk]) -> None:
         for piece in pieces:
             if piece.offset == 0:
-                self.kept = b""
-            assert piece.offset == len(self.kept)
-            self.kept += piece.data
+                self.stored = b""
+            assert piece.offset == len(self.stored)
+            self.stored += piece.data
 
 
 def run(sender: SnapshotSending, receiver: Receiver) -> int:
@@ -79,25 +79,27 @@ def run(sender: SnapshotSending, receiver: Receiver) -> int:
 
 @pytest.mark.parametrize("size", [0, 1, 36, 37, 38, 99, 100, 101, 400, 1024])
 def test_snapshot_arrives_whole_in_order_and_once(size: int) -> None:
-    sender, receiver = sending(DATA[:size]), Receiver()
+    sender = make_sender(DATA[:size])
+    receiver = Receiver()
     assert run(sender, receiver) == max(-(-size // 100), 1)
     assert sender.state is SendingState.DONE
     assert receiver.installed == [InstallSnapshot(1, 2, 3, Snapshot(METADATA, DATA[:size]))]
 
 
 def test_first_chunk_probes_the_receive_window() -> None:
-    sender, receiver = sending(), Receiver(window_bytes=250)
+    sender = make_sender()
+    receiver = Receiver(window_bytes=250)
     (first,) = sender.chunks()
     assert sender.chunks() == []
-    (answer, after) = receiver.step(first)
-    assert (answer.offset, answer.window_bytes) == (100, 150)
-    assert (after.offset, after.window_bytes) == (100, 250)
-    sender.on_reply(answer)
+    (first_reply, window_update) = receiver.step(first)
+    assert (first_reply.offset, first_reply.window_bytes) == (100, 150)
+    assert (window_update.offset, window_update.window_bytes) == (100, 250)
+    sender.on_reply(first_reply)
     assert [chunk.offset for chunk in sender.chunks()] == [100, 200]
 
 
 def test_bytes_in_flight_respect_both_windows() -> None:
-    sender = sending(window_bytes=400)
+    sender = make_sender(window_bytes=400)
     sender.chunks()
     sender.on_reply(SnapshotChunkReply(2, 1, 3, 1, 100, 10_000))
     assert sum(len(chunk.data) for chunk in sender.chunks()) == 400
@@ -108,11 +110,12 @@ def test_bytes_in_flight_respect_both_windows() -> None:
 
 
 def test_zero_window_is_probed_without_loss() -> None:
-    sender, receiver = sending(), Receiver(window_bytes=150)
-    held = receiver.receiving
+    sender = make_sender()
+    receiver = Receiver(window_bytes=150)
+    receiving = receiver.receiving
     for _ in range(30):
         for chunk in sender.chunks():
-            sender.on_reply(held.on_chunk(chunk, 3, 0))
+            sender.on_reply(receiving.on_chunk(chunk, 3, 0))
         sender.tick()
     assert sender.state is SendingState.SENDING, "an answer without room is an answer"
     assert sender.acknowledged_bytes == 150
@@ -123,26 +126,28 @@ def test_zero_window_is_probed_without_loss() -> None:
 
 
 def test_retransmission_resumes_at_the_acknowledged_offset() -> None:
-    sender, receiver = sending(), Receiver()
+    sender = make_sender()
+    receiver = Receiver()
     for chunk in sender.chunks():
         sender.on_reply(receiver.step(chunk)[-1])
-    lost, *rest = sender.chunks()
+    lost, *later_chunks = sender.chunks()
     assert lost.offset == 100
-    for chunk in rest:
+    for chunk in later_chunks:
         sender.on_reply(receiver.step(chunk)[-1])
     assert sender.chunks() == []
     sender.tick()
     sender.tick()
-    (again,) = sender.chunks()
-    assert again == lost
-    sender.on_reply(receiver.step(again)[-1])
+    (resent,) = sender.chunks()
+    assert resent == lost
+    sender.on_reply(receiver.step(resent)[-1])
     assert sender.acknowledged_bytes == 500, "what came after the gap was kept"
     run(sender, receiver)
     assert receiver.installed[0].snapshot.data == DATA
 
 
-def test_a_receiver_that_restarted_begins_anew() -> None:
-    sender, receiver = sending(), Receiver()
+def test_snapshot_transfer_starts_over_after_the_receiver_restarts() -> None:
+    sender = make_sender()
+    receiver = Receiver()
     for _ in range(2):
         for chunk in sender.chunks():
             sender.on_reply(receiver.step(chunk)[-1])
@@ -155,17 +160,18 @@ def test_a_receiver_that_restarted_begins_anew() -> None:
 
 
 def test_late_reply_does_not_rewind_the_sender() -> None:
-    sender, receiver = sending(), Receiver()
-    answers = [reply for chunk in sender.chunks() for reply in receiver.step(chunk)]
-    assert [sender.on_reply(answer) for answer in answers] == [True, False]
+    sender = make_sender()
+    receiver = Receiver()
+    replies = [reply for chunk in sender.chunks() for reply in receiver.step(chunk)]
+    assert [sender.on_reply(reply) for reply in replies] == [True, False]
     for chunk in sender.chunks():
         sender.on_reply(receiver.step(chunk)[-1])
-    assert not sender.on_reply(answers[0])
+    assert not sender.on_reply(replies[0])
     assert sender.acknowledged_bytes == 500
 
 
 def test_sender_fails_only_after_a_silence_timeout() -> None:
-    sender = sending(give_up_ticks=20)
+    sender = make_sender(give_up_ticks=20)
     for _ in range(19):
         sender.tick()
         assert len(sender.chunks()) <= 1, "into silence it only knocks"
@@ -175,8 +181,9 @@ def test_sender_fails_only_after_a_silence_timeout() -> None:
     assert sender.chunks() == []
 
 
-def test_damage_is_found_at_the_end_and_nothing_is_installed() -> None:
-    sender, receiver = sending(), Receiver()
+def test_corrupted_snapshot_fails_the_checksum_and_is_not_installed() -> None:
+    sender = make_sender()
+    receiver = Receiver()
     while chunks := sender.chunks():
         for chunk in chunks:
             if chunk.offset == 300:
@@ -185,25 +192,27 @@ def test_damage_is_found_at_the_end_and_nothing_is_installed() -> None:
                 sender.on_reply(reply)
     assert (sender.state, sender.reason) == (SendingState.FAILED, "refused: damaged")
     assert receiver.installed == []
-    run(sending(attempt=2), receiver)
+    run(make_sender(attempt=2), receiver)
     assert receiver.installed[0].snapshot.data == DATA
 
 
-def test_a_snapshot_too_large_is_refused_at_its_first_chunk() -> None:
-    sender, receiver = sending(), Receiver(total_bytes_max=1000)
+def test_oversized_snapshot_is_rejected_at_the_first_chunk() -> None:
+    sender = make_sender()
+    receiver = Receiver(total_bytes_max=1000)
     assert run(sender, receiver) == 1
     assert sender.reason == "refused: too large"
-    assert receiver.kept == b""
+    assert receiver.stored == b""
 
 
 # -- what supersedes what ------------------------------------------------------------------
 
 
-def test_a_newer_attempt_supersedes_and_the_older_one_cannot_come_back() -> None:
-    old, receiver = sending(), Receiver()
+def test_chunks_of_a_superseded_attempt_are_rejected() -> None:
+    old = make_sender()
+    receiver = Receiver()
     (chunk,) = old.chunks()
     receiver.step(chunk)
-    newer = sending(b"other" * 50, attempt=2)
+    newer = make_sender(b"other" * 50, attempt=2)
     run(newer, receiver)
     assert receiver.installed[0].snapshot.data == b"other" * 50
     reply = receiver.receiving.on_chunk(chunk, 3, 0)
@@ -213,8 +222,9 @@ def test_a_newer_attempt_supersedes_and_the_older_one_cannot_come_back() -> None
     assert len(receiver.installed) == 1
 
 
-def test_an_old_leader_is_refused_and_told_the_term() -> None:
-    old, receiver = sending(term=3), Receiver()
+def test_chunk_from_a_stale_leader_is_rejected_with_the_current_term() -> None:
+    old = make_sender(term=3)
+    receiver = Receiver()
     (chunk,) = old.chunks()
     receiver.term = 4
     (reply,) = receiver.step(chunk)
@@ -223,21 +233,23 @@ def test_an_old_leader_is_refused_and_told_the_term() -> None:
     assert (old.state, old.reason) == (SendingState.FAILED, "term 4 has begun")
 
 
-def test_a_new_leader_with_the_same_bytes_goes_on_where_the_old_one_stopped() -> None:
-    old, receiver = sending(term=3), Receiver()
+def test_new_leader_resumes_the_transfer_of_an_identical_snapshot() -> None:
+    old = make_sender(term=3)
+    receiver = Receiver()
     for _ in range(2):
         for chunk in old.chunks():
             old.on_reply(receiver.step(chunk)[-1])
-    new = sending(term=4, source=3)
-    (knock,) = new.chunks()
-    new.on_reply(receiver.step(knock)[-1])
+    new = make_sender(term=4, source=3)
+    (probe,) = new.chunks()
+    new.on_reply(receiver.step(probe)[-1])
     assert new.acknowledged_bytes == 500
     run(new, receiver)
     assert receiver.installed == [InstallSnapshot(3, 2, 4, Snapshot(METADATA, DATA))]
 
 
-def test_a_snapshot_that_the_log_is_past_is_complete_at_its_first_chunk() -> None:
-    sender, receiver = sending(), Receiver()
+def test_already_committed_snapshot_completes_at_the_first_chunk() -> None:
+    sender = make_sender()
+    receiver = Receiver()
     receiver.commit = 9
     assert run(sender, receiver) == 1
     assert sender.state is SendingState.DONE
@@ -245,7 +257,8 @@ def test_a_snapshot_that_the_log_is_past_is_complete_at_its_first_chunk() -> Non
 
 
 def test_a_repeated_chunk_of_an_installed_snapshot_is_answered_and_not_installed_again() -> None:
-    sender, receiver = sending(DATA[:50]), Receiver()
+    sender = make_sender(DATA[:50])
+    receiver = Receiver()
     (chunk,) = sender.chunks()
     receiver.step(chunk)
     (reply,) = receiver.step(chunk)
@@ -274,8 +287,9 @@ def test_a_repeated_chunk_of_an_installed_snapshot_is_answered_and_not_installed
     ],
     ids=str,
 )
-def test_a_chunk_that_contradicts_itself_changes_nothing(wrong: dict[str, object]) -> None:
-    sender, receiver = sending(), Receiver()
+def test_malformed_chunk_is_rejected_without_changing_state(wrong: dict[str, object]) -> None:
+    sender = make_sender()
+    receiver = Receiver()
     (chunk,) = sender.chunks()
     with pytest.raises(BadChunk):
         receiver.step(evolve(chunk, **wrong))
@@ -289,8 +303,9 @@ def test_a_chunk_that_contradicts_itself_changes_nothing(wrong: dict[str, object
 @pytest.mark.parametrize(
     "wrong", [{"total_bytes": 2000}, {"checksum": bytes(32)}, {"source": 3}], ids=str
 )
-def test_a_chunk_that_contradicts_its_transfer_is_an_error(wrong: dict[str, object]) -> None:
-    sender, receiver = sending(), Receiver()
+def test_chunk_that_does_not_match_its_transfer_is_rejected(wrong: dict[str, object]) -> None:
+    sender = make_sender()
+    receiver = Receiver()
     (chunk,) = sender.chunks()
     receiver.step(chunk)
     with pytest.raises(BadChunk):
@@ -300,18 +315,18 @@ def test_a_chunk_that_contradicts_its_transfer_is_an_error(wrong: dict[str, obje
 @pytest.mark.parametrize("wrong", [{"offset": 1025}, {"offset": -1}, {"window_bytes": -1}], ids=str)
 def test_invalid_chunk_reply_is_an_error(wrong: dict[str, int]) -> None:
     with pytest.raises(BadChunk):
-        sending().on_reply(evolve(SnapshotChunkReply(2, 1, 3, 1, 0, 0), **wrong))
+        make_sender().on_reply(evolve(SnapshotChunkReply(2, 1, 3, 1, 0, 0), **wrong))
 
 
-def test_chunks_far_ahead_do_not_fill_the_memory() -> None:
+def test_out_of_order_buffer_is_bounded_by_the_window() -> None:
     receiver = Receiver(window_bytes=300)
-    (chunk,) = sending().chunks()
+    (chunk,) = make_sender().chunks()
     for offset in range(1, 900):
         receiver.step(evolve(chunk, offset=offset, data=DATA[offset : offset + 100]))
     transfer = receiver.receiving._transfer
     assert transfer is not None
-    assert sum(map(len, transfer.early.values())) <= 300
-    assert len(transfer.early) <= 300, "what lies beyond the window is not even noted"
+    assert sum(map(len, transfer.out_of_order.values())) <= 300
+    assert len(transfer.out_of_order) <= 300, "what lies beyond the window is not even noted"
 
 
 # -- under everything that a network does --------------------------------------------------
@@ -322,31 +337,33 @@ def test_chunks_far_ahead_do_not_fill_the_memory() -> None:
     size=st.integers(0, 2000),
     chunk=st.integers(50, 300),
     window=st.integers(40, 1000),
-    room=st.integers(40, 1000),
+    receive_window=st.integers(40, 1000),
     seed=st.integers(0, 1 << 32),
 )
-def test_loss_duplicates_reordering_and_restarts_only_cost_time(
-    size: int, chunk: int, window: int, room: int, seed: int
+def test_snapshot_transfer_survives_loss_duplication_reordering_and_restarts(
+    size: int, chunk: int, window: int, receive_window: int, seed: int
 ) -> None:
     random = Random(seed)
     data = random.randbytes(size)
     limits = {"chunk_bytes": chunk, "window_bytes": window, "give_up_ticks": 10_000}
-    sender, attempt, receiver = sending(data, **limits), 1, Receiver(window_bytes=room)
+    sender = make_sender(data, **limits)
+    attempt = 1
+    receiver = Receiver(window_bytes=receive_window)
     network: list[SnapshotChunk | SnapshotChunkReply] = []
     for step in range(2_000):
-        calm = step > 200  # Later the network only reorders, so that there is an end.
-        if sender.state is SendingState.DONE and calm:
+        faults_stopped = step > 200  # Later the network only reorders, so that there is an end.
+        if sender.state is SendingState.DONE and faults_stopped:
             if receiver.installed:
                 break
-            # An answer of before a restart said that all had arrived: Raft would ask again.
+            # The final reply predates the receiver's restart, so Raft would retry.
             attempt += 1
-            sender = sending(data, attempt=attempt, **limits)
+            sender = make_sender(data, attempt=attempt, **limits)
         network += sender.chunks()
         random.shuffle(network)
         for message in [network.pop() for _ in range(min(len(network), random.randint(0, 6)))]:
-            if not calm and random.random() < 0.3:
+            if not faults_stopped and random.random() < 0.3:
                 continue
-            if not calm and random.random() < 0.2:
+            if not faults_stopped and random.random() < 0.2:
                 network.append(message)
             if isinstance(message, SnapshotChunk):
                 network.append(receiver.receiving.on_chunk(message, 3, 0))
@@ -354,8 +371,8 @@ def test_loss_duplicates_reordering_and_restarts_only_cost_time(
                 sender.on_reply(message)
         if random.random() < 0.5:
             network += receiver.take()
-        if not calm and random.random() < 0.01:
-            receiver = Receiver(window_bytes=room)
+        if not faults_stopped and random.random() < 0.01:
+            receiver = Receiver(window_bytes=receive_window)
         sender.tick()
     assert sender.state is SendingState.DONE
     assert [install.snapshot.data for install in receiver.installed] == [data]

@@ -4,7 +4,7 @@ from kube_actors.raft import Role, Vote, VoteReply
 from tests.raft.raft_group import Group
 
 
-def test_a_member_that_was_away_raises_no_term_with_pre_vote() -> None:
+def test_partitioned_member_does_not_increment_its_term_with_pre_vote() -> None:
     group = Group(3)
     group.elect(1)
     term = group[1].term
@@ -19,7 +19,7 @@ def test_a_member_that_was_away_raises_no_term_with_pre_vote() -> None:
     assert group[1].term == term
 
 
-def test_without_pre_vote_it_deposes_the_leader() -> None:
+def test_rejoining_member_deposes_the_leader_without_pre_vote() -> None:
     group = Group(3, pre_vote=False, check_quorum=False)
     group.elect(1)
     group.isolate(3)
@@ -42,7 +42,7 @@ def test_a_voter_that_hears_a_leader_ignores_candidates() -> None:
     assert group[2].term == 1
 
 
-def test_the_lease_ends_with_the_election_timeout() -> None:
+def test_follower_grants_votes_again_after_the_election_timeout() -> None:
     group = Group(3)
     group.elect(1)
     for _ in range(10):
@@ -70,12 +70,12 @@ def test_leader_status_reports_responsive_members() -> None:
     group.tick(20, 1)
     assert group[1].answering == (1, 2, 3, 5)
     assert group[1].has_quorum
-    ago = {peer.id: peer.heard_ticks_ago for peer in group[1].status().peers}
-    assert ago[2] == 0
-    assert ago[4] == 20
+    ticks_since_heard = {peer.id: peer.heard_ticks_ago for peer in group[1].status().peers}
+    assert ticks_since_heard[2] == 0
+    assert ticks_since_heard[4] == 20
 
 
-def test_a_leaderless_majority_elects_although_one_refuses() -> None:
+def test_remaining_majority_elects_a_leader_after_the_leader_dies() -> None:
     group = Group(3)
     group.elect(1)
     group[1].propose(b"x")

@@ -1,4 +1,4 @@
-"""Users and roles as part of the replicated state, and who may do what: tables, no actor."""
+"""Replicated etcd users, roles and authorization, tested without actors."""
 
 import itertools
 from typing import Any
@@ -52,7 +52,7 @@ READ, WRITE, READWRITE = PermissionKind.READ, PermissionKind.WRITE, PermissionKi
 KEY = b"k" * 32
 
 
-class Guarded:
+class AuthEnabledStore:
     """A state with a root, and ann who may read and write a, read b and write c."""
 
     def __init__(self) -> None:
@@ -69,18 +69,18 @@ class Guarded:
             UserGrantRole("ann", "some"),
             AuthEnable(KEY),
         ):
-            assert isinstance(self.do(change), AuthStatus)
+            assert isinstance(self.apply(change), AuthStatus)
 
-    def do(self, request: Any) -> Any:
+    def apply(self, request: Any) -> Any:
         """As the cluster's own actors do."""
         number = next(self._numbers)
         return self.state.apply(Command(1, 1, number, number, request))
 
-    def by(self, user: str, request: Any, revision: int | None = None) -> Any:
-        """Return the answer, or why not."""
-        known = self.state.accounts.revision if revision is None else revision
-        answer = self.do(ByUser(user, known, request))
-        return answer.reason if isinstance(answer, AccessRefused) else answer
+    def apply_as(self, user: str, request: Any, revision: int | None = None) -> Any:
+        """Apply a request as a user; return its result or the reason for its rejection."""
+        auth_revision = self.state.accounts.revision if revision is None else revision
+        response = self.apply(ByUser(user, auth_revision, request))
+        return response.reason if isinstance(response, AccessRefused) else response
 
 
 def put(key: bytes, **fields: Any) -> Txn:
@@ -111,50 +111,50 @@ def put(key: bytes, **fields: Any) -> Txn:
     ids=str,
 )
 def test_denied_request_changes_nothing(request_: Any) -> None:
-    guarded = Guarded()
-    guarded.do(LeaseGrant(100, 5))
-    guarded.do(put(b"z", lease=5))
-    before = guarded.state.freeze()
-    assert guarded.by("ann", request_) is Refusal.PERMISSION_DENIED
-    assert guarded.by("", request_, 0) is Refusal.USER_EMPTY
-    after = guarded.state.freeze()
+    store = AuthEnabledStore()
+    store.apply(LeaseGrant(100, 5))
+    store.apply(put(b"z", lease=5))
+    before = store.state.freeze()
+    assert store.apply_as("ann", request_) is Refusal.PERMISSION_DENIED
+    assert store.apply_as("", request_, 0) is Refusal.USER_EMPTY
+    after = store.state.freeze()
     assert (after.keyspace, after.leases, after.access) == (
         before.keyspace,
         before.leases,
         before.access,
     )
-    assert not isinstance(guarded.by(ROOT, request_), ActorError | Refusal)
+    assert not isinstance(store.apply_as(ROOT, request_), ActorError | Refusal)
 
 
 def test_permitted_and_internal_requests_are_applied() -> None:
-    guarded = Guarded()
-    assert guarded.by("ann", put(b"a", prev_kv=True)).succeeded
-    assert guarded.by("ann", put(b"c")).succeeded
-    assert guarded.by("ann", LeaseGrant(100, 7)).id == 7
-    assert guarded.by("ann", put(b"a", lease=7)).succeeded
-    assert guarded.by("ann", LeaseRevoke(7)).ttl_s == -1
-    assert guarded.do(put(b"z")).succeeded
+    store = AuthEnabledStore()
+    assert store.apply_as("ann", put(b"a", prev_kv=True)).succeeded
+    assert store.apply_as("ann", put(b"c")).succeeded
+    assert store.apply_as("ann", LeaseGrant(100, 7)).id == 7
+    assert store.apply_as("ann", put(b"a", lease=7)).succeeded
+    assert store.apply_as("ann", LeaseRevoke(7)).ttl_s == -1
+    assert store.apply(put(b"z")).succeeded
 
 
 def test_revocation_takes_effect_at_once() -> None:
-    guarded = Guarded()
-    assert guarded.by("ann", put(b"a")).succeeded
-    guarded.do(RoleRevokePermission("some", b"a"))
-    assert guarded.by("ann", put(b"a")) is Refusal.PERMISSION_DENIED
+    store = AuthEnabledStore()
+    assert store.apply_as("ann", put(b"a")).succeeded
+    store.apply(RoleRevokePermission("some", b"a"))
+    assert store.apply_as("ann", put(b"a")) is Refusal.PERMISSION_DENIED
 
 
 def test_request_with_an_old_auth_revision_is_rejected() -> None:
-    guarded = Guarded()
-    before = guarded.state.accounts.revision
-    guarded.do(RoleAdd("other"))
-    assert guarded.by("ann", put(b"a"), before) is Refusal.OLD_REVISION
+    store = AuthEnabledStore()
+    before = store.state.accounts.revision
+    store.apply(RoleAdd("other"))
+    assert store.apply_as("ann", put(b"a"), before) is Refusal.OLD_REVISION
 
 
-def test_users_outlive_a_snapshot() -> None:
-    frozen = Guarded().state.freeze()
-    again = State.restore(decode_state(b"".join(encode_state(frozen))))
-    assert again.freeze() == frozen
-    assert again.accounts.enabled
+def test_users_survive_a_snapshot() -> None:
+    frozen = AuthEnabledStore().state.freeze()
+    decoded = State.restore(decode_state(b"".join(encode_state(frozen))))
+    assert decoded.freeze() == frozen
+    assert decoded.accounts.enabled
     assert restored(frozen).state.access == without_token_key(frozen.access)
     saved = b"".join(encode_saved(StateSnapshot(SnapshotMetadata(1, 1, ConfigState((1,))), frozen)))
     assert b"hash" in saved
@@ -164,7 +164,7 @@ def test_users_outlive_a_snapshot() -> None:
 
 
 @pytest.mark.parametrize(
-    ("held", "wanted", "is_covered"),
+    ("granted", "wanted", "is_covered"),
     [
         ([(b"a", b"b"), (b"b", b"c")], (b"a", b"c"), True),
         ([(b"a", b"b"), (b"b0", b"c")], (b"a", b"c"), False),
@@ -180,56 +180,58 @@ def test_users_outlive_a_snapshot() -> None:
     ],
 )
 def test_adjacent_permission_ranges_merge(
-    held: list[tuple[bytes, bytes]], wanted: tuple[bytes, bytes], is_covered: bool
+    granted: list[tuple[bytes, bytes]], wanted: tuple[bytes, bytes], is_covered: bool
 ) -> None:
-    permissions = [Permission(READ, *one) for one in reversed(held)]
+    permissions = [Permission(READ, *key_range) for key_range in reversed(granted)]
     assert PermittedRanges(permissions, READ).covers(*wanted) is is_covered
     assert not PermittedRanges(permissions, WRITE).covers(*wanted)
 
 
-def test_a_token_lives_as_long_as_it_is_used_and_dies_with_its_password() -> None:
-    guarded = Guarded()
-    accounts, tokens = guarded.state.accounts, Tokens()
+def test_token_expires_when_idle_and_is_invalidated_by_a_password_change() -> None:
+    store = AuthEnabledStore()
+    accounts = store.state.accounts
+    tokens = Tokens()
     since = accounts.user("ann").since
     token = tokens.issue(accounts, "ann", since, 1000)
-    assert tokens.holder(accounts, token, 1299) == "ann"
-    assert tokens.holder(accounts, token, 1599) == "ann"
-    assert Tokens().holder(accounts, token, 1300) == "ann", "another member knows it too"
+    assert tokens.verify(accounts, token, 1299) == "ann"
+    assert tokens.verify(accounts, token, 1599) == "ann"
+    assert Tokens().verify(accounts, token, 1300) == "ann", "another member knows it too"
     for bad in (token[:-1], token + "0", token.replace("1000", "9000"), "", "a", "1..x", "é.b.c"):
         with pytest.raises(AccessRefused):
-            tokens.holder(accounts, bad, 1600)
+            tokens.verify(accounts, bad, 1600)
     with pytest.raises(AccessRefused):
-        tokens.holder(accounts, token, 1900)
+        tokens.verify(accounts, token, 1900)
     token = tokens.issue(accounts, "ann", since, 2000)
-    guarded.do(UserChangePassword("ann", b"other"))
+    store.apply(UserChangePassword("ann", b"other"))
     with pytest.raises(AccessRefused):
-        tokens.holder(accounts, token, 2001)
+        tokens.verify(accounts, token, 2001)
     with pytest.raises(AccessRefused):
         tokens.issue(accounts, "ann", since, 2001)
     root = tokens.issue(accounts, ROOT, accounts.user(ROOT).since, 2000)
-    guarded.do(AuthDisable())
-    guarded.do(AuthEnable(b"x" * 32))
+    store.apply(AuthDisable())
+    store.apply(AuthEnable(b"x" * 32))
     with pytest.raises(AccessRefused):
-        tokens.holder(accounts, root, 2001)
+        tokens.verify(accounts, root, 2001)
 
 
 def test_recreated_user_does_not_inherit_tokens() -> None:
-    guarded = Guarded()
-    accounts, tokens = guarded.state.accounts, Tokens()
+    store = AuthEnabledStore()
+    accounts = store.state.accounts
+    tokens = Tokens()
     token = tokens.issue(accounts, "ann", accounts.user("ann").since, 1000)
-    guarded.do(UserDelete("ann"))
-    guarded.do(UserAdd("ann", b"hash"))
+    store.apply(UserDelete("ann"))
+    store.apply(UserAdd("ann", b"hash"))
     with pytest.raises(AccessRefused):
-        tokens.holder(accounts, token, 1001)
+        tokens.verify(accounts, token, 1001)
 
 
 def test_a_password_is_kept_as_a_salted_hash(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kube_actors.store.auth.passwords._LOG_N", 2)
-    kept = hash_password("päss", b"s" * 16)
-    assert is_password("päss", kept)
-    assert not is_password("pass", kept)
+    stored_hash = hash_password("päss", b"s" * 16)
+    assert is_password("päss", stored_hash)
+    assert not is_password("pass", stored_hash)
     monkeypatch.setattr("kube_actors.store.auth.passwords._LOG_N", 3)
-    assert is_password("päss", kept), "its cost lies beside it"
-    assert kept != hash_password("päss", b"t" * 16)
+    assert is_password("päss", stored_hash), "its cost lies beside it"
+    assert stored_hash != hash_password("päss", b"t" * 16)
     assert not is_password("", b"")
     assert not is_password("!", b"!")

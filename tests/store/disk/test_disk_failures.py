@@ -1,4 +1,4 @@
-"""What a group promises while a disk of its members fails, stalls or is slow."""
+"""A group's guarantees while a member's disk fails, stalls or is slow."""
 
 from contextlib import suppress
 
@@ -31,7 +31,7 @@ ELECTION_S = 0.5
 
 
 @pytest.mark.anyio
-async def test_a_disk_keeps_only_what_its_snapshot_does_not_cover() -> None:
+async def test_snapshot_truncates_the_log_on_disk() -> None:
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks, snapshot_entries=10, keep_entries=5) as group:
         for number in range(200):
@@ -42,16 +42,16 @@ async def test_a_disk_keeps_only_what_its_snapshot_does_not_cover() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_disk_that_fails_to_sync_ends_its_member_and_loses_nothing() -> None:
+async def test_fsync_failure_stops_the_member_without_data_loss() -> None:
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks) as group:
         await group.client.txn(put(b"a", b"1"))
         leader = await group.leader()
-        rest = [member for member in group.numbers if member != leader]
+        others = [member for member in group.numbers if member != leader]
         disks[leader - 1].fail_syncs()
         with pytest.raises((OutcomeUnknown, Unreachable)):
             await group.at(leader).txn(put(b"b", b"lost or not"))
-        await write_until_it_works(group.at(*rest), b"c", b"2")
+        await write_until_it_works(group.at(*others), b"c", b"2")
         with pytest.raises(DiskFailed):
             await disks[leader - 1].open()
         disks[leader - 1].repair()
@@ -61,15 +61,15 @@ async def test_a_disk_that_fails_to_sync_ends_its_member_and_loses_nothing() -> 
 
 @pytest.mark.anyio
 async def test_member_raises_its_cause_without_an_exception_group() -> None:
-    """Whoever runs it tells a disk that failed from a program that is wrong."""
-    ends: list[BaseException] = []
+    """The caller must be able to distinguish a disk failure from a bug."""
+    errors: list[BaseException] = []
     disk = MemoryDisk()
 
     async def run(actor: Actor) -> None:
         try:
             await run_member(actor, MemberConfig(member=1, members=1), disk)
         except DiskFailed as error:
-            ends.append(error)
+            errors.append(error)
 
     async with (
         ActorSystem() as system,
@@ -83,15 +83,15 @@ async def test_member_raises_its_cause_without_an_exception_group() -> None:
         with pytest.raises((OutcomeUnknown, Unreachable)):
             await client.txn(put(b"b"))
         with anyio.fail_after(60):
-            while not ends:  # noqa: ASYNC110
+            while not errors:  # noqa: ASYNC110
                 await anyio.sleep(0.05)
 
 
 @pytest.mark.anyio
 @pytest.mark.parametrize(
-    ("members", "why"), [(1, "the request timed out"), (3, "lost its majority")]
+    ("members", "reason"), [(1, "the request timed out"), (3, "lost its majority")]
 )
-async def test_unknown_outcome_names_its_reason(members: int, why: str) -> None:
+async def test_unknown_outcome_names_its_reason(members: int, reason: str) -> None:
     disks = [MemoryDisk() for _ in range(members)]
     async with open_group(members, disks=disks) as group:
         await group.client.txn(put(b"a", b"1"))
@@ -100,7 +100,7 @@ async def test_unknown_outcome_names_its_reason(members: int, why: str) -> None:
         async with anyio.create_task_group() as tasks:
 
             async def write() -> None:
-                with pytest.raises(OutcomeUnknown, match=why):
+                with pytest.raises(OutcomeUnknown, match=reason):
                     await group.at(leader).txn(put(b"b"))
 
             tasks.start_soon(write)
@@ -111,28 +111,28 @@ async def test_unknown_outcome_names_its_reason(members: int, why: str) -> None:
 
 
 @pytest.mark.anyio
-async def test_a_leader_whose_disk_does_not_answer_is_replaced() -> None:
+async def test_leader_with_a_stalled_disk_is_replaced() -> None:
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks) as group:
         await group.client.txn(put(b"a", b"1"))
         leader = await group.leader()
-        rest = [member for member in group.numbers if member != leader]
+        others = [member for member in group.numbers if member != leader]
         disks[leader - 1].sync_s = 3600
-        began = anyio.current_time()
+        start_s = anyio.current_time()
 
         async def read_all_the_time() -> None:
             while True:
                 await anyio.sleep(0.02)
                 with suppress(ActorError):
-                    await group.at(rest[0]).current_revision()
+                    await group.at(others[0]).current_revision()
 
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(read_all_the_time)
             with anyio.fail_after(10):
-                await write_until_it_works(group.at(*rest), b"a", b"2")
-                assert await group.leader(*rest) in rest
+                await write_until_it_works(group.at(*others), b"a", b"2")
+                assert await group.leader(*others) in others
             tasks.cancel_scope.cancel()
-        assert anyio.current_time() - began < 10 * ELECTION_S
+        assert anyio.current_time() - start_s < 10 * ELECTION_S
         disks[leader - 1].sync_s = 0
         group.kill(leader)
         group.revive(leader)
@@ -140,7 +140,7 @@ async def test_a_leader_whose_disk_does_not_answer_is_replaced() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_slow_disk_is_not_given_the_same_request_again_and_again() -> None:
+async def test_resent_proposals_are_not_duplicated_in_the_log_of_a_slow_disk() -> None:
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks) as group:
         leader = await group.leader()

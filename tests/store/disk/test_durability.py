@@ -1,4 +1,4 @@
-"""Real disks: what a group on files remembers, also after the process was killed at any moment."""
+"""Durability on real files, including after the process is killed."""
 
 import errno
 import os
@@ -41,8 +41,8 @@ async def test_group_recovers_its_data_from_files(tmp_path: Path) -> None:
         assert (await group.client.hash(101)).hash == before.hash
         async with group.at(2).watch(Watch(b"k", b"m", 90)) as items:
             await anext(items)
-            found = [event.kv.mod_revision for event in (await anext(items)).events]
-            assert found == list(range(90, 103))
+            revisions = [event.kv.mod_revision for event in (await anext(items)).events]
+            assert revisions == list(range(90, 103))
         await group.assert_equal()
     for member in ("1", "2", "3"):
         names = os.listdir(tmp_path / member)
@@ -51,16 +51,16 @@ async def test_group_recovers_its_data_from_files(tmp_path: Path) -> None:
 
 
 @pytest.mark.anyio
-async def test_a_member_whose_disk_was_full_goes_on_by_itself_when_there_is_room(
+async def test_member_recovers_once_its_full_disk_has_space(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def no_room(*_: int) -> None:
+    def raise_enospc(*_: int) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
     async with open_group(disks=disks_in(tmp_path, 1 << 14)) as group:
         await group.client.txn(put(b"a"))
         with monkeypatch.context() as patch:
-            patch.setattr(os, "posix_fallocate", no_room)
+            patch.setattr(os, "posix_fallocate", raise_enospc)
             written = 0
             for number in range(40):
                 try:
@@ -76,16 +76,16 @@ async def test_a_member_whose_disk_was_full_goes_on_by_itself_when_there_is_room
 
 
 @pytest.mark.anyio
-async def test_a_disk_whose_sync_failed_is_not_opened_again_even_for_want_of_room(
+async def test_disk_cannot_be_reopened_after_fsync_fails_with_enospc(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def no_room(_: int) -> None:
+    def raise_enospc(_: int) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
     disk = FileDisk(tmp_path)
     await disk.open()
     with monkeypatch.context() as patch:
-        patch.setattr(os, "fdatasync", no_room)
+        patch.setattr(os, "fdatasync", raise_enospc)
         with pytest.raises(DiskFailed):
             await disk.save(HardState(1, 1, 0), ())
     await disk.close()
@@ -96,16 +96,16 @@ async def test_a_disk_whose_sync_failed_is_not_opened_again_even_for_want_of_roo
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("loop_s", [0.0, 10.0])
-async def test_a_member_whose_sync_fails_acknowledges_nothing_and_ends(
+async def test_member_exits_without_acknowledging_when_fsync_fails(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loop_s: float
 ) -> None:
-    def broken(_: int) -> None:
+    def raise_eio(_: int) -> None:
         raise OSError(errno.EIO, "Input/output error")
 
     async with open_group(1, disks=[FileDisk(tmp_path, loop_s=loop_s)]) as group:
         await group.client.txn(put(b"a"))
         with monkeypatch.context() as patch:
-            patch.setattr(os, "fdatasync", broken)
+            patch.setattr(os, "fdatasync", raise_eio)
             with pytest.raises((OutcomeUnknown, ActorCrashed)):
                 await group.client.txn(put(b"b"))
         with pytest.raises(ActorError):
@@ -115,7 +115,7 @@ async def test_a_member_whose_sync_fails_acknowledges_nothing_and_ends(
 
 
 @pytest.mark.anyio
-async def test_a_member_with_a_damaged_log_serves_nothing(tmp_path: Path) -> None:
+async def test_corrupt_wal_fails_to_open_with_file_and_offset(tmp_path: Path) -> None:
     async with open_group(1, disks=[FileDisk(tmp_path)]) as group:
         for number in range(10):
             await group.client.txn(put(b"k%d" % number, b"x" * 1000))
@@ -136,10 +136,10 @@ def run_until_killed(directory: Path, start: int, backend: str, acknowledgements
     command = [sys.executable, *program, str(directory), str(start), backend]
     with subprocess.Popen(command, stdout=subprocess.PIPE, cwd=TESTS, text=True) as process:
         assert process.stdout is not None
-        seen = {int(process.stdout.readline()) for _ in range(acknowledgements)}
+        acknowledged = {int(process.stdout.readline()) for _ in range(acknowledgements)}
         process.send_signal(signal.SIGKILL)
         lines = process.stdout.read().splitlines(keepends=True)
-    return seen | {int(line) for line in lines if line.endswith("\n")}
+    return acknowledged | {int(line) for line in lines if line.endswith("\n")}
 
 
 @pytest.mark.anyio
@@ -148,8 +148,8 @@ async def test_nothing_acknowledged_is_lost_when_the_process_is_killed(
     tmp_path: Path, anyio_backend_name: str
 ) -> None:
     acknowledged: set[int] = set()
-    for turn, count in enumerate((37, 150, 301)):
-        acknowledged |= run_until_killed(tmp_path, turn * 10_000, anyio_backend_name, count)
+    for run_index, count in enumerate((37, 150, 301)):
+        acknowledged |= run_until_killed(tmp_path, run_index * 10_000, anyio_backend_name, count)
         async with open_group(disks=disks_in(tmp_path), snapshot_entries=40) as group:
             with anyio.fail_after(120):
                 read = await group.client.range(Range(b"k", b"l"))

@@ -1,4 +1,4 @@
-"""Files that are not as they were written: refused by name and offset, or read as they were.
+"""Fuzzed files are either rejected with their name and offset, or recovered intact.
 
 Damage of every kind is done to a member's directory and to a saved snapshot. What comes back is
 either ``CorruptLog``, or what was there, short of a last write that was torn; nothing else.
@@ -76,90 +76,90 @@ def recover(files: dict[str, bytes]) -> Recovered:
         for file, data in files.items():
             (directory / file).write_bytes(data)
 
-        async def opened() -> Recovered:
+        async def open_and_close() -> Recovered:
             disk = FileDisk(directory, segment_bytes=SEGMENT)
             recovered = await disk.open()
             await disk.close()
             return recovered
 
-        return anyio.run(opened)
+        return anyio.run(open_and_close)
 
 
 Damage = Callable[[random.Random, dict[str, bytes]], None]
 
 
-def flip(chance: random.Random, files: dict[str, bytes]) -> None:
-    name = chance.choice(sorted(files))
+def flip(rng: random.Random, files: dict[str, bytes]) -> None:
+    name = rng.choice(sorted(files))
     data = bytearray(files[name])
-    for _ in range(chance.choice((1, 1, 1, 20))):
-        data[chance.randrange(len(data))] ^= 1 << chance.randrange(8)
+    for _ in range(rng.choice((1, 1, 1, 20))):
+        data[rng.randrange(len(data))] ^= 1 << rng.randrange(8)
     files[name] = bytes(data)
 
 
-def truncate(chance: random.Random, files: dict[str, bytes]) -> None:
-    name = chance.choice(sorted(files))
-    files[name] = files[name][: chance.randrange(len(files[name]))]
+def truncate(rng: random.Random, files: dict[str, bytes]) -> None:
+    name = rng.choice(sorted(files))
+    files[name] = files[name][: rng.randrange(len(files[name]))]
 
 
-def zero(chance: random.Random, files: dict[str, bytes]) -> None:
-    name = chance.choice(sorted(files))
+def zero(rng: random.Random, files: dict[str, bytes]) -> None:
+    name = rng.choice(sorted(files))
     data = files[name]
-    begin = chance.randrange(len(data))
-    end = min(len(data), begin + chance.choice((1, 32, 512, 4096)))
+    begin = rng.randrange(len(data))
+    end = min(len(data), begin + rng.choice((1, 32, 512, 4096)))
     files[name] = data[:begin] + bytes(end - begin) + data[end:]
 
 
-def cut_out(chance: random.Random, files: dict[str, bytes]) -> None:
-    name = chance.choice(sorted(files))
+def cut_out(rng: random.Random, files: dict[str, bytes]) -> None:
+    name = rng.choice(sorted(files))
     data = files[name]
-    begin = chance.randrange(len(data))
-    files[name] = data[:begin] + data[begin + chance.choice((1, 32, 64, 512)) :]
+    begin = rng.randrange(len(data))
+    files[name] = data[:begin] + data[begin + rng.choice((1, 32, 64, 512)) :]
 
 
-def repeat(chance: random.Random, files: dict[str, bytes]) -> None:
-    name = chance.choice(sorted(files))
+def repeat(rng: random.Random, files: dict[str, bytes]) -> None:
+    name = rng.choice(sorted(files))
     data = files[name]
-    begin = 32 * chance.randrange(len(data) // 32)
-    piece = data[begin : begin + 32 * chance.randrange(1, 40)]
-    files[name] = data[:begin] + piece + data[begin:]
+    begin = 32 * rng.randrange(len(data) // 32)
+    block = data[begin : begin + 32 * rng.randrange(1, 40)]
+    files[name] = data[:begin] + block + data[begin:]
 
 
-def reorder(chance: random.Random, files: dict[str, bytes]) -> None:
-    """Swap two places of a file, where frames may begin."""
-    name = chance.choice(sorted(files))
+def reorder(rng: random.Random, files: dict[str, bytes]) -> None:
+    """Swap two frame-aligned blocks of a file."""
+    name = rng.choice(sorted(files))
     data = bytearray(files[name])
-    size = 32 * chance.randrange(1, 20)
-    first = 32 * chance.randrange(max(1, len(data) // 64))
-    second = 32 * chance.randrange(len(data) // 64, len(data) // 32)
-    one, two = data[first : first + size], data[second : second + size]
-    if len(one) == len(two) and first + size <= second:
-        data[first : first + size], data[second : second + size] = two, one
+    size = 32 * rng.randrange(1, 20)
+    first = 32 * rng.randrange(max(1, len(data) // 64))
+    second = 32 * rng.randrange(len(data) // 64, len(data) // 32)
+    left, right = data[first : first + size], data[second : second + size]
+    if len(left) == len(right) and first + size <= second:
+        data[first : first + size], data[second : second + size] = right, left
     files[name] = bytes(data)
 
 
-def swap_files(chance: random.Random, files: dict[str, bytes]) -> None:
-    one, two = chance.choice(sorted(files)), chance.choice(sorted(files))
-    files[one], files[two] = files[two], files[one]
+def swap_files(rng: random.Random, files: dict[str, bytes]) -> None:
+    left, right = rng.choice(sorted(files)), rng.choice(sorted(files))
+    files[left], files[right] = files[right], files[left]
 
 
-def lose(chance: random.Random, files: dict[str, bytes]) -> None:
-    del files[chance.choice(sorted(files))]
+def lose(rng: random.Random, files: dict[str, bytes]) -> None:
+    del files[rng.choice(sorted(files))]
 
 
-def foreign(chance: random.Random, files: dict[str, bytes]) -> None:
+def foreign(rng: random.Random, files: dict[str, bytes]) -> None:
     """Take a file, or a part of one, from another member's log of the same content."""
     other = template(1)
-    name = chance.choice(sorted(files))
-    data, strange = files[name], other[name]
-    if chance.random() < 0.5:
-        files[name] = strange
+    name = rng.choice(sorted(files))
+    data, foreign_data = files[name], other[name]
+    if rng.random() < 0.5:
+        files[name] = foreign_data
     else:
-        at = 32 * chance.randrange(len(data) // 32)
-        files[name] = data[:at] + strange[at:]
+        offset = 32 * rng.randrange(len(data) // 32)
+        files[name] = data[:offset] + foreign_data[offset:]
 
 
-def garbage(chance: random.Random, files: dict[str, bytes]) -> None:
-    files[chance.choice(sorted(files))] = chance.randbytes(chance.choice((0, 1, 31, 32, 5000)))
+def garbage(rng: random.Random, files: dict[str, bytes]) -> None:
+    files[rng.choice(sorted(files))] = rng.randbytes(rng.choice((0, 1, 31, 32, 5000)))
 
 
 DAMAGES: list[Damage] = [
@@ -177,7 +177,7 @@ DAMAGES: list[Damage] = [
 
 
 def check(files: dict[str, bytes]) -> str:
-    """Recover; return what came of it, having made sure that it is no wrong answer."""
+    """Recover the files, assert that no wrong data is returned, and return the outcome."""
     try:
         recovered = recover(files)
     except CorruptLog as error:
@@ -198,7 +198,7 @@ def check(files: dict[str, bytes]) -> str:
 @pytest.mark.parametrize("damage", DAMAGES)
 @given(seed=st.integers(0, 1 << 32))
 @settings(max_examples=25, deadline=None)
-def test_a_damaged_directory_is_refused_or_read_as_it_was(damage: Damage, seed: int) -> None:
+def test_corrupted_directory_is_rejected_or_recovered_intact(damage: Damage, seed: int) -> None:
     files = dict(template())
     damage(random.Random(seed), files)
     assert check(files) in ("refused", "torn", "whole", "empty")
@@ -207,22 +207,24 @@ def test_a_damaged_directory_is_refused_or_read_as_it_was(damage: Damage, seed: 
 @pytest.mark.soak
 @given(seed=st.integers(0, 1 << 48), count=st.integers(1, 4))
 @settings(max_examples=3000, deadline=None)
-def test_many_damages_at_once(seed: int, count: int) -> None:
-    chance = random.Random(seed)
+def test_directory_with_several_corruptions_is_rejected_or_recovered_intact(
+    seed: int, count: int
+) -> None:
+    rng = random.Random(seed)
     files = dict(template())
     for _ in range(count):
         if files and min(map(len, files.values())) > 200:
-            chance.choice(DAMAGES)(chance, files)
+            rng.choice(DAMAGES)(rng, files)
     assert check(files) in ("refused", "torn", "whole", "empty")
 
 
-def test_the_untouched_directory_is_read_and_both_outcomes_happen() -> None:
+def test_corruption_fuzzer_produces_both_rejections_and_recoveries() -> None:
     assert check(dict(template())) == "whole"
     outcomes = set()
     for seed in range(60):
-        chance = random.Random(seed)
+        rng = random.Random(seed)
         files = dict(template())
-        chance.choice((flip, zero, truncate))(chance, files)
+        rng.choice((flip, zero, truncate))(rng, files)
         outcomes.add(check(files))
     assert {"refused", "whole"} <= outcomes
 
@@ -239,29 +241,29 @@ def test_invalid_payload_in_an_intact_frame_is_a_bad_record(data: bytes) -> None
 @given(seed=st.integers(0, 1 << 32))
 @settings(max_examples=300, deadline=None)
 def test_invalid_state_is_a_bad_snapshot(seed: int) -> None:
-    chance = random.Random(seed)
-    whole = bytearray(b"".join(encode_state(snapshot(8).state)))
-    for _ in range(chance.randrange(1, 4)):
-        at = chance.randrange(len(whole))
-        whole[at : at + chance.randrange(4)] = chance.randbytes(chance.randrange(4))
+    rng = random.Random(seed)
+    encoded = bytearray(b"".join(encode_state(snapshot(8).state)))
+    for _ in range(rng.randrange(1, 4)):
+        offset = rng.randrange(len(encoded))
+        encoded[offset : offset + rng.randrange(4)] = rng.randbytes(rng.randrange(4))
     try:
-        decode_state(bytes(whole))
+        decode_state(bytes(encoded))
     except BadSnapshot:
         return
 
 
 @given(seed=st.integers(0, 1 << 32))
 @settings(max_examples=200, deadline=None)
-def test_a_saved_file_with_any_damage_is_refused(seed: int) -> None:
-    chance = random.Random(seed)
-    whole = b"".join(encode_saved(snapshot(8)))
-    files = {"saved": whole}
-    chance.choice((flip, truncate, zero, cut_out, repeat, reorder, garbage))(chance, files)
-    if files["saved"] == whole:
+def test_fuzzed_backup_file_is_rejected(seed: int) -> None:
+    rng = random.Random(seed)
+    encoded = b"".join(encode_saved(snapshot(8)))
+    files = {"saved": encoded}
+    rng.choice((flip, truncate, zero, cut_out, repeat, reorder, garbage))(rng, files)
+    if files["saved"] == encoded:
         return
     with pytest.raises(CorruptLog) as error:
         decode_saved(files["saved"], "saved")
-    assert 0 <= error.value.offset <= max(len(files["saved"]), len(whole))
+    assert 0 <= error.value.offset <= max(len(files["saved"]), len(encoded))
 
 
 def append_until_it_fails(log: WriteAheadLog, index: int) -> int:
@@ -274,7 +276,7 @@ def append_until_it_fails(log: WriteAheadLog, index: int) -> int:
         index += 1
 
 
-def test_a_crash_between_closing_a_segment_and_naming_the_next_loses_nothing(
+def test_crash_before_renaming_a_new_wal_segment_loses_no_entry(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def power_cut(*_: object) -> None:

@@ -1,4 +1,4 @@
-"""The pieces of recovery: where a file's content ends, and the collector that keeps still."""
+"""Building blocks of WAL recovery: finding the end of the data, and pausing the GC."""
 
 import gc
 
@@ -15,20 +15,21 @@ BLOCK = 1 << 16
 
 @pytest.mark.parametrize("zeros", [0, 1, 31, BLOCK - 1, BLOCK, BLOCK + 1, 3 * BLOCK])
 @pytest.mark.parametrize("content", [0, 1, 5, BLOCK - 1, BLOCK, 2 * BLOCK + 7])
-def test_content_ends_where_only_zeros_follow(content: int, zeros: int) -> None:
+def test_written_bytes_excludes_trailing_zeros(content: int, zeros: int) -> None:
     body = (bytes(content - 1) + b"\x01") if content else b""
     assert written_bytes(body + bytes(zeros)) == content
 
 
-def test_entry_data_is_read_out_of_the_middle_of_a_frame_and_nothing_beyond_it() -> None:
+def test_entry_payload_is_parsed_strictly_within_its_bounds() -> None:
     command = Command(1, 1, 1, 1, Txn((), (Put(b"k", Blob(b"value")),)))
     data = b"".join(flat_parts(encode_batch(Batch((command,)))))
     framed = b"before" + data + b"\x01\x00\x00\x00behind"
-    start, end = 6, 6 + len(data)
+    start = 6
+    end = 6 + len(data)
     assert parts_within(framed, start, end).values == (b"value",)
-    for wrong in range(start, end):
+    for short_end in range(start, end):
         with pytest.raises(MalformedMessage):
-            parts_within(framed, start, wrong)
+            parts_within(framed, start, short_end)
     with pytest.raises(MalformedMessage):
         parts_within(framed, start, end + 1)
 

@@ -1,4 +1,4 @@
-"""When a save may keep the loop waiting: only where it is allowed, small, and was quick lately."""
+"""A save runs on the event loop only if that is allowed, it is small and the disk is fast."""
 
 from pathlib import Path
 
@@ -7,82 +7,84 @@ import pytest
 from kube_actors.raft import Entry
 from kube_actors.store import FileDisk
 from kube_actors.store.disk.sync_policy import (
+    FAST_STREAK_MIN,
     FORGIVEN_AFTER,
     PENALTY_S,
-    QUICK_IN_A_ROW,
     SLOW_MAX,
     SyncPolicy,
 )
 
 
 def test_saves_use_a_thread_unless_inline_sync_is_allowed() -> None:
-    assert not SyncPolicy(0.0).in_loop(1, 10.0)
+    assert not SyncPolicy(0.0).should_run_inline(1, 10.0)
 
 
-def be_slow(pace: SyncPolicy, now_s: float) -> None:
+def record_slow_syncs(policy: SyncPolicy, now_s: float) -> None:
     for _ in range(SLOW_MAX):
-        pace.took(0.2, now_s)
+        policy.record_duration(0.2, now_s)
 
 
 def test_slow_disk_backs_off_to_a_thread_for_longer_each_time() -> None:
-    pace = SyncPolicy(0.005)
-    assert pace.in_loop(100, 10.0)
-    assert not pace.in_loop(1 << 20, 10.0)
-    be_slow(pace, 10.0)
-    assert not pace.in_loop(100, 10.0 + PENALTY_S - 0.1)
-    assert pace.in_loop(100, 10.0 + PENALTY_S)
-    be_slow(pace, 11.0)
-    assert not pace.in_loop(100, 11.0 + PENALTY_S)
-    assert pace.in_loop(100, 11.0 + 2 * PENALTY_S)
+    policy = SyncPolicy(0.005)
+    assert policy.should_run_inline(100, 10.0)
+    assert not policy.should_run_inline(1 << 20, 10.0)
+    record_slow_syncs(policy, 10.0)
+    assert not policy.should_run_inline(100, 10.0 + PENALTY_S - 0.1)
+    assert policy.should_run_inline(100, 10.0 + PENALTY_S)
+    record_slow_syncs(policy, 11.0)
+    assert not policy.should_run_inline(100, 11.0 + PENALTY_S)
+    assert policy.should_run_inline(100, 11.0 + 2 * PENALTY_S)
 
 
 def test_occasional_slow_sync_stays_inline() -> None:
-    pace = SyncPolicy(0.005)
+    policy = SyncPolicy(0.005)
     for _ in range(10):
-        pace.took(0.2, 10.0)
-        assert pace.in_loop(100, 10.0)
+        policy.record_duration(0.2, 10.0)
+        assert policy.should_run_inline(100, 10.0)
         for _ in range(FORGIVEN_AFTER):
-            pace.took(0.001, 10.0)
+            policy.record_duration(0.001, 10.0)
 
 
 def test_many_fast_syncs_reset_the_backoff() -> None:
-    pace = SyncPolicy(0.005)
+    policy = SyncPolicy(0.005)
     for _ in range(4):
-        be_slow(pace, 0.0)
-    for _ in range(QUICK_IN_A_ROW):
-        pace.took(0.001, 20.0)
-    be_slow(pace, 100.0)
-    assert pace.in_loop(1, 100.0 + PENALTY_S)
+        record_slow_syncs(policy, 0.0)
+    for _ in range(FAST_STREAK_MIN):
+        policy.record_duration(0.001, 20.0)
+    record_slow_syncs(policy, 100.0)
+    assert policy.should_run_inline(1, 100.0 + PENALTY_S)
 
 
 def test_cpu_contention_is_not_taken_for_a_slow_disk() -> None:
-    pace = SyncPolicy(0.005)
+    policy = SyncPolicy(0.005)
     for number in range(1000):
-        assert pace.in_loop(100, 10.0)
-        pace.took(0.008 if number % 4 == 0 else 0.002, 10.0)
+        assert policy.should_run_inline(100, 10.0)
+        policy.record_duration(0.008 if number % 4 == 0 else 0.002, 10.0)
 
 
-def test_a_disk_that_is_always_a_little_slow_has_a_thread_after_a_while() -> None:
-    pace = SyncPolicy(0.005)
-    quick = 0
-    while pace.in_loop(100, 10.0):
-        pace.took(0.008, 10.0)
-        quick += 1
-    assert SLOW_MAX < quick < 100
+def test_consistently_slow_syncs_eventually_move_to_a_thread() -> None:
+    policy = SyncPolicy(0.005)
+    inline_saves = 0
+    while policy.should_run_inline(100, 10.0):
+        policy.record_duration(0.008, 10.0)
+        inline_saves += 1
+    assert SLOW_MAX < inline_saves < 100
 
 
 def test_large_batch_uses_a_thread_unless_the_disk_is_fast() -> None:
-    pace = SyncPolicy(0.005)
-    assert pace.in_loop(1 << 17, 10.0)
+    policy = SyncPolicy(0.005)
+    assert policy.should_run_inline(1 << 17, 10.0)
     for _ in range(100):
-        pace.took(0.003, 10.0)
-    assert not pace.in_loop(1 << 17, 10.0)
-    assert pace.in_loop(1000, 10.0), "one client's writes do not wait for each other"
-    tried = next(number for number in range(1000) if pace.in_loop(1 << 17, 10.0))
-    assert tried > 10
+        policy.record_duration(0.003, 10.0)
+    assert not policy.should_run_inline(1 << 17, 10.0)
+    assert policy.should_run_inline(1000, 10.0), "one client's writes do not wait for each other"
+    saves_until_retry = next(
+        number for number in range(1000) if policy.should_run_inline(1 << 17, 10.0)
+    )
+    assert saves_until_retry > 10
     for _ in range(100):
-        pace.took(0.0002, 10.0)
-    assert pace.in_loop(1 << 17, 10.0)
+        policy.record_duration(0.0002, 10.0)
+    assert policy.should_run_inline(1 << 17, 10.0)
 
 
 @pytest.mark.anyio
@@ -97,7 +99,7 @@ async def test_inline_and_threaded_saves_are_both_recovered(tmp_path: Path, at_o
         await disk.save(None, entries)
     assert disk.size_bytes == 0
     await disk.close()
-    again = FileDisk(tmp_path)
-    recovered = await again.open()
-    await again.close()
+    reopened = FileDisk(tmp_path)
+    recovered = await reopened.open()
+    await reopened.close()
     assert [(entry.index, entry.term) for entry in recovered.entries] == [(1, 1), (2, 3)]

@@ -1,4 +1,4 @@
-"""A torn write is cut and a rotted bit is refused, whatever the values look like.
+"""Torn writes are truncated and bit rot is detected, whatever the payload.
 
 The log's last frame is written over zeros. After a power cut each of its sectors is there or is
 not; after a sync all are. Nothing that was synced may be lost, and no bit of it may change.
@@ -18,7 +18,13 @@ from kube_actors.store.disk import BadFrame, TornTail, pack_frame, read_frames
 from kube_actors.store.disk.frames import ALIGNMENT, FULL, HIDDEN, LogFrame, pack_log_frame
 from kube_actors.store.disk.records import pack_records, unpack_records
 from kube_actors.store.disk.recovery import read_log
-from kube_actors.store.disk.sectors import SECTOR, blank_sectors, hidden_bytes_max, hide, reveal
+from kube_actors.store.disk.sectors import (
+    SECTOR,
+    blank_sectors,
+    escape_overhead_max,
+    escape_sectors,
+    unescape_sectors,
+)
 from kube_actors.store.disk.wal import WriteAheadLog
 
 LOG = 7
@@ -29,13 +35,13 @@ pieces = st.one_of(
     st.integers(1, 700).map(lambda size: b"x" * size),
     st.integers(0, 255).map(lambda byte: bytes((byte,))),
     st.tuples(st.integers(0, 700), st.integers(0, 7), st.integers(0, 700)).map(
-        lambda one: bytes(one[0]) + bytes((1 << one[1],)) + bytes(one[2])
+        lambda layout: bytes(layout[0]) + bytes((1 << layout[1],)) + bytes(layout[2])
     ),
 )
 payloads = st.lists(pieces, max_size=6).map(b"".join)
 
 
-def laid(payload: bytes, before: int) -> tuple[bytes, int, int]:
+def build_segment(payload: bytes, before: int) -> tuple[bytes, int, int]:
     """Return a file with a frame of ``before`` bytes and one of ``payload``, and where it lies."""
     first = pack_log_frame(LOG, 1, b"y" * before, 0)
     last = pack_log_frame(LOG, 2, payload, len(first))
@@ -51,17 +57,17 @@ def read(data: bytes) -> list[LogFrame | TornTail]:
 @settings(max_examples=150, deadline=None)
 def test_sector_escaping_round_trips(payload: bytes, begin: int) -> None:
     blank = blank_sectors(payload, begin)
-    written = hide(payload, begin, blank)
-    assert reveal(written, begin) == payload
-    assert len(written) <= len(payload) + hidden_bytes_max(len(payload))
+    written = escape_sectors(payload, begin, blank)
+    assert unescape_sectors(written, begin) == payload
+    assert len(written) <= len(payload) + escape_overhead_max(len(payload))
 
 
 @given(payloads, st.integers(0, 600))
 @settings(max_examples=200, deadline=None)
-def test_no_whole_sector_of_a_frame_is_a_bit_away_from_blank(payload: bytes, before: int) -> None:
-    data, start, end = laid(payload, before)
-    for at in range(start + -start % SECTOR, end, SECTOR):
-        sector = data[at : min(at + SECTOR, end)]
+def test_every_sector_of_a_wal_frame_has_at_least_two_set_bits(payload: bytes, before: int) -> None:
+    data, start, end = build_segment(payload, before)
+    for offset in range(start + -start % SECTOR, end, SECTOR):
+        sector = data[offset : min(offset + SECTOR, end)]
         assert sum(byte.bit_count() for byte in sector) > 1
     assert [frame.payload for frame in read(data) if isinstance(frame, LogFrame)][1:] == [payload]
 
@@ -70,40 +76,43 @@ def test_no_whole_sector_of_a_frame_is_a_bit_away_from_blank(payload: bytes, bef
 @example(b"x" + bytes(2000), 0, None)
 @example(bytes(1500) + b"\x01" + bytes(1500), 500, None)
 @settings(max_examples=80, deadline=None)
-def test_every_flipped_bit_of_a_synced_frame_is_damage(
+def test_bit_flip_in_a_synced_frame_is_detected(
     payload: bytes, before: int, data: st.DataObject | None
 ) -> None:
-    whole, start, end = laid(payload, before)
+    intact, start, end = build_segment(payload, before)
     bits = range(8 * start, 8 * end)
-    chosen = bits[::7] if data is None else [data.draw(st.sampled_from(bits)) for _ in range(10)]
-    for bit in chosen:
-        rotten = bytearray(whole)
-        rotten[bit // 8] ^= 1 << bit % 8
+    flipped_bits = (
+        bits[::7] if data is None else [data.draw(st.sampled_from(bits)) for _ in range(10)]
+    )
+    for bit in flipped_bits:
+        corrupted = bytearray(intact)
+        corrupted[bit // 8] ^= 1 << bit % 8
         with pytest.raises(BadFrame):
-            read(bytes(rotten))
+            read(bytes(corrupted))
 
 
 @given(payloads, st.integers(0, 600), st.integers(0, 1 << 32))
 @settings(max_examples=200, deadline=None)
-def test_every_torn_write_is_cut_and_costs_nothing_that_was_synced(
+def test_torn_write_is_truncated_without_losing_synced_frames(
     payload: bytes, before: int, seed: int
 ) -> None:
-    whole, start, end = laid(payload, before)
-    chance = random.Random(seed)
-    torn = bytearray(whole)
+    intact, start, end = build_segment(payload, before)
+    rng = random.Random(seed)
+    torn = bytearray(intact)
     lost = False
-    for at in range(start - start % SECTOR, end, SECTOR):
-        low, high = max(at, start), min(at + SECTOR, end)
-        if chance.random() < 0.5:
+    for offset in range(start - start % SECTOR, end, SECTOR):
+        low = max(offset, start)
+        high = min(offset + SECTOR, end)
+        if rng.random() < 0.5:
             torn[low:high] = bytes(high - low)
             lost = True
-    found = read(bytes(torn))
-    assert isinstance(found[0], LogFrame)
-    assert found[0].payload == b"y" * before
+    frames = read(bytes(torn))
+    assert isinstance(frames[0], LogFrame)
+    assert frames[0].payload == b"y" * before
     if lost:
-        assert found[1:] in ([], [TornTail(start)])
+        assert frames[1:] in ([], [TornTail(start)])
     else:
-        assert found == read(whole)
+        assert frames == read(intact)
 
 
 def zeros(index: int, size: int) -> Entry:
@@ -124,20 +133,20 @@ def written(directory: Path, sizes: list[int]) -> tuple[Path, int]:
     return path, start
 
 
-def test_a_log_that_ends_in_an_entry_of_zeros_refuses_every_bit_that_rots(tmp_path: Path) -> None:
+def test_bit_flip_in_a_final_all_zero_entry_is_detected(tmp_path: Path) -> None:
     path, start = written(tmp_path, [600, 5000])
-    whole = path.read_bytes()
-    end = len(whole.rstrip(b"\0"))
+    intact = path.read_bytes()
+    end = len(intact.rstrip(b"\0"))
     for bit in range(8 * start, 8 * end, 101):
-        rotten = bytearray(whole)
-        rotten[bit // 8] ^= 1 << bit % 8
-        path.write_bytes(rotten)
+        corrupted = bytearray(intact)
+        corrupted[bit // 8] ^= 1 << bit % 8
+        path.write_bytes(corrupted)
         with pytest.raises(CorruptLog) as caught:
             read_log(tmp_path)
         assert caught.value.offset == start
 
 
-def test_a_torn_entry_of_zeros_is_cut_and_the_next_one_takes_its_place(tmp_path: Path) -> None:
+def test_torn_all_zero_entry_is_truncated_and_overwritten(tmp_path: Path) -> None:
     path, start = written(tmp_path, [600, 5000])
     torn = bytearray(path.read_bytes())
     sector = start + -start % SECTOR + 3 * SECTOR
@@ -150,15 +159,13 @@ def test_a_torn_entry_of_zeros_is_cut_and_the_next_one_takes_its_place(tmp_path:
     log.begin(None)
     log.append(None, [zeros(2, 700)])
     log.close()
-    again = read_log(tmp_path)
-    assert again is not None
-    assert again.entries == (zeros(1, 600), zeros(2, 700))
+    recovered = read_log(tmp_path)
+    assert recovered is not None
+    assert recovered.entries == (zeros(1, 600), zeros(2, 700))
 
 
 @pytest.mark.parametrize("size", [0, 1, 400, 3000, 200_000])
-def test_entries_of_zeros_come_back_also_where_they_need_a_segment_of_their_own(
-    tmp_path: Path, size: int
-) -> None:
+def test_all_zero_entries_round_trip_across_segments(tmp_path: Path, size: int) -> None:
     log = WriteAheadLog(tmp_path, 1 << 13)
     log.recover()
     log.begin(None)
@@ -171,7 +178,7 @@ def test_entries_of_zeros_come_back_also_where_they_need_a_segment_of_their_own(
     assert contents.entries == tuple(entries)
 
 
-def test_a_log_from_before_blank_sectors_were_hidden_is_read_and_goes_on(tmp_path: Path) -> None:
+def test_wal_in_the_old_frame_format_can_be_read_and_appended_to(tmp_path: Path) -> None:
     path, _ = written(tmp_path, [100, 300, 3000])
     data = path.read_bytes()
     old = b""
@@ -191,15 +198,15 @@ def test_a_log_from_before_blank_sectors_were_hidden_is_read_and_goes_on(tmp_pat
     log.begin(None)
     log.append(None, [zeros(4, 4000)])
     log.close()
-    again = read_log(tmp_path)
-    assert again is not None
-    assert again.entries[-1] == zeros(4, 4000)
-    assert again.boots == 2
+    recovered = read_log(tmp_path)
+    assert recovered is not None
+    assert recovered.entries[-1] == zeros(4, 4000)
+    assert recovered.boots == 2
 
 
 @pytest.mark.parametrize("count", [0, 1, 5, 1 << 20])
 def test_invalid_sector_list_is_a_bad_frame(count: int) -> None:
-    payload = bytearray(hide(bytes(4 * SECTOR), ALIGNMENT, [1]))
+    payload = bytearray(escape_sectors(bytes(4 * SECTOR), ALIGNMENT, [1]))
     payload[-4:] = (0xA0000000 | count).to_bytes(4, "little")
     if count == 1:
         payload[-8:-4] = (0xA0000000 | 9).to_bytes(4, "little")

@@ -1,4 +1,4 @@
-"""The log on disk: what was saved comes back, and damage is named, never guessed away."""
+"""The WAL recovers what was saved, and reports corruption instead of skipping it."""
 
 import os
 import tempfile
@@ -39,8 +39,8 @@ def write_log(directory: Path, entries: list[Entry], *, segment: int = SEGMENT) 
     log = WriteAheadLog(directory, segment)
     log.recover()
     log.begin(None)
-    for one in entries:
-        log.append(HardState(one.term, 1, one.index - 1), [one])
+    for log_entry in entries:
+        log.append(HardState(log_entry.term, 1, log_entry.index - 1), [log_entry])
     log.close()
     return [path.read_bytes() for path in segments(directory)]
 
@@ -100,7 +100,7 @@ def test_later_entries_replace_those_of_the_same_index(tmp_path: Path) -> None:
     assert read_back(tmp_path) == (entry(1), entry(2, 2), entry(3, 2))
 
 
-def test_a_directory_serves_one_member_at_a_time(tmp_path: Path) -> None:
+def test_wal_directory_is_locked_while_open(tmp_path: Path) -> None:
     log = WriteAheadLog(tmp_path, SEGMENT)
     with pytest.raises(DiskInUse):
         WriteAheadLog(tmp_path, SEGMENT)
@@ -124,9 +124,7 @@ def last_frame(directory: Path, entries: list[Entry]) -> tuple[Path, int, int]:
 
 
 @pytest.mark.parametrize("lost", ["all", "head", "tail", "middle", "but the last"])
-def test_a_write_torn_by_a_power_cut_is_cut_off_and_writing_goes_on(
-    tmp_path: Path, lost: str
-) -> None:
+def test_torn_tail_is_truncated_and_the_wal_stays_writable(tmp_path: Path, lost: str) -> None:
     first = [entry(index) for index in range(1, 4)]
     write_log(tmp_path, first, segment=1 << 20)
     path, start, end = last_frame(tmp_path, [entry(4, size=5000)])
@@ -148,7 +146,7 @@ def test_a_write_torn_by_a_power_cut_is_cut_off_and_writing_goes_on(
 
 
 @pytest.mark.parametrize("beyond", [0, 1, 31, 32, 600])
-def test_a_bit_flipped_where_nothing_was_written_does_no_harm(tmp_path: Path, beyond: int) -> None:
+def test_bit_flip_in_preallocated_space_is_ignored(tmp_path: Path, beyond: int) -> None:
     first = [entry(index) for index in range(1, 4)]
     write_log(tmp_path, first, segment=1 << 20)
     path = segments(tmp_path)[-1]
@@ -166,20 +164,20 @@ def test_a_bit_flipped_where_nothing_was_written_does_no_harm(tmp_path: Path, be
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(st.data())
-def test_a_flipped_bit_anywhere_is_noticed(
+def test_bit_flip_in_any_wal_segment_is_detected(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
 ) -> None:
     directory = tmp_path_factory.mktemp("log")
     entries = [entry(index) for index in range(1, 60)]
-    whole = copy_log(directory, 59)
-    which = data.draw(st.integers(0, len(whole) - 1))
-    written = len(whole[which].rstrip(b"\0"))
+    intact = copy_log(directory, 59)
+    segment_index = data.draw(st.integers(0, len(intact) - 1))
+    written = len(intact[segment_index].rstrip(b"\0"))
     offset = data.draw(st.one_of(st.integers(0, written - 1), st.integers(0, SEGMENT - 1)))
-    bad = bytearray(whole[which])
-    bad[offset] ^= 1 << data.draw(st.integers(0, 7))
-    path = segments(directory)[which]
-    path.write_bytes(bad)
-    if offset >= written and which == len(whole) - 1:
+    corrupted = bytearray(intact[segment_index])
+    corrupted[offset] ^= 1 << data.draw(st.integers(0, 7))
+    path = segments(directory)[segment_index]
+    path.write_bytes(corrupted)
+    if offset >= written and segment_index == len(intact) - 1:
         # Only what was never written may change without harm.
         assert read_back(directory) == tuple(entries)
         return
@@ -195,21 +193,21 @@ def test_a_flipped_bit_anywhere_is_noticed(
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(st.data())
-def test_a_missing_swapped_or_cut_segment_is_noticed(
+def test_missing_swapped_or_truncated_segment_is_detected(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
 ) -> None:
     directory = tmp_path_factory.mktemp("log")
     copy_log(directory, 119)
     paths = segments(directory)
-    which = data.draw(st.integers(0, len(paths) - 2))
-    other = data.draw(st.integers(which + 1, len(paths) - 1))
+    segment_index = data.draw(st.integers(0, len(paths) - 2))
+    other = data.draw(st.integers(segment_index + 1, len(paths) - 1))
     damage: dict[str, Callable[[], object]] = {
-        "gone": paths[which].unlink,
-        "swapped": lambda: swap(paths[which], paths[other]),
-        "repeated": lambda: paths[other].write_bytes(paths[which].read_bytes()),
-        "empty": lambda: paths[which].write_bytes(b""),
+        "gone": paths[segment_index].unlink,
+        "swapped": lambda: swap(paths[segment_index], paths[other]),
+        "repeated": lambda: paths[other].write_bytes(paths[segment_index].read_bytes()),
+        "empty": lambda: paths[segment_index].write_bytes(b""),
         "cut": lambda: os.truncate(paths[other], data.draw(st.integers(0, SEGMENT - 1))),
-        "zeroed": lambda: paths[which].write_bytes(bytes(SEGMENT)),
+        "zeroed": lambda: paths[segment_index].write_bytes(bytes(SEGMENT)),
         "longer": lambda: paths[other].write_bytes(paths[other].read_bytes() + bytes(512)),
     }
     damage[data.draw(st.sampled_from(sorted(damage)))]()
@@ -217,22 +215,23 @@ def test_a_missing_swapped_or_cut_segment_is_noticed(
         read_back(directory)
 
 
-def swap(one: Path, other: Path) -> None:
-    mine, theirs = one.read_bytes(), other.read_bytes()
-    one.write_bytes(theirs)
-    other.write_bytes(mine)
+def swap(first: Path, second: Path) -> None:
+    first_data = first.read_bytes()
+    second_data = second.read_bytes()
+    first.write_bytes(second_data)
+    second.write_bytes(first_data)
 
 
-def test_a_record_of_another_log_is_refused(tmp_path: Path) -> None:
+def test_segment_of_another_wal_is_rejected(tmp_path: Path) -> None:
     write_log(tmp_path / "a", [entry(index) for index in range(1, 90)])
     write_log(tmp_path / "b", [entry(index) for index in range(1, 90)])
-    mine, theirs = segments(tmp_path / "a"), segments(tmp_path / "b")
-    mine[1].write_bytes(theirs[1].read_bytes())
+    own_segments, foreign_segments = segments(tmp_path / "a"), segments(tmp_path / "b")
+    own_segments[1].write_bytes(foreign_segments[1].read_bytes())
     with pytest.raises(CorruptLog, match="another log"):
         read_back(tmp_path / "a")
 
 
-def test_a_durable_record_lost_in_the_middle_is_no_torn_tail(tmp_path: Path) -> None:
+def test_zeroed_record_in_the_middle_is_corruption_not_a_torn_tail(tmp_path: Path) -> None:
     write_log(tmp_path, [entry(1, size=2000)], segment=1 << 20)
     path, start, _ = last_frame(tmp_path, [entry(2, size=2000)])
     last_frame(tmp_path, [entry(3, size=2000)])
@@ -265,8 +264,8 @@ def test_a_snapshot_replaces_the_segments_that_it_covers(tmp_path: Path) -> None
     log.append(None, [entry(121)])
     log.close()
     assert len(segments(tmp_path)) < before
-    found = [one.index for one in read_back(tmp_path)]
-    assert found == list(range(61, 122))
+    indexes = [log_entry.index for log_entry in read_back(tmp_path)]
+    assert indexes == list(range(61, 122))
     assert read_newest_snapshot(tmp_path, log.log_id) == snapshot(60)
 
 
@@ -278,7 +277,7 @@ def test_a_snapshot_from_the_leader_replaces_the_whole_log(tmp_path: Path) -> No
     log.mark_snapshot(SnapshotMark(50, 1))
     log.append(None, [entry(51)])
     log.close()
-    assert [one.index for one in read_back(tmp_path)] == [51]
+    assert [log_entry.index for log_entry in read_back(tmp_path)] == [51]
 
 
 @settings(
@@ -287,19 +286,19 @@ def test_a_snapshot_from_the_leader_replaces_the_whole_log(tmp_path: Path) -> No
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(st.data())
-def test_a_damaged_snapshot_file_is_refused(
+def test_corrupt_snapshot_file_is_rejected(
     tmp_path_factory: pytest.TempPathFactory, data: st.DataObject
 ) -> None:
     directory = tmp_path_factory.mktemp("snapshot")
     size = write_snapshot(directory, 77, snapshot(20))
     path = snapshot_path(directory, 20)
-    whole = path.read_bytes()
+    intact = path.read_bytes()
     if data.draw(st.booleans()):
-        path.write_bytes(whole[: data.draw(st.integers(0, size - 1))])
+        path.write_bytes(intact[: data.draw(st.integers(0, size - 1))])
     else:
-        bad = bytearray(whole)
-        bad[data.draw(st.integers(0, size - 1))] ^= 1 << data.draw(st.integers(0, 7))
-        path.write_bytes(bad)
+        corrupted = bytearray(intact)
+        corrupted[data.draw(st.integers(0, size - 1))] ^= 1 << data.draw(st.integers(0, 7))
+        path.write_bytes(corrupted)
     with pytest.raises(CorruptLog) as caught:
         read_newest_snapshot(directory, 77)
     assert caught.value.file == str(path)
@@ -328,7 +327,7 @@ def test_a_failed_sync_is_never_tried_again(
     log.close()
 
 
-def test_a_crash_between_a_new_segment_and_its_first_entries_leaves_no_commit_without_them(
+def test_crash_during_segment_rollover_persists_no_commit_index_beyond_the_log(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     write_log(tmp_path, [entry(1)])
@@ -353,15 +352,15 @@ def test_a_crash_between_a_new_segment_and_its_first_entries_leaves_no_commit_wi
     monkeypatch.undo()
     log.close()
     assert len(segments(tmp_path)) == before + 1
-    again = WriteAheadLog(tmp_path, SEGMENT)
-    contents = again.recover()
-    again.close()
+    reopened = WriteAheadLog(tmp_path, SEGMENT)
+    contents = reopened.recover()
+    reopened.close()
     assert contents is not None
     assert contents.entries == (entry(1),)
     assert contents.hard_state.commit <= 1
 
 
-def test_an_older_snapshot_that_is_finished_late_takes_nothing_from_the_log(
+def test_stale_snapshot_mark_does_not_truncate_the_wal(
     tmp_path: Path,
 ) -> None:
     log = WriteAheadLog(tmp_path, SEGMENT)
@@ -373,8 +372,8 @@ def test_an_older_snapshot_that_is_finished_late_takes_nothing_from_the_log(
     log.append(None, [entry(51)])
     log.mark_snapshot(SnapshotMark(2, 1))
     log.close()
-    assert [one.index for one in read_back(tmp_path)] == [51]
+    assert [log_entry.index for log_entry in read_back(tmp_path)] == [51]
 
 
-def test_frames_begin_where_no_header_can_straddle_a_sector() -> None:
+def test_frames_are_aligned_so_that_headers_never_straddle_a_sector() -> None:
     assert all(frame_size(length) % 32 == 0 for length in range(200))

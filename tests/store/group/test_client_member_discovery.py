@@ -1,4 +1,4 @@
-"""A client learns who belongs to the group: it outlives everybody that it was told of."""
+"""A client discovers new members, and keeps working once its initial ones are gone."""
 
 from contextlib import suppress
 
@@ -22,7 +22,7 @@ async def replace(group: Group, old: int, new: int) -> None:
                 break
             except LearnerNotReady:
                 await anyio.sleep(0.05)
-    # It is decided also when the leader that goes does not live to say so.
+    # The removal commits even if the removed leader exits before it responds.
     with suppress(OutcomeUnknown):
         await group.at(new).remove_member(old)
     await group.ended(old)
@@ -31,7 +31,7 @@ async def replace(group: Group, old: int, new: int) -> None:
 
 
 @pytest.mark.anyio
-async def test_a_client_outlives_all_the_members_that_it_was_given() -> None:
+async def test_client_keeps_working_after_all_initial_members_are_replaced() -> None:
     async with open_group() as group:
         founders = [member_address(number) for number in (1, 2, 3)]
         client = StoreClient(group.actor, founders, learn=True)

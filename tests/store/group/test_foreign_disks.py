@@ -16,11 +16,11 @@ from kube_actors.store.state import Roster
 from tests.store.groups import Group, open_group, put
 
 
-async def run_alone(group: Group, place: int, disk: MemoryDisk | FileDisk) -> None:
+async def run_alone(group: Group, slot: int, disk: MemoryDisk | FileDisk) -> None:
     """Run a killed member without its supervisor, to see what it raises."""
-    config = group.configs[place - 1]
+    config = group.configs[slot - 1]
     with anyio.fail_after(20):
-        async with group.system.client(f"store/{place}") as actor:
+        async with group.system.client(f"store/{slot}") as actor:
             await run_member(actor, config, disk)
 
 
@@ -37,17 +37,17 @@ async def test_swapped_disks_are_rejected_before_any_message_is_sent() -> None:
 
 
 @pytest.mark.anyio
-async def test_another_clusters_disk_in_the_right_place_is_noticed() -> None:
+async def test_disk_of_the_same_member_in_another_cluster_is_rejected() -> None:
     async with open_group(seed=9) as other:
         await other.client.txn(put(b"a"))
-        stranger = other.disks[2]
-    assert isinstance(stranger, MemoryDisk)
+        foreign_disk = other.disks[2]
+    assert isinstance(foreign_disk, MemoryDisk)
     async with open_group() as group:
         await group.client.txn(put(b"b"))
         group.kill(3)
         await anyio.sleep(0.1)
         with pytest.raises(ForeignDisk, match="knows store/3 by a different disk"):
-            await run_alone(group, 3, stranger)
+            await run_alone(group, 3, foreign_disk)
         await group.at(1, 2).txn(put(b"c"))
 
 
@@ -61,7 +61,7 @@ async def test_outdated_disk_copy_is_detected_by_its_run_id(tmp_path: Path) -> N
         shutil.copytree(tmp_path / "3", tmp_path / "old")
         group.revive(3)
         await group.settled()
-        # It has said by then that this life of it has begun.
+        # By then the member has committed the ID of this run.
         await anyio.sleep(2)
         group.kill(3)
         await anyio.sleep(0.2)
@@ -91,7 +91,7 @@ async def test_outdated_disk_copy_is_detected_by_acknowledged_entries(
 
 
 @pytest.mark.anyio
-async def test_an_identity_without_its_log_is_a_lost_log(tmp_path: Path) -> None:
+async def test_identity_file_without_a_wal_raises_lost_log(tmp_path: Path) -> None:
     disks = [FileDisk(tmp_path / str(number)) for number in (1, 2, 3)]
     async with open_group(disks=disks) as group:
         await group.client.txn(put(b"a"))
@@ -108,16 +108,19 @@ async def test_an_identity_without_its_log_is_a_lost_log(tmp_path: Path) -> None
 async def test_restarted_member_keeps_its_identity(tmp_path: Path) -> None:
     disks = [FileDisk(tmp_path / str(number)) for number in (1, 2, 3)]
     async with open_group(disks=disks) as group:
-        for turn in range(3):
-            await group.client.txn(put(b"%d" % turn))
+        for restart in range(3):
+            await group.client.txn(put(b"%d" % restart))
             group.kill(1, 2, 3)
             await anyio.sleep(0.2)
             group.revive(1, 2, 3)
             await group.healthy()
-        kept = [disk.identity.load() for disk in disks]
-        assert all(one.begun and one.founders == kept[0].founders for one in kept)
-        assert tuple(one.incarnation for one in kept) == kept[0].founders
-        assert len(set(kept[0].founders)) == 3
+        identities = [disk.identity.load() for disk in disks]
+        assert all(
+            identity.begun and identity.founders == identities[0].founders
+            for identity in identities
+        )
+        assert tuple(identity.incarnation for identity in identities) == identities[0].founders
+        assert len(set(identities[0].founders)) == 3
 
 
 def test_start_records_of_older_logs_are_read() -> None:

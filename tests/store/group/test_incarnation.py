@@ -1,6 +1,6 @@
-"""An empty disk never votes under a number that has voted, however long nobody answers it.
+"""A member with an empty disk never votes under an ID that has voted before.
 
-Each story is told twice: as it is, and with the weaker form of the rule that loses the write in it.
+Each scenario runs twice: unchanged, and with a mutant that weakens the rule and loses the write.
 """
 
 from collections.abc import Awaitable, Callable
@@ -14,30 +14,30 @@ from kube_actors.store import MemoryDisk, Range
 from kube_actors.store.group import Greeting, PeerHandshakes
 from tests.store.groups import Group, open_group, put
 
-Story = Callable[[Group], Awaitable[None]]
+Scenario = Callable[[Group], Awaitable[None]]
 
 
-def lose(group: Group, place: int) -> None:
-    """Put another disk, an empty one, in a killed member's place."""
-    disk = group.disks[place - 1]
+def wipe_disk(group: Group, slot: int) -> None:
+    """Erase the disk of a killed member."""
+    disk = group.disks[slot - 1]
     assert isinstance(disk, MemoryDisk)
     disk.wipe()
 
 
-async def precious(group: Group) -> None:
-    """Write what must not be lost, with 1 leading and 3 cut off."""
+async def write_without_member_3(group: Group) -> None:
+    """Write the key that must survive, with member 1 leading and member 3 partitioned."""
     if await group.leader() != 1:
         await group.client.move_leader(1)
     group.isolate(3)
     assert (await group.at(1).txn(put(b"precious"))).succeeded
 
 
-async def nobody_answers_for_a_while(group: Group) -> None:
+async def wiped_member_restarts_isolated(group: Group) -> None:
     await group.client.txn(put(b"before"))
     await anyio.sleep(3)
-    await precious(group)
+    await write_without_member_3(group)
     group.kill(1, 2)
-    lose(group, 1)
+    wipe_disk(group, 1)
     group.isolate(1)
     group.revive(1)
     await anyio.sleep(5)
@@ -45,29 +45,29 @@ async def nobody_answers_for_a_while(group: Group) -> None:
     await anyio.sleep(5)
 
 
-async def the_other_had_not_begun(group: Group) -> None:
-    """Two founders begin and acknowledge; what they answer to the third is lost on the way."""
-    answer = PeerHandshakes._reply
+async def peer_has_not_bootstrapped(group: Group) -> None:
+    """Two initial members bootstrap and commit; their handshake replies to the third are lost."""
+    original_reply = PeerHandshakes._reply
 
-    def to_others(self: PeerHandshakes, source: Address, greeting: Greeting) -> None:
+    def reply_except_to_3(self: PeerHandshakes, source: Address, greeting: Greeting) -> None:
         if greeting.member != 3:
-            answer(self, source, greeting)
+            original_reply(self, source, greeting)
 
-    with pytest.MonkeyPatch.context() as lossy:
-        lossy.setattr(PeerHandshakes, "_reply", to_others)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(PeerHandshakes, "_reply", reply_except_to_3)
         assert (await group.at(1, 2).txn(put(b"precious"))).succeeded
         await anyio.sleep(0.2)
         group.kill(1, 2)
-        lose(group, 1)
+        wipe_disk(group, 1)
     group.revive(1)
     await anyio.sleep(5)
 
 
 async def nothing_is_applied_yet(group: Group) -> None:
-    """A write is decided before anybody has applied that its members have begun."""
-    await precious(group)
+    """A write commits before any member has applied the ``MemberStarted`` entries."""
+    await write_without_member_3(group)
     group.kill(1)
-    lose(group, 1)
+    wipe_disk(group, 1)
     group.network.heal()
     group.revive(1)
     await anyio.sleep(0.2)
@@ -75,17 +75,17 @@ async def nothing_is_applied_yet(group: Group) -> None:
     await anyio.sleep(5)
 
 
-STORIES = [
-    (nobody_answers_for_a_while, "an empty disk founds after a while"),
-    (the_other_had_not_begun, "one founder's word is enough"),
+SCENARIOS = [
+    (wiped_member_restarts_isolated, "an empty disk founds after a while"),
+    (peer_has_not_bootstrapped, "one founder's word is enough"),
     (nothing_is_applied_yet, "only what is applied is known"),
 ]
 
 
-async def survives(story: Story) -> bool:
-    """Tell a story, then bring everybody back; say whether the write is there."""
+async def survives(scenario: Scenario) -> bool:
+    """Run a scenario, restart the members, and return whether the write survived."""
     async with open_group(election_ticks=10) as group:
-        await story(group)
+        await scenario(group)
         elected = False
         for number in (1, 3):
             try:
@@ -95,7 +95,7 @@ async def survives(story: Story) -> bool:
         group.network.heal()
         if elected:
             return False
-        # Only now its place is rebuilt; who kept their disks have the write.
+        # Stop the wiped member; those that kept their disks must have the write.
         group.kill(1)
         group.revive(2)
         with anyio.fail_after(60):
@@ -107,14 +107,16 @@ async def survives(story: Story) -> bool:
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("story", [story for story, _ in STORIES])
-async def test_acknowledged_writes_survive_a_lost_disk(story: Story) -> None:
-    assert await survives(story)
+@pytest.mark.parametrize("scenario", [scenario for scenario, _ in SCENARIOS])
+async def test_acknowledged_writes_survive_a_lost_disk(scenario: Scenario) -> None:
+    assert await survives(scenario)
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize(("story", "weaker"), STORIES)
-async def test_weaker_rejoin_rule_loses_acknowledged_writes(story: Story, weaker: str) -> None:
+@pytest.mark.parametrize(("scenario", "weaker"), SCENARIOS)
+async def test_weaker_rejoin_rule_loses_acknowledged_writes(
+    scenario: Scenario, weaker: str
+) -> None:
     (mutant,) = find_mutants((weaker,), "store")
     with mutant.injected():
-        assert not await survives(story)
+        assert not await survives(scenario)

@@ -1,4 +1,4 @@
-"""A member that joins and was not told yet who belongs: it passes for nobody, it saves nothing."""
+"""A joining member serves no requests and takes no snapshot until it has a configuration."""
 
 from functools import partial
 
@@ -25,28 +25,30 @@ from tests.store.groups import open_group, put
 async def test_client_skips_a_member_that_has_not_joined_yet() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a"))
-        group.network.partition([member_address(4)], [member_address(n) for n in (1, 2, 3)])
+        group.network.partition(
+            [member_address(4)], [member_address(member) for member in (1, 2, 3)]
+        )
         await group.client.add_member("m4", learner=True)
         group.join(4)
-        both, alone = group.at(4, 1), group.at(4)
+        failover_client, joiner_client = group.at(4, 1), group.at(4)
         for serializable in (True, False):
             read = Range(b"a", serializable=serializable)
             with pytest.raises(Unreachable):
-                await alone.range(read)
-            assert (await both.range(read)).count == 1
-        for ask in (partial(alone.txn, put(b"b")), partial(alone.compact, 1)):
+                await joiner_client.range(read)
+            assert (await failover_client.range(read)).count == 1
+        for request in (partial(joiner_client.txn, put(b"b")), partial(joiner_client.compact, 1)):
             with pytest.raises(Unreachable):
-                await ask()
-        await both.txn(put(b"b"))
+                await request()
+        await failover_client.txn(put(b"b"))
         with pytest.raises(Unreachable):
-            async with alone.watch(Watch(b"a")):
+            async with joiner_client.watch(Watch(b"a")):
                 pass
-        async with both.watch(Watch(b"a", start_revision=1)) as watched:
+        async with failover_client.watch(Watch(b"a", start_revision=1)) as watched:
             opened, event = await anext(watched), await anext(watched)
             assert (opened.events, len(event.events)) == ((), 1)
         group.network.heal()
         await group.settled()
-        assert (await alone.range(Range(b"a", serializable=True))).count == 1
+        assert (await joiner_client.range(Range(b"a", serializable=True))).count == 1
 
 
 class Recorder(MemoryDisk):
@@ -69,13 +71,13 @@ async def test_no_snapshot_is_taken_without_a_configuration(
     async with open_group(disks=disks, snapshot_entries=20, keep_entries=5) as group:
         for number in range(15):
             await group.client.txn(put(b"k%d" % number))
-        with monkeypatch.context() as replaying:
-            replaying.setattr(Raft, "config_as_of", lambda self, index: ConfigState())
+        with monkeypatch.context() as patch:
+            patch.setattr(Raft, "config_as_of", lambda self, index: ConfigState())
             await group.actor.call("store/1", Defragment())
             assert not disks[0].saved
         await group.actor.call("store/1", Defragment())
-        (kept,) = disks[0].saved
-        assert kept.metadata.config.voters == (1, 2, 3)
+        (snapshot,) = disks[0].saved
+        assert snapshot.metadata.config.voters == (1, 2, 3)
 
 
 @pytest.mark.anyio
@@ -86,8 +88,8 @@ async def test_no_snapshot_is_sent_without_a_configuration(
         for number in range(60):
             await group.client.txn(put(b"k%d" % number))
         await group.settled()
-        with monkeypatch.context() as replaying:
-            replaying.setattr(Raft, "config_as_of", lambda self, index: ConfigState())
+        with monkeypatch.context() as patch:
+            patch.setattr(Raft, "config_as_of", lambda self, index: ConfigState())
             await group.client.add_member("m4", learner=True)
             group.join(4)
             await anyio.sleep(5)

@@ -1,4 +1,4 @@
-"""Members come and go while the group works; nobody is lost and nothing is decided twice."""
+"""Online membership changes lose no data and leave one consistent configuration."""
 
 import logging
 from collections.abc import Awaitable, Callable
@@ -20,23 +20,23 @@ from kube_actors.store import (
 from tests.store.groups import Group, open_group, put, write_until_it_works
 
 
-async def eventually(ask: Callable[[], Awaitable[object]], *errors: type[ActorError]) -> None:
+async def eventually(request: Callable[[], Awaitable[object]], *errors: type[ActorError]) -> None:
     """Ask again while it is refused for a reason that passes."""
     with anyio.fail_after(60):
         while True:
             try:
-                await ask()
+                await request()
                 return
             except errors:
                 await anyio.sleep(0.05)
 
 
 def numbers(members: tuple[MemberInfo, ...]) -> list[int]:
-    return [one.id for one in members]
+    return [member.id for member in members]
 
 
 @pytest.mark.anyio
-async def test_a_learner_joins_empty_gets_everything_and_votes_once_it_is_promoted() -> None:
+async def test_learner_catches_up_and_votes_after_promotion() -> None:
     async with open_group(snapshot_entries=20, keep_entries=5) as group:
         for number in range(60):
             await group.client.txn(put(b"k%d" % number))
@@ -46,7 +46,7 @@ async def test_a_learner_joins_empty_gets_everything_and_votes_once_it_is_promot
             await group.client.promote_member(4)
         group.join(4)
         await eventually(lambda: group.client.promote_member(4), LearnerNotReady)
-        assert [one.learner for one in await group.client.members()] == [False] * 4
+        assert [member.learner for member in await group.client.members()] == [False] * 4
         await group.assert_equal()
         assert (await group.at(4).range(Range(b"k", b"l"))).count == 60
         # It counts: with one of four dead there is a majority, with two there is none.
@@ -57,7 +57,7 @@ async def test_a_learner_joins_empty_gets_everything_and_votes_once_it_is_promot
 
 
 @pytest.mark.anyio
-async def test_a_learner_is_never_counted() -> None:
+async def test_learner_does_not_count_toward_the_quorum() -> None:
     async with open_group() as group:
         await group.client.add_member(learner=True)
         group.join(4)
@@ -70,25 +70,27 @@ async def test_a_learner_is_never_counted() -> None:
             await group.at(1).txn(put(b"a"))
 
 
-async def votes(group: Group, number: int) -> None:
+async def wait_until_voter(group: Group, number: int) -> None:
     """Wait until a member that was added to vote does."""
     with anyio.fail_after(30):
-        while number in [one.id for one in await group.client.members() if one.learner]:  # noqa: ASYNC110
+        while number in [member.id for member in await group.client.members() if member.learner]:  # noqa: ASYNC110
             await anyio.sleep(0.05)
 
 
 @pytest.mark.anyio
-async def test_a_voter_can_be_added_and_the_founders_removed_one_by_one() -> None:
+async def test_initial_members_can_be_replaced_one_by_one() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a", b"1"))
         for number in (4, 5, 6):
             added = await group.client.add_member()
             assert (added.id, added.learner) == (number, True), "it votes once it can"
             group.join(number)
-            await votes(group, number)
+            await wait_until_voter(group, number)
         group.left(1, 2, 3)
         for number in (1, 2, 3):
-            await eventually(lambda one=number: group.client.remove_member(one), OutcomeUnknown)  # type: ignore[misc]
+            await eventually(
+                lambda member=number: group.client.remove_member(member), OutcomeUnknown
+            )  # type: ignore[misc]
             await group.ended(number)
         await group.client.txn(put(b"a", b"2"))
         assert numbers(await group.client.members()) == [4, 5, 6]
@@ -102,36 +104,36 @@ async def test_a_voter_can_be_added_and_the_founders_removed_one_by_one() -> Non
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("through_itself", [False, True])
-async def test_the_leader_can_be_removed_and_ends_by_itself_and_says_so(
+async def test_removed_leader_logs_its_removal_and_exits(
     through_itself: bool, caplog: pytest.LogCaptureFixture
 ) -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a"))
         leader = await group.leader()
-        rest = [member for member in group.numbers if member != leader]
-        through = leader if through_itself else rest[0]
+        others = [member for member in group.numbers if member != leader]
+        contact = leader if through_itself else others[0]
         with caplog.at_level(logging.WARNING):
-            await group.at(through).remove_member(leader)
+            await group.at(contact).remove_member(leader)
             await group.ended(leader)
         assert f"store/{leader} was removed" in caplog.text
-        began = anyio.current_time()
-        await write_until_it_works(group.at(*rest), b"a", b"2")
-        assert anyio.current_time() - began < 1.5
-        assert numbers(await group.at(*rest).members()) == rest
+        start_s = anyio.current_time()
+        await write_until_it_works(group.at(*others), b"a", b"2")
+        assert anyio.current_time() - start_s < 1.5
+        assert numbers(await group.at(*others).members()) == others
 
 
 @pytest.mark.anyio
-async def test_a_member_that_was_removed_while_it_was_away_is_told_when_it_comes_back() -> None:
+async def test_member_removed_while_down_exits_after_restart() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a"))
         leader = await group.leader()
-        away = next(member for member in group.numbers if member != leader)
-        group.kill(away)
-        group.left(away)
-        await group.client.remove_member(away)
+        offline = next(member for member in group.numbers if member != leader)
+        group.kill(offline)
+        group.left(offline)
+        await group.client.remove_member(offline)
         term = (await group.status(leader)).term
-        group.revive(away)
-        await group.ended(away)
+        group.revive(offline)
+        await group.ended(offline)
         assert (await group.status(leader)).term == term, "it disturbed nobody"
         group.crash(leader)
         await group.settled()
@@ -151,7 +153,9 @@ async def test_change_that_would_lose_quorum_is_rejected() -> None:
         # A new voter that does not answer yet would have to: two of four are no majority.
         added = await group.at(other).add_member()
         await anyio.sleep(2)
-        assert [one.learner for one in await group.at(other).members()] == [False] * 3 + [True]
+        assert [member.learner for member in await group.at(other).members()] == [False] * 3 + [
+            True
+        ]
         await group.at(other).remove_member(added.id)
         with pytest.raises(MemberNotFound) as missing:
             await group.at(other).remove_member(9)
@@ -164,7 +168,7 @@ async def test_change_that_would_lose_quorum_is_rejected() -> None:
 
 
 @pytest.mark.anyio
-async def test_the_last_voter_stays_and_a_group_of_one_can_grow() -> None:
+async def test_last_voter_cannot_be_removed_until_another_is_added() -> None:
     async with open_group(1) as group:
         await group.client.txn(put(b"a"))
         with pytest.raises(MembershipRefused, match="last voter"):
@@ -178,12 +182,12 @@ async def test_the_last_voter_stays_and_a_group_of_one_can_grow() -> None:
 
 
 @pytest.mark.anyio
-async def test_names_and_urls_are_replicated_and_nobody_shares_them() -> None:
+async def test_member_names_and_urls_are_replicated_and_unique() -> None:
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks, snapshot_entries=10) as group:
         await group.client.update_member(2, name="two", client_urls=("http://c2",))
-        found = await group.client.update_member(2, peer_urls=("http://p2",))
-        assert found[1] == MemberInfo(2, "two", ("http://p2",), ("http://c2",))
+        members = await group.client.update_member(2, peer_urls=("http://p2",))
+        assert members[1] == MemberInfo(2, "two", ("http://p2",), ("http://c2",))
         with pytest.raises(MembershipRefused, match="called 'two'"):
             await group.client.add_member("two")
         with pytest.raises(MembershipRefused, match="peer url"):
@@ -200,7 +204,7 @@ async def test_names_and_urls_are_replicated_and_nobody_shares_them() -> None:
 
 
 @pytest.mark.anyio
-async def test_leadership_moves_where_it_is_asked_to_go() -> None:
+async def test_move_leader_transfers_leadership_to_a_reachable_member() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a"))
         leader = await group.leader()
@@ -233,7 +237,7 @@ async def test_member_is_reached_at_its_registered_address() -> None:
         group.revive(1)
 
 
-def test_a_joining_member_may_have_any_number() -> None:
+def test_joining_member_accepts_any_positive_id() -> None:
     assert MemberConfig(member=8, joining=True).founders == ()
     with pytest.raises(ValueError, match="at least 1"):
         MemberConfig(member=0, joining=True)
@@ -241,72 +245,72 @@ def test_a_joining_member_may_have_any_number() -> None:
 
 async def churn(group: Group, seed: int) -> None:
     """Add and remove without pause, with deaths at every moment."""
-    chance = group.actor.random
+    rng = group.actor.random
     for _ in range(12):
         try:
             members = numbers(await group.client.members())
-            action = chance.randrange(4)
+            action = rng.randrange(4)
             if action == 0 and len(members) < 6:
-                added = await group.client.add_member(learner=chance.random() < 0.5)
+                added = await group.client.add_member(learner=rng.random() < 0.5)
                 group.join(added.id)
                 group.client = group.at(*group.numbers)
             elif action == 1 and len(members) > 3:
-                await group.client.remove_member(chance.choice(members))
+                await group.client.remove_member(rng.choice(members))
             elif action == 2:
-                await group.client.promote_member(chance.choice(members))
+                await group.client.promote_member(rng.choice(members))
             else:
                 await group.client.txn(put(b"k", b"%d" % seed))
         except ActorError:
             await anyio.sleep(0.1)
-        if chance.random() < 0.5:
-            await anyio.sleep(chance.random())
+        if rng.random() < 0.5:
+            await anyio.sleep(rng.random())
 
 
 async def crash_at_random(group: Group) -> None:
-    chance = group.actor.random
+    rng = group.actor.random
     while True:
-        await anyio.sleep(chance.random())
-        victim = chance.choice(group.numbers)
+        await anyio.sleep(rng.random())
+        victim = rng.choice(group.numbers)
         if not group.has_ended(victim):
             group.crash(victim)
 
 
 async def cut_at_random(group: Group) -> None:
-    chance = group.actor.random
+    rng = group.actor.random
     while True:
-        await anyio.sleep(2 * chance.random())
-        if chance.random() < 0.5:
-            group.isolate(*chance.sample(group.numbers, chance.randrange(1, 3)))
+        await anyio.sleep(2 * rng.random())
+        if rng.random() < 0.5:
+            group.isolate(*rng.sample(group.numbers, rng.randrange(1, 3)))
         else:
             group.network.set_fault("store", "store", drop=0.2, duplicate=0.2, reorder=0.2)
-        await anyio.sleep(2 * chance.random())
+        await anyio.sleep(2 * rng.random())
         group.network.heal()
 
 
 async def survive_changes(
-    seed: int, turns: int, *troubles: Callable[[Group], Awaitable[None]]
+    seed: int, rounds: int, *faults: Callable[[Group], Awaitable[None]]
 ) -> None:
     async with open_group(seed=seed, snapshot_entries=15, keep_entries=3) as group:
         await group.client.txn(put(b"k"))
         async with anyio.create_task_group() as tasks:
-            for trouble in troubles:
-                tasks.start_soon(trouble, group)
-            for _ in range(turns):
+            for fault in faults:
+                tasks.start_soon(fault, group)
+            for _ in range(rounds):
                 await churn(group, seed)
             tasks.cancel_scope.cancel()
         group.network.heal()
-        # Whoever was added without its adder learning of it is started as well: it may be needed.
+        # Also start the members whose addition had an unknown outcome: the quorum may need them.
         for number in range(4, max(group.numbers) + 12):
             if number not in group.numbers:
                 group.join(number)
         await anyio.sleep(5)
-        living = [one for one in group.numbers if not group.has_ended(one)]
-        knowing = [one for one in living if (await group.status(one)).members]
-        members = await group.at(*knowing).members()
-        belonging = numbers(members)
-        started = [one for one in belonging if one in group.numbers]
-        assert set(living) <= {*started, *never_joined(group, belonging)}
-        assert set(started) <= set(living), "nobody who belongs has ended"
+        running = [member for member in group.numbers if not group.has_ended(member)]
+        configured = [member for member in running if (await group.status(member)).members]
+        members = await group.at(*configured).members()
+        member_ids = numbers(members)
+        started = [member for member in member_ids if member in group.numbers]
+        assert set(running) <= {*started, *never_joined(group, member_ids)}
+        assert set(started) <= set(running), "nobody who belongs has ended"
         group.numbers = started
         group.client = group.at(*started)
         await group.assert_equal()
@@ -315,9 +319,9 @@ async def survive_changes(
         await group.client.txn(put(b"k", b"end"))
 
 
-def never_joined(group: Group, belonging: list[int]) -> list[int]:
-    """Return who was added and removed again before anybody could tell it so."""
-    return [one for one in group.numbers if one > 3 and one not in belonging]
+def never_joined(group: Group, member_ids: list[int]) -> list[int]:
+    """Return the members that were added and removed again before they could join."""
+    return [member for member in group.numbers if member > 3 and member not in member_ids]
 
 
 @pytest.mark.anyio
@@ -329,5 +333,7 @@ async def test_changes_under_crashes_leave_one_consistent_configuration(seed: in
 @pytest.mark.soak
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(100, 160))
-async def test_many_changes_under_crashes_cuts_and_losses(seed: int) -> None:
+async def test_membership_stays_consistent_under_crashes_partitions_and_message_loss(
+    seed: int,
+) -> None:
     await survive_changes(seed, 4, crash_at_random, cut_at_random)

@@ -23,7 +23,7 @@ DEPTH_MAX = 4
 def absurd(cls: type, depth: int = 0) -> st.SearchStrategy[Any]:
     """Return a strategy for any instance of a message class."""
     hints = typing.get_type_hints(cls)
-    fields = {one.name: _value(hints[one.name], depth) for one in attrs.fields(cls)}
+    fields = {field.name: _value(hints[field.name], depth) for field in attrs.fields(cls)}
     return st.builds(cls, **fields)
 
 
@@ -44,8 +44,10 @@ def _value(hint: Any, depth: int) -> st.SearchStrategy[Any]:
     if isinstance(hint, type) and issubclass(hint, enum.Enum):
         return st.sampled_from(hint)
     if origin in (typing.Union, types.UnionType):
-        members = [one for one in typing.get_args(hint) if depth < DEPTH_MAX or not _nests(one)]
-        return st.one_of([_value(one, depth + 1) for one in members])
+        members = [
+            member for member in typing.get_args(hint) if depth < DEPTH_MAX or not _nests(member)
+        ]
+        return st.one_of([_value(member, depth + 1) for member in members])
     if origin is tuple:
         return st.lists(_value(typing.get_args(hint)[0], depth), max_size=3).map(tuple)
     return absurd(hint, depth + 1)

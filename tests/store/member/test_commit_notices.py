@@ -1,4 +1,4 @@
-"""A leader that tells of commits with the next entry: who waits is told at once, others soon."""
+"""Delayed commit notices: a forwarding member is notified at once, and the others soon."""
 
 import anyio
 import pytest
@@ -11,40 +11,40 @@ from tests.store.groups import Group, open_group, put
 NOTICE_S = 0.02
 
 
-def counted(group: Group) -> list[tuple[Address, Address]]:
-    """Note who sends to whom from now on."""
+def record_traffic(group: Group) -> list[tuple[Address, Address]]:
+    """Record the source and target of every message from now on."""
     sent: list[tuple[Address, Address]] = []
     send = group.network.send
 
-    def noting(envelope: Envelope) -> None:
+    def recording_send(envelope: Envelope) -> None:
         sent.append((envelope.source, envelope.target))
         send(envelope)
 
-    group.network.send = noting  # type: ignore[method-assign]
+    group.network.send = recording_send  # type: ignore[method-assign]
     return sent
 
 
-async def messages_of_a_row(notice_s: float) -> int:
-    """Count what the members send each other for a hundred writes in a row."""
+async def messages_for_sequential_writes(notice_s: float) -> int:
+    """Count the messages between members for a hundred sequential writes."""
     async with open_group(commit_notice_s=notice_s) as group:
         leader = await group.leader()
         await group.settled()
-        sent = counted(group)
+        sent = record_traffic(group)
         for number in range(100):
             await group.at(leader).txn(put(b"k%d" % number))
-        return sum(1 for pair in sent if all(one.startswith("store/") for one in pair))
+        return sum(1 for pair in sent if all(address.startswith("store/") for address in pair))
 
 
 @pytest.mark.anyio
-async def test_writes_in_a_row_cost_a_third_fewer_messages() -> None:
-    eager = await messages_of_a_row(0.0)
-    lazy = await messages_of_a_row(NOTICE_S)
+async def test_delayed_commit_notices_save_a_third_of_the_messages() -> None:
+    eager = await messages_for_sequential_writes(0.0)
+    lazy = await messages_for_sequential_writes(NOTICE_S)
     assert eager >= 600
     assert lazy <= 410
 
 
 @pytest.mark.anyio
-async def test_a_watcher_at_another_member_hears_of_a_lone_write_soon() -> None:
+async def test_watcher_on_a_follower_sees_a_write_within_the_commit_notice_delay() -> None:
     async with open_group(commit_notice_s=NOTICE_S) as group:
         leader = await group.leader()
         await group.settled()
@@ -86,6 +86,6 @@ async def test_all_members_catch_up_when_writes_stop() -> None:
         assert len(applied) == 1
 
 
-def test_a_notice_that_comes_before_its_cause_is_refused() -> None:
+def test_negative_commit_notice_delay_is_rejected() -> None:
     with pytest.raises(ValueError, match="commit_notice_s must be 0 or more, not -1"):
         MemberConfig(member=1, commit_notice_s=-1)

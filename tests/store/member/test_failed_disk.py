@@ -1,4 +1,4 @@
-"""Who runs a member is told of a disk that fails by its error, however many tasks met it."""
+"""``run_member`` raises one disk error, however many of its tasks hit the failure."""
 
 import pytest
 
@@ -9,7 +9,7 @@ from kube_actors.store.member.writer import Writer
 
 
 @pytest.mark.anyio
-async def test_two_tasks_that_meet_one_failure_end_the_member_with_one_error(
+async def test_disk_failure_in_two_tasks_raises_a_single_error(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def fail(_self: object) -> None:

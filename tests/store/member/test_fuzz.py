@@ -1,4 +1,4 @@
-"""Whatever is sent to a member, it answers or refuses in its own words, and goes on as before."""
+"""A member answers or rejects any request, and keeps running."""
 
 from collections.abc import Callable
 from importlib import import_module
@@ -84,7 +84,9 @@ def test_random_bytes_are_malformed(header: bytes, blobs: tuple[bytes, ...]) -> 
 
 @settings(max_examples=300)
 @given(st.sampled_from(store_messages()).flatmap(absurd), st.data())
-def test_a_damaged_message_is_malformed_or_another_message(sent: Any, data: st.DataObject) -> None:
+def test_corrupted_message_decodes_or_raises_malformed_message(
+    sent: Any, data: st.DataObject
+) -> None:
     try:
         frame = encode(sent)
     except MalformedMessage:
@@ -101,7 +103,7 @@ def test_a_damaged_message_is_malformed_or_another_message(sent: Any, data: st.D
 
 
 def admitted(request: Any) -> bool:
-    """Say whether a member would pass this on to the group."""
+    """Check whether a request passes validation, and so would be proposed."""
     try:
         if isinstance(request, Txn):
             check_txn(MemberConfig(member=1), request)
@@ -117,7 +119,7 @@ COMMANDS = [Txn, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint, Activat
 
 @settings(max_examples=300)
 @given(st.lists(st.sampled_from(COMMANDS).flatmap(absurd).filter(admitted), max_size=8), st.data())
-def test_no_command_in_the_log_can_stop_the_members_that_apply_it(
+def test_fuzzed_commands_apply_without_crashing_the_state_machine(
     requests: list[Any], data: st.DataObject
 ) -> None:
     state = State()
@@ -127,8 +129,8 @@ def test_no_command_in_the_log_can_stop_the_members_that_apply_it(
     for request in requests:
         member, incarnation, sequence, floor = (data.draw(positive) for _ in range(4))
         state.apply(Command(member, incarnation, sequence, floor, request))
-    twin = State.restore(decode_state(b"".join(encode_state(state.freeze()))))
-    assert twin.freeze() == state.freeze()
+    restored = State.restore(decode_state(b"".join(encode_state(state.freeze()))))
+    assert restored.freeze() == state.freeze()
 
 
 def nested(depth: int) -> Txn:
@@ -144,8 +146,8 @@ def test_deeply_nested_transaction_is_rejected_before_proposal(depth: int) -> No
         check_txn(MemberConfig(member=1), decode(encode(nested(depth))))
 
 
-async def ask(group: Group, request: Any) -> None:
-    """Send a request both ways; nothing may come back but an answer or an error of ours."""
+async def send_request(group: Group, request: Any) -> None:
+    """Send a request as a stream or a call; only an ``ActorError`` may be raised."""
     with anyio.fail_after(30):
         if isinstance(request, Watch | WatchSession):
             async with group.actor.stream("store/2", request) as items:
@@ -154,7 +156,7 @@ async def ask(group: Group, request: Any) -> None:
             await group.actor.call("store/2", request, timeout_s=20)
 
 
-async def survives(requests: list[Any]) -> None:
+async def assert_group_survives(requests: list[Any]) -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a", b"1"))
         await group.client.lease(LeaseGrant(100, 7))
@@ -162,7 +164,7 @@ async def survives(requests: list[Any]) -> None:
             await group.settled()
             before = await group.at(2).hash()
             try:
-                await ask(group, request)
+                await send_request(group, request)
             except OutcomeUnknown:
                 raise
             except ActorError:
@@ -182,8 +184,8 @@ def run(function: Callable[..., Any], *args: Any) -> None:
 
 @settings(max_examples=100, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(st.sampled_from(REQUESTS + STREAMS).flatmap(absurd), min_size=1, max_size=12))
-def test_no_request_however_absurd_harms_a_member(requests: list[Any]) -> None:
-    run(survives, requests)
+def test_fuzzed_requests_do_not_crash_or_corrupt_a_member(requests: list[Any]) -> None:
+    run(assert_group_survives, requests)
 
 
 ALWAYS = Compare(b"a", CompareTarget.VERSION, CompareResult.EQUAL, 1)
@@ -208,5 +210,5 @@ ALWAYS = Compare(b"a", CompareTarget.VERSION, CompareResult.EQUAL, 1)
         Txn((), (Put(b"a", Blob(b""), lease=(1 << 64) - 1),)),
     ],
 )
-async def test_the_limits_of_numbers_and_depths(request_: Any) -> None:
-    await survives([request_])
+async def test_extreme_integers_and_nesting_do_not_crash_a_member(request_: Any) -> None:
+    await assert_group_survives([request_])

@@ -1,10 +1,10 @@
-"""Clients that wait for their answers come to share their syncs, however they began."""
+"""Closed-loop clients end up sharing one sync, even if they start out of phase."""
 
 import anyio
 import pytest
 
 from kube_actors.store.disk import MemoryDisk
-from kube_actors.store.member.writer import CROWD
+from kube_actors.store.member.writer import LARGE_BATCH
 from tests.store.groups import open_group, put
 
 SYNC_S, WRITES = 0.01, 20
@@ -22,7 +22,7 @@ async def test_two_alternating_groups_of_writers_merge_into_one_batch() -> None:
         await group.settled()
         began_s = anyio.current_time()
         async with anyio.create_task_group() as tasks:
-            for client in range(4 * CROWD):
+            for client in range(4 * LARGE_BATCH):
                 tasks.start_soon(write, client)
         # Taking turns, each write would wait for the others' sync and then for its own.
         assert anyio.current_time() - began_s < 1.25 * WRITES * SYNC_S

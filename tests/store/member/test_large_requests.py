@@ -1,4 +1,4 @@
-"""What touches very many keys is one revision for everybody, and keeps nobody waiting."""
+"""A request on very many keys is atomic, and does not block the member."""
 
 from collections.abc import AsyncIterator
 
@@ -30,41 +30,41 @@ KEYS = STEP_VERSIONS_MAX + 500
 ALL = (b"k", b"l")
 
 
-async def filled(store: StoreClient, lease: int = 0) -> None:
+async def fill(store: StoreClient, lease: int = 0) -> None:
     for first in range(0, KEYS, 100):
         keys = [b"k%05d" % number for number in range(first, first + 100)]
         await store.txn(Txn((), tuple(Put(key, Blob(b"v"), lease) for key in keys)))
 
 
-async def look_on(group: Group, member: int, seen: list[tuple[int, int]]) -> None:
+async def poll_key_count(group: Group, member: int, observations: list[tuple[int, int]]) -> None:
     """Count the keys at one member again and again; a member that is busy answers all the same."""
     while True:
         read = Range(*ALL, serializable=True, count_only=True)
-        found = await group.at(member).range(read)
-        seen.append((found.revision, found.count))
+        response = await group.at(member).range(read)
+        observations.append((response.revision, response.count))
 
 
-async def assert_in_steps(group: Group) -> None:
+async def assert_within_work_budget(group: Group) -> None:
     for member in group.numbers:
         status = await group.actor.call(f"store/{member}", GetStatus(), timeout_s=5)
         assert 0 < status.step_versions <= STEP_VERSIONS_MAX
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("how", ["deletion", "lease"])
-async def test_a_large_change_is_seen_whole_or_not_at_all_while_members_go_on(how: str) -> None:
+@pytest.mark.parametrize("cause", ["deletion", "lease"])
+async def test_large_deletion_is_atomic_for_concurrent_readers(cause: str) -> None:
     async with open_group() as group:
-        if how == "lease":
+        if cause == "lease":
             await group.client.lease(LeaseGrant(1000, 7))
-        await filled(group.client, 7 if how == "lease" else 0)
+        await fill(group.client, 7 if cause == "lease" else 0)
         await group.settled()
         before = await group.client.current_revision()
-        seen: dict[int, list[tuple[int, int]]] = {member: [] for member in group.numbers}
+        observations: dict[int, list[tuple[int, int]]] = {member: [] for member in group.numbers}
         watch = Watch(*ALL, start_revision=before + 1)
-        async with anyio.create_task_group() as lookers, group.client.watch(watch) as news:
-            for member, found in seen.items():
-                lookers.start_soon(look_on, group, member, found)
-            if how == "lease":
+        async with anyio.create_task_group() as pollers, group.client.watch(watch) as watch_stream:
+            for member, samples in observations.items():
+                pollers.start_soon(poll_key_count, group, member, samples)
+            if cause == "lease":
                 await group.client.lease(LeaseRevoke(7))
             else:
                 await group.client.txn(Txn((), (DeleteRange(*ALL),)))
@@ -72,31 +72,33 @@ async def test_a_large_change_is_seen_whole_or_not_at_all_while_members_go_on(ho
             await group.settled()
             events: list[Event] = []
             while len(events) <= KEYS:
-                events += (await anext(news)).events
-            lookers.cancel_scope.cancel()
-        for found in seen.values():
-            assert {(before, KEYS), (before + 2, 1)} <= set(found)
-            assert set(found) <= {(before, KEYS), (before + 1, 0), (before + 2, 1)}
-        await assert_in_steps(group)
+                events += (await anext(watch_stream)).events
+            pollers.cancel_scope.cancel()
+        for samples in observations.values():
+            assert {(before, KEYS), (before + 2, 1)} <= set(samples)
+            assert set(samples) <= {(before, KEYS), (before + 1, 0), (before + 2, 1)}
+        await assert_within_work_budget(group)
         await group.assert_equal()
         assert [event.kv.mod_revision for event in events] == [before + 1] * KEYS + [before + 2]
-        assert [event.kv.key for event in events[:-1]] == sorted(one.kv.key for one in events[:-1])
+        assert [event.kv.key for event in events[:-1]] == sorted(
+            item.kv.key for item in events[:-1]
+        )
 
 
 @pytest.mark.anyio
 async def test_large_revision_is_sent_to_a_watcher_in_fragments() -> None:
     async with open_group(1) as group:
-        await filled(group.client)
+        await fill(group.client)
         before = await group.client.current_revision()
-        some = Watch(b"k01", b"k02", start_revision=before + 1, prev_kv=True)
+        partial_watch = Watch(b"k01", b"k02", start_revision=before + 1, prev_kv=True)
         async with (
-            group.actor.stream("store/1", some, credit=1) as early,
+            group.actor.stream("store/1", partial_watch, credit=1) as early,
             group.client.watch(Watch(b"x")) as elsewhere,
         ):
             assert (await anext(early)).revision == (await anext(elsewhere)).revision == before
             await group.client.txn(Txn((), (DeleteRange(*ALL),)))
             await group.client.txn(put(b"x"))
-            async with group.actor.stream("store/1", some) as late:
+            async with group.actor.stream("store/1", partial_watch) as late:
                 await anext(late)
                 for items in (early, late):
                     parts: list[Event] = []
@@ -115,19 +117,22 @@ async def test_large_revision_is_sent_to_a_watcher_in_fragments() -> None:
 async def test_fragments_are_reassembled() -> None:
     events = [Event(EventType.PUT, KeyValue(b"%d" % n, Blob(b""), 9, 9, 1)) for n in range(4)]
 
-    async def told() -> AsyncIterator[Watched | WatchedPart]:
+    async def fragments() -> AsyncIterator[Watched | WatchedPart]:
         yield Watched(8)
         yield WatchedPart(tuple(events[:3]))
         yield WatchedPart(tuple(events[3:]))
         yield Watched(9)
 
-    assert [one async for one in WholeRevisions(told())] == [Watched(8), Watched(9, tuple(events))]
+    assert [item async for item in WholeRevisions(fragments())] == [
+        Watched(8),
+        Watched(9, tuple(events)),
+    ]
 
 
 @pytest.mark.anyio
-async def test_a_snapshot_is_taken_before_a_large_change_or_after_it() -> None:
+async def test_snapshot_never_captures_a_partial_large_deletion() -> None:
     async with open_group(snapshot_entries=1 << 30) as group:
-        await filled(group.client)
+        await fill(group.client)
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(group.client.txn, Txn((), (DeleteRange(*ALL),)))
             for member in group.numbers:
@@ -143,7 +148,7 @@ async def test_a_snapshot_is_taken_before_a_large_change_or_after_it() -> None:
 @pytest.mark.anyio
 async def test_concurrent_large_reads_respect_the_work_budget() -> None:
     async with open_group(1) as group:
-        await filled(group.client)
+        await fill(group.client)
         counts: list[int] = []
 
         async def read() -> None:
@@ -153,4 +158,4 @@ async def test_concurrent_large_reads_respect_the_work_budget() -> None:
             for _ in range(10):
                 tasks.start_soon(read)
         assert counts == [KEYS] * 10
-        await assert_in_steps(group)
+        await assert_within_work_budget(group)

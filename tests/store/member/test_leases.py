@@ -1,4 +1,4 @@
-"""Leases: never over early, over soon enough, whatever becomes of leaders meanwhile."""
+"""Leases expire neither early nor much too late, across leader changes."""
 
 import random
 from collections.abc import Callable
@@ -20,7 +20,7 @@ from kube_actors.store import (
     StoreClient,
     Watch,
 )
-from kube_actors.store.member.leases.deadlines import LEFT_MAX, Expiry
+from kube_actors.store.member.leases.deadlines import STALE_ENTRIES_MAX, Expiry
 from kube_actors.store.messages import Command, LeaseCheckpoint
 from kube_actors.store.state import State, decode_state, encode_state
 from tests.store.groups import Group, open_group, put
@@ -30,7 +30,7 @@ TTL_S = 2
 
 
 @define
-class Kept:
+class LeaseHistory:
     """One lease with one key: when keep-alives that were acknowledged were sent, and its end."""
 
     id: int
@@ -39,23 +39,23 @@ class Kept:
     gone_s: float | None = None
 
 
-class Keeper:
+class LeaseHolder:
     """Grants leases and keeps each alive for a while, then lets go of it."""
 
     def __init__(self, client: StoreClient, rng: random.Random) -> None:
         self._client = client
         self._rng = rng
-        self.leases: dict[int, Kept] = {}
+        self.leases: dict[int, LeaseHistory] = {}
 
-    async def run(self, first: int, turns: int) -> None:
-        for number in range(first, first + turns):
-            lease = Kept(number)
+    async def run(self, first: int, rounds: int) -> None:
+        for number in range(first, first + rounds):
+            lease = LeaseHistory(number)
             try:
                 await self._keep(lease)
             except ActorError:
                 lease.stopped_s = anyio.current_time()
 
-    async def _keep(self, lease: Kept) -> None:
+    async def _keep(self, lease: LeaseHistory) -> None:
         sent_s = anyio.current_time()
         await self._client.lease(LeaseGrant(TTL_S, lease.id))
         lease.acknowledged_s.append(sent_s)
@@ -65,10 +65,10 @@ class Keeper:
             await anyio.sleep(self._rng.uniform(0.1, 1.1 * TTL_S))
             sent_s = anyio.current_time()
             try:
-                answer = await self._client.lease(LeaseKeepAlive(lease.id))
+                response = await self._client.lease(LeaseKeepAlive(lease.id))
             except ActorError:
                 continue
-            if answer.ttl_s < 0:
+            if response.ttl_s < 0:
                 break
             lease.acknowledged_s.append(sent_s)
         lease.stopped_s = anyio.current_time()
@@ -81,22 +81,22 @@ class Keeper:
                 async with client.watch(Watch(b"lease/", b"lease0", revision + 1)) as items:
                     async for item in items:
                         for event in item.events:
-                            self._seen(event.type, int(event.kv.key.split(b"/")[1]))
+                            self._record_event(event.type, int(event.kv.key.split(b"/")[1]))
                         revision = max(revision, item.revision)
             except ActorError:
                 await anyio.sleep(0.01)
 
-    def _seen(self, kind: EventType, number: int) -> None:
+    def _record_event(self, kind: EventType, number: int) -> None:
         lease = self.leases.get(number)
         if lease is not None and kind is EventType.DELETE and lease.gone_s is None:
             lease.gone_s = anyio.current_time()
 
 
-async def trouble_leaders(
-    group: Group, disks: list[MemoryDisk], rng: random.Random, turns: int
+async def inject_leader_faults(
+    group: Group, disks: list[MemoryDisk], rng: random.Random, rounds: int
 ) -> None:
-    """Take the lead from whoever has it, again and again, in ways that it may survive."""
-    for _ in range(turns):
+    """Repeatedly inject a random fault at the current leader, and heal it."""
+    for _ in range(rounds):
         await anyio.sleep(rng.uniform(0.2, 2.5))
         leader = await group.leader()
         kind = rng.choice(["kill", "isolate", "pause", "lossy", "cannot send", "slow"])
@@ -107,7 +107,7 @@ async def trouble_leaders(
         elif kind == "pause":
             group.supervisor.pause(f"store/{leader}")
         elif kind == "cannot send":
-            others = [f"store/{one}" for one in group.numbers if one != leader]
+            others = [f"store/{member}" for member in group.numbers if member != leader]
             group.network.partition(f"store/{leader}", others, both=False)
         elif kind == "slow":
             for disk in disks:
@@ -130,19 +130,19 @@ async def test_lease_expires_neither_early_nor_late_across_leaders(seed: int) ->
     checkpoint_s = rng.choice([0.5, 1.5, 300])
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks, seed=seed, lease_checkpoint_s=checkpoint_s) as group:
-        keepers = [Keeper(group.at(n % 3 + 1, (n + 1) % 3 + 1), rng) for n in range(6)]
+        holders = [LeaseHolder(group.at(n % 3 + 1, (n + 1) % 3 + 1), rng) for n in range(6)]
         async with anyio.create_task_group() as tasks:
-            for keeper in keepers:
+            for holder in holders:
                 for member in group.numbers:
-                    tasks.start_soon(keeper.watch, group.at(member))
-            async with anyio.create_task_group() as working:
-                for number, keeper in enumerate(keepers):
-                    working.start_soon(keeper.run, 1 + 100 * number, 6)
-                working.start_soon(trouble_leaders, group, disks, rng, 8)
+                    tasks.start_soon(holder.watch, group.at(member))
+            async with anyio.create_task_group() as workers:
+                for number, holder in enumerate(holders):
+                    workers.start_soon(holder.run, 1 + 100 * number, 6)
+                workers.start_soon(inject_leader_faults, group, disks, rng, 8)
             await group.leader()
             await anyio.sleep(TTL_S + 1.5)
             tasks.cancel_scope.cancel()
-        leases = [lease for keeper in keepers for lease in keeper.leases.values()]
+        leases = [lease for holder in holders for lease in holder.leases.values()]
         assert sum(len(lease.acknowledged_s) for lease in leases) > 30
         for lease in leases:
             assert lease.gone_s is not None, f"{lease} is still there"
@@ -150,15 +150,17 @@ async def test_lease_expires_neither_early_nor_late_across_leaders(seed: int) ->
         assert (await group.client.range(Range(b"lease/", b"lease0"))).count == 0
 
 
-async def two_leaders(group: Group, ttl_s: int, use: Callable[[int], None]) -> tuple[int, int]:
-    """Grant lease 7, replace the leader in the way of ``use``; return the old one and the new."""
+async def grant_then_fail_over(
+    group: Group, ttl_s: int, depose: Callable[[int], None]
+) -> tuple[int, int]:
+    """Grant lease 7, replace the leader with ``depose``; return the old and the new leader."""
     await group.client.txn(put(b"before"))
     old = await group.leader()
     await group.client.lease(LeaseGrant(ttl_s, 7))
     await group.client.txn(put(b"kept", lease=7))
     await anyio.sleep(ttl_s - 0.3)
-    use(old)
-    new = await group.leader(*(one for one in group.numbers if one != old))
+    depose(old)
+    new = await group.leader(*(member for member in group.numbers if member != old))
     return old, new
 
 
@@ -168,10 +170,10 @@ async def test_partitioned_leader_does_not_expire_a_renewed_lease(way: str) -> N
     async with open_group() as group:
 
         def cut(leader: int) -> None:
-            others = [f"store/{one}" for one in group.numbers if one != leader]
+            others = [f"store/{member}" for member in group.numbers if member != leader]
             group.network.partition(f"store/{leader}", others, both=way == "both")
 
-        old, new = await two_leaders(group, 2, cut)
+        old, new = await grant_then_fail_over(group, 2, cut)
         for _ in range(10):
             assert (await group.at(new).lease(LeaseKeepAlive(7))).ttl_s == 2
             await anyio.sleep(0.1)
@@ -199,20 +201,20 @@ async def test_keep_alive_during_revocation_is_not_acknowledged() -> None:
 @pytest.mark.anyio
 async def test_new_leader_resumes_the_ttl_from_the_last_checkpoint() -> None:
     async with open_group(lease_checkpoint_s=10) as group:
-        began = anyio.current_time()
-        old, new = await two_leaders(group, 60, group.kill)
-        left = await group.at(new).lease(LeaseTimeToLive(7))
-        assert left.ttl_s <= 11
-        assert left.granted_ttl_s == 60
+        start_s = anyio.current_time()
+        old, new = await grant_then_fail_over(group, 60, group.kill)
+        time_to_live = await group.at(new).lease(LeaseTimeToLive(7))
+        assert time_to_live.ttl_s <= 11
+        assert time_to_live.granted_ttl_s == 60
         group.revive(old)
         async with group.at(new).watch(Watch(b"kept")) as items:
             await anext(items)
             await anext(items)
-        assert 60 <= anyio.current_time() - began < 60 + 10 + 3
+        assert 60 <= anyio.current_time() - start_s < 60 + 10 + 3
 
 
 @pytest.mark.anyio
-async def test_a_keep_alive_after_a_checkpoint_holds_with_the_next_leader() -> None:
+async def test_renewal_after_a_checkpoint_survives_a_leader_change() -> None:
     async with open_group(lease_checkpoint_s=10) as group:
         await group.client.lease(LeaseGrant(60, 7))
         await group.client.txn(put(b"kept", lease=7))
@@ -221,14 +223,14 @@ async def test_a_keep_alive_after_a_checkpoint_holds_with_the_next_leader() -> N
             assert (await group.at(2).lease(LeaseKeepAlive(7))).ttl_s == 60
         leader = await group.leader()
         group.kill(leader)
-        new = await group.leader(*(one for one in group.numbers if one != leader))
+        new = await group.leader(*(member for member in group.numbers if member != leader))
         assert (await group.at(new).lease(LeaseTimeToLive(7))).ttl_s >= 59
         await anyio.sleep(59)
         assert (await group.at(new).range(Range(b"kept"))).count == 1
 
 
 @pytest.mark.anyio
-async def test_an_idle_group_writes_nothing_for_leases_that_are_short_or_known() -> None:
+async def test_only_leases_longer_than_the_checkpoint_interval_are_checkpointed() -> None:
     async with open_group(lease_checkpoint_s=10) as group:
         await anyio.sleep(1)  # Each member says once that it has a log.
         await group.client.lease(LeaseGrant(9, 1))
@@ -255,7 +257,7 @@ async def test_mass_lease_expiry_does_not_starve_requests() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_lease_shorter_than_an_election_is_made_longer_and_absurd_ones_refused() -> None:
+async def test_short_ttl_is_raised_to_the_minimum_and_invalid_grants_are_rejected() -> None:
     async with open_group(election_ticks=40) as group:
         assert (await group.client.lease(LeaseGrant(1, 5))).ttl_s == 3
         for request in (LeaseGrant(9_000_000_001), LeaseGrant(5, 1 << 63), LeaseGrant(0)):
@@ -270,21 +272,21 @@ def test_remaining_ttls_survive_a_snapshot() -> None:
     requests: list[Any] = [LeaseGrant(60, 5), LeaseGrant(90, -6), LeaseCheckpoint((5, 8), (20, 3))]
     for number, request in enumerate(requests, 1):
         state.apply(Command(1, 1, number, number, request))
-    twin = State.restore(decode_state(b"".join(encode_state(state.freeze()))))
-    for one in (state, twin):
-        assert [(x.id, x.ttl_s, x.remaining_s) for x in one.leases.all()] == [
+    restored = State.restore(decode_state(b"".join(encode_state(state.freeze()))))
+    for replica in (state, restored):
+        assert [(lease.id, lease.ttl_s, lease.remaining_s) for lease in replica.leases.all()] == [
             (5, 60, 20),
             (-6, 90, 0),
         ]
 
 
-def test_leases_for_years_that_are_revoked_at_once_leave_nothing() -> None:
+def test_revoked_long_leases_do_not_accumulate_in_the_expiry_heap() -> None:
     expiry = Expiry()
     expiry.renew(1, 10, 0.0)
-    for lease in range(2, 3 * LEFT_MAX):
+    for lease in range(2, 3 * STALE_ENTRIES_MAX):
         expiry.renew(lease, 1e9, 0.0)
         expiry.forget(lease)
-    assert len(expiry) <= LEFT_MAX + 2
+    assert len(expiry) <= STALE_ENTRIES_MAX + 2
     expiry.renew(1, 10, 5.0)
     assert expiry.over(14.9, 10) == []
     assert expiry.over(15.0, 10) == [1]

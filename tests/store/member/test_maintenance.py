@@ -1,4 +1,4 @@
-"""Room, alarms, members that differ, and snapshots for people."""
+"""Quota, alarms, the corruption check, and backup and restore."""
 
 import anyio
 import attrs
@@ -25,7 +25,7 @@ from tests.store.groups import Group, open_group, put
 
 
 async def fill(group: Group) -> int:
-    """Write until there is no room; return how many keys there are."""
+    """Write until the quota is exceeded; return the number of keys written."""
     for number in range(30):
         try:
             await group.client.txn(put(b"k%d" % number, b"x" * 1000))
@@ -49,7 +49,7 @@ async def test_nospace_alarm_rejects_writes_until_disarmed() -> None:
                 await group.at(member).txn(put(b"a", b""))
             with pytest.raises(NoSpace):
                 await group.at(member).lease(LeaseGrant(10))
-        # What makes room, or takes none, is served.
+        # Reads and requests that free space are still served.
         assert (await group.client.range(Range(b"k", b"l"))).count == filled
         assert (await group.client.txn(Txn((), (Range(b"k0"),)))).succeeded
         await group.client.txn(Txn((), (DeleteRange(b"k", b"l"),)))
@@ -66,7 +66,7 @@ async def test_nospace_alarm_rejects_writes_until_disarmed() -> None:
 
 
 @pytest.mark.anyio
-async def test_an_alarm_outlives_every_member_and_a_snapshot() -> None:
+async def test_alarm_survives_a_snapshot_and_a_full_restart() -> None:
     disks = [MemoryDisk() for _ in range(3)]
     async with open_group(disks=disks, snapshot_entries=5) as group:
         await group.client.activate_alarm(2, AlarmKind.NOSPACE)
@@ -99,7 +99,7 @@ def flip(disk: object, key: bytes) -> None:
     disk._snapshot = attrs.evolve(snapshot, state=state)
 
 
-async def corrupted(group: Group, victim: int) -> None:
+async def corrupt_member(group: Group, victim: int) -> None:
     for number in range(20):
         await group.client.txn(put(b"k%d" % number, b"v"))
     await group.settled()
@@ -112,14 +112,14 @@ async def corrupted(group: Group, victim: int) -> None:
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("leads", [False, True])
-async def test_a_member_whose_data_differs_is_found_and_named_and_the_store_stops(
+async def test_diverged_member_raises_a_corrupt_alarm_that_blocks_requests(
     leads: bool,
 ) -> None:
     async with open_group(corrupt_check_ticks=100) as group:
         await group.client.txn(put(b"a"))
         leader = await group.leader()
-        victim = leader if leads else next(n for n in group.numbers if n != leader)
-        await corrupted(group, victim)
+        victim = leader if leads else next(member for member in group.numbers if member != leader)
+        await corrupt_member(group, victim)
         if leads:
             await group.client.move_leader(victim)
         await anyio.sleep(8)
@@ -147,7 +147,7 @@ async def test_a_member_whose_data_differs_is_found_and_named_and_the_store_stop
 
 
 @pytest.mark.anyio
-async def test_equal_members_raise_no_alarm_while_the_data_changes_and_is_compacted() -> None:
+async def test_corruption_check_raises_no_false_alarm_during_writes_and_compaction() -> None:
     async with open_group(corrupt_check_ticks=5, retention_revisions=10, progress_ticks=7) as group:
         for number in range(200):
             await group.client.txn(put(b"k%d" % (number % 40)))
@@ -163,7 +163,7 @@ def test_corruption_check_trusts_the_majority_or_suspects_all() -> None:
     assert corrupt_members({1: 8}) == []
 
 
-async def saved(group: Group) -> bytes:
+async def download_snapshot(group: Group) -> bytes:
     parts: list[bytes] = []
     async with group.client.snapshot() as items:
         async for item in items:
@@ -182,9 +182,9 @@ async def test_a_saved_snapshot_makes_a_new_group_with_the_same_data() -> None:
         await group.client.txn(put(b"held", lease=lease.id))
         before = await group.client.range(Range(b"\0", b"\0"))
         old = await group.client.range(Range(b"k7", revision=10))
-        data = await saved(group)
-    described = decode_saved(data)
-    assert (described.revision, described.keys, described.leases) == (102, 51, 1)
+        data = await download_snapshot(group)
+    snapshot = decode_saved(data)
+    assert (snapshot.revision, snapshot.keys, snapshot.leases) == (102, 51, 1)
     disks = disks_from_snapshot(data, 5)
     async with open_group(5, disks=list(disks.values())) as group:
         assert await group.client.range(Range(b"\0", b"\0")) == before
@@ -198,12 +198,12 @@ async def test_a_saved_snapshot_makes_a_new_group_with_the_same_data() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_restored_group_can_go_on_at_a_higher_revision_with_no_past() -> None:
+async def test_restore_can_bump_the_revision_and_mark_it_compacted() -> None:
     async with open_group() as group:
         for number in range(10):
             await group.client.txn(put(b"k%d" % (number % 5), b"%d" % number))
         await group.client.txn(Txn((), (DeleteRange(b"k0"),)))
-        data = await saved(group)
+        data = await download_snapshot(group)
     disks = disks_from_snapshot(data, 1, bump_revision=1000, mark_compacted=True)
     async with open_group(1, disks=list(disks.values())) as group:
         read = await group.client.range(Range(b"k", b"l"))
@@ -214,11 +214,11 @@ async def test_a_restored_group_can_go_on_at_a_higher_revision_with_no_past() ->
 
 
 @pytest.mark.anyio
-async def test_a_saved_file_with_any_damage_is_refused_with_its_place() -> None:
+async def test_corrupt_backup_is_rejected_with_file_and_offset() -> None:
     async with open_group(1) as group:
         for number in range(20):
             await group.client.txn(put(b"k%d" % number))
-        data = await saved(group)
+        data = await download_snapshot(group)
     for offset in range(0, len(data), 7):
         damaged = bytearray(data)
         damaged[offset] ^= 1 << offset % 8

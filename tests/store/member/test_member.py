@@ -1,4 +1,4 @@
-"""A group of members in one process: what clients see of it while nothing is broken."""
+"""The client-visible behaviour of a healthy group in one process."""
 
 import anyio
 import pytest
@@ -27,10 +27,10 @@ from tests.store.groups import create, open_group, put
 @pytest.mark.parametrize("members", [1, 3, 5])
 async def test_a_fresh_group_takes_writes_in_less_than_a_tenth_of_a_second(members: int) -> None:
     async with open_group(members) as group:
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         done = await group.client.txn(put(b"a", b"1"))
         assert done.revision == 2
-        assert anyio.current_time() - began < 0.1
+        assert anyio.current_time() - start_s < 0.1
         await group.assert_equal()
 
 
@@ -48,19 +48,19 @@ async def test_a_write_at_any_member_is_read_at_every_other() -> None:
 @pytest.mark.anyio
 async def test_only_one_concurrent_create_succeeds() -> None:
     async with open_group() as group:
-        won: list[int] = []
+        winners: list[int] = []
 
-        async def rival(number: int) -> None:
+        async def try_create(number: int) -> None:
             done = await group.at(number % 3 + 1).txn(create(b"prize", b"%d" % number))
             if done.succeeded:
-                won.append(number)
+                winners.append(number)
 
         async with anyio.create_task_group() as tasks:
             for number in range(30):
-                tasks.start_soon(rival, number)
-        assert len(won) == 1
+                tasks.start_soon(try_create, number)
+        assert len(winners) == 1
         read = await group.client.range(Range(b"prize"))
-        assert read.kvs[0].value == b"%d" % won[0]
+        assert read.kvs[0].value == b"%d" % winners[0]
 
 
 @pytest.mark.anyio
@@ -78,13 +78,13 @@ async def test_members_share_the_bytes_of_a_value(anyio_backend_name: str) -> No
 @pytest.mark.anyio
 async def test_invalid_request_is_rejected_and_changes_nothing() -> None:
     async with open_group() as group:
-        refused = [
+        invalid_txns = [
             put(b""),
             Txn((), (Put(b"a", Blob(b"1")), Put(b"a", Blob(b"2")))),
             Txn((), tuple(Put(b"%d" % n, Blob(b"")) for n in range(129))),
             put(b"a", b"x" * 2_000_000),
         ]
-        for txn in refused:
+        for txn in invalid_txns:
             with pytest.raises(InvalidRequest):
                 await group.client.txn(txn)
         with pytest.raises(LeaseNotFound):
@@ -95,7 +95,7 @@ async def test_invalid_request_is_rejected_and_changes_nothing() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_watch_is_established_before_it_reports_and_then_reports_everything() -> None:
+async def test_watch_confirms_creation_then_delivers_events_in_its_range() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"/a", b"1"))
         await group.settled()
@@ -105,22 +105,25 @@ async def test_a_watch_is_established_before_it_reports_and_then_reports_everyth
             await group.client.txn(put(b"/a", b"2"))
             await group.client.txn(put(b"elsewhere"))
             await group.client.txn(put(b"/b", b"3"))
-            seen = [event for _ in range(2) for event in (await anext(items)).events]
-        assert [(e.kv.key, bytes(e.kv.value)) for e in seen] == [(b"/a", b"2"), (b"/b", b"3")]
-        assert seen[0].prev_kv is not None
-        assert seen[0].prev_kv.value == b"1"
-        assert seen[1].prev_kv is None
+            received = [event for _ in range(2) for event in (await anext(items)).events]
+        assert [(event.kv.key, bytes(event.kv.value)) for event in received] == [
+            (b"/a", b"2"),
+            (b"/b", b"3"),
+        ]
+        assert received[0].prev_kv is not None
+        assert received[0].prev_kv.value == b"1"
+        assert received[1].prev_kv is None
 
 
 @pytest.mark.anyio
-async def test_a_watch_from_the_past_replays_it_and_one_from_before_compaction_is_told() -> None:
+async def test_watch_replays_history_and_fails_for_a_compacted_revision() -> None:
     async with open_group() as group:
         for number in range(10):
             await group.client.txn(put(b"k%d" % number))
         async with group.client.watch(Watch(b"k", b"l", 5)) as items:
             assert (await anext(items)).revision == 4
-            seen = (await anext(items)).events
-        assert [event.kv.mod_revision for event in seen] == list(range(5, 12))
+            received = (await anext(items)).events
+        assert [event.kv.mod_revision for event in received] == list(range(5, 12))
         assert await group.client.compact(8) == 8
         with pytest.raises(Compacted) as caught:
             async with group.client.watch(Watch(b"k", b"l", 5)) as items:
@@ -134,20 +137,20 @@ async def test_a_watch_from_the_past_replays_it_and_one_from_before_compaction_i
 
 
 @pytest.mark.anyio
-async def test_a_watch_may_begin_in_the_future() -> None:
+async def test_watch_can_start_at_a_future_revision() -> None:
     async with open_group() as group:
         async with group.client.watch(Watch(b"a", start_revision=4)) as items:
             await anext(items)
             for number in range(4):
                 await group.client.txn(put(b"a", b"%d" % number))
-            seen: list[int] = []
-            while len(seen) < 2:
-                seen += [event.kv.mod_revision for event in (await anext(items)).events]
-        assert seen == [4, 5]
+            received: list[int] = []
+            while len(received) < 2:
+                received += [event.kv.mod_revision for event in (await anext(items)).events]
+        assert received == [4, 5]
 
 
 @pytest.mark.anyio
-async def test_a_slow_watcher_delays_nobody_and_misses_nothing() -> None:
+async def test_slow_watcher_blocks_no_other_watcher_and_misses_no_event() -> None:
     async with open_group() as group:
         watch = Watch(b"k", b"l", 2)
         async with group.actor.stream("store/1", watch, credit=1) as slow:
@@ -165,7 +168,7 @@ async def test_a_slow_watcher_delays_nobody_and_misses_nothing() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_quiet_watch_reports_progress_when_asked_to() -> None:
+async def test_idle_watch_gets_progress_notifications_with_progress_notify() -> None:
     async with open_group(progress_ticks=20) as group:
         async with group.client.watch(Watch(b"mine", progress_notify=True)) as items:
             await anext(items)
@@ -197,10 +200,10 @@ async def test_lease_expiry_deletes_its_keys() -> None:
         await group.client.txn(put(b"a", lease=granted.id))
         async with group.client.watch(Watch(b"a", b"c")) as items:
             await anext(items)
-            began = anyio.current_time()
-            ended = await anext(items)
-        assert 4.9 <= anyio.current_time() - began < 6
-        assert [(e.type, e.kv.key) for e in ended.events] == [
+            start_s = anyio.current_time()
+            expiry = await anext(items)
+        assert 4.9 <= anyio.current_time() - start_s < 6
+        assert [(event.type, event.kv.key) for event in expiry.events] == [
             (EventType.DELETE, b"a"),
             (EventType.DELETE, b"b"),
         ]
@@ -208,13 +211,13 @@ async def test_lease_expiry_deletes_its_keys() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_lease_that_is_kept_alive_at_any_member_does_not_end() -> None:
+async def test_keep_alive_at_any_member_renews_the_lease() -> None:
     async with open_group() as group:
         granted = await group.client.lease(LeaseGrant(2, id=7))
         await group.client.txn(put(b"a", lease=granted.id))
-        for turn in range(12):
+        for attempt in range(12):
             await anyio.sleep(1)
-            assert (await group.at(turn % 3 + 1).lease(LeaseKeepAlive(7))).ttl_s == 2
+            assert (await group.at(attempt % 3 + 1).lease(LeaseKeepAlive(7))).ttl_s == 2
         state = await group.at(3).lease(LeaseTimeToLive(7, keys=True))
         assert (state.ttl_s, state.granted_ttl_s, state.keys) == (2, 2, (b"a",))
         with pytest.raises(InvalidRequest, match="already exists"):
@@ -236,6 +239,6 @@ async def test_retention_compacts_old_revisions_by_itself() -> None:
         await group.assert_equal()
 
 
-def test_an_even_group_is_refused_with_the_reason() -> None:
+def test_even_member_count_is_rejected() -> None:
     with pytest.raises(ValueError, match="odd"):
         MemberConfig(member=1, members=4)

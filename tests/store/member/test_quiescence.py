@@ -18,18 +18,18 @@ BEAT_S = 0.05
 
 async def member_messages(group: Group, seconds: float) -> int:
     """Count the messages between members during some time."""
-    seen: list[Envelope] = []
+    envelopes: list[Envelope] = []
     send = group.network.send
 
-    def note(envelope: Envelope) -> None:
+    def recording_send(envelope: Envelope) -> None:
         if envelope.source.startswith("store/") and envelope.target.startswith("store/"):
-            seen.append(envelope)
+            envelopes.append(envelope)
         send(envelope)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(group.network, "send", note)
+        patch.setattr(group.network, "send", recording_send)
         await anyio.sleep(seconds)
-    return len(seen)
+    return len(envelopes)
 
 
 async def quiescent(group: Group) -> int:
@@ -53,7 +53,7 @@ async def test_a_quiescent_group_serves_requests_without_waking() -> None:
             assert (status.term, status.answering, status.read_only) == (term, 3, False)
 
 
-async def test_heartbeats_go_on_if_quiescence_is_turned_off() -> None:
+async def test_heartbeats_continue_when_quiescence_is_disabled() -> None:
     async with open_group(quiesce=False) as group:
         await anyio.sleep(5)
         assert await member_messages(group, 1) >= 4 / BEAT_S
@@ -71,12 +71,12 @@ FAULTS: dict[str, Callable[[Group, str], None]] = {
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-async def test_a_lost_leader_is_replaced_in_time_without_any_request(fault: str) -> None:
+async def test_quiescent_group_replaces_a_failed_leader_without_client_traffic(fault: str) -> None:
     async with open_group() as group:
-        old = await quiescent(group)
-        FAULTS[fault](group, member_address(old))
+        old_leader = await quiescent(group)
+        FAULTS[fault](group, member_address(old_leader))
         await anyio.sleep(2 * ELECTION_S + BEAT_S)
-        others = [number for number in group.numbers if number != old]
+        others = [number for number in group.numbers if number != old_leader]
         assert (await group.status(others[0])).leader in others
 
 
@@ -135,7 +135,7 @@ async def test_a_leader_with_a_stuck_disk_steps_down_neither_early_nor_late(late
         assert (await group.status(leader)).leader != leader
 
 
-async def test_watches_get_progress_notifications_at_the_same_interval() -> None:
+async def test_progress_notifications_keep_their_interval_while_quiescent() -> None:
     async with open_group() as group:
         await quiescent(group)
         times_s: list[float] = []
@@ -146,11 +146,11 @@ async def test_watches_get_progress_notifications_at_the_same_interval() -> None
         assert times_s[-1] - times_s[-2] == pytest.approx(100 * BEAT_S)
 
 
-async def test_a_network_subclass_is_not_trusted_to_announce_its_faults() -> None:
-    class Own(MemoryNetwork):
+async def test_link_monitor_treats_a_network_subclass_as_unreliable() -> None:
+    class CustomNetwork(MemoryNetwork):
         pass
 
-    for network, trusted in (MemoryNetwork(), True), (Own(), False):
+    for network, trusted in (MemoryNetwork(), True), (CustomNetwork(), False):
         async with ActorSystem(network) as system:
             addresses = [system.open_port(name).address for name in ("a/1", "a/2")]
             assert system.links.watch(addresses, lambda: None) is trusted

@@ -1,4 +1,4 @@
-"""What a process is out of for a while: a member ends, and its disk says where it was."""
+"""After a transient resource shortage, a member restarts from its disk."""
 
 import os
 import resource
@@ -21,7 +21,7 @@ from tests.store.groups import open_group, put, write_until_it_works
 
 @contextmanager
 def no_descriptors() -> Iterator[None]:
-    """Let nobody open anything in this process."""
+    """Make every attempt to open a file descriptor fail."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     lowest = os.dup(0)
     os.close(lowest)
@@ -33,7 +33,7 @@ def no_descriptors() -> Iterator[None]:
 
 
 @pytest.mark.anyio
-async def test_a_log_that_could_not_begin_a_segment_for_want_of_descriptors_is_opened_again(
+async def test_wal_can_be_reopened_after_running_out_of_file_descriptors(
     tmp_path: Path,
 ) -> None:
     disk = FileDisk(tmp_path, segment_bytes=1 << 14)
@@ -62,10 +62,10 @@ async def test_a_log_that_could_not_begin_a_segment_for_want_of_descriptors_is_o
 async def test_disk_unlocks_its_directory_if_no_thread_can_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def refused(*_: object, **__: object) -> NoReturn:
+    async def fail_to_start_thread(*_: object, **__: object) -> NoReturn:
         raise RuntimeError("can't start new thread")
 
-    monkeypatch.setattr(anyio.to_thread, "run_sync", refused)
+    monkeypatch.setattr(anyio.to_thread, "run_sync", fail_to_start_thread)
     for boot in (1, 2):
         disk = FileDisk(tmp_path)
         assert (await disk.open()).boots == boot
@@ -74,15 +74,16 @@ async def test_disk_unlocks_its_directory_if_no_thread_can_start(
 
 
 @pytest.mark.anyio
-async def test_a_member_that_could_not_allocate_in_the_midst_of_an_entry_starts_from_its_disk(
+async def test_member_restarts_from_disk_after_memory_error_during_apply(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    commit, halves = Keyspace.commit, 0
+    commit = Keyspace.commit
+    failures = 0
 
     def no_memory(self: Keyspace) -> int:
-        nonlocal halves
-        if self.dirty and self.newest(b"b") is not None and halves < 2:
-            halves += 1
+        nonlocal failures
+        if self.dirty and self.newest(b"b") is not None and failures < 2:
+            failures += 1
             raise MemoryError
         return commit(self)
 
@@ -95,7 +96,7 @@ async def test_a_member_that_could_not_allocate_in_the_midst_of_an_entry_starts_
                 written = await group.client.txn(put(b"b"))
             except ActorError:
                 await write_until_it_works(group.client, b"c", b"v")
-        assert halves == 2
+        assert failures == 2
         await group.healthy()
         await group.assert_equal()
         assert written is None or written.succeeded

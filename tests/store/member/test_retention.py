@@ -1,4 +1,4 @@
-"""History is bounded in bytes, without anybody's asking, and never cut to nothing."""
+"""Auto-compaction bounds the history's size, and always keeps its newer half."""
 
 import gc
 import tracemalloc
@@ -23,21 +23,21 @@ SMALL = {
 
 
 @pytest.mark.anyio
-async def test_a_day_of_steady_updates_takes_no_more_than_its_first_hours() -> None:
+async def test_history_and_log_size_stay_bounded_under_steady_updates() -> None:
     async with open_group(tick_s=120.0, **SMALL) as group:
-        held: list[int] = []
+        retained: list[int] = []
         for number in range(24 * 6):
             await anyio.sleep(600)
             await group.client.txn(put(b"key-%02d" % (number % 20), VALUE))
             status = await group.status(1 + number % 3)
-            held.append(status.size_bytes - status.size_in_use_bytes + status.log_bytes)
-        assert max(held[72:]) <= 1.1 * max(held[:72])
-        assert max(held) <= 2 * HISTORY_BYTES
+            retained.append(status.size_bytes - status.size_in_use_bytes + status.log_bytes)
+        assert max(retained[72:]) <= 1.1 * max(retained[:72])
+        assert max(retained) <= 2 * HISTORY_BYTES
         await group.assert_equal()
 
 
 @pytest.mark.anyio
-async def test_the_newer_half_can_always_be_watched_whoever_leads() -> None:
+async def test_auto_compaction_keeps_half_the_history_across_leader_changes() -> None:
     async with open_group(**SMALL) as group:
         for number in range(1, 150):
             await group.client.txn(put(b"a", VALUE))
@@ -55,7 +55,7 @@ async def test_the_newer_half_can_always_be_watched_whoever_leads() -> None:
 
 
 @pytest.mark.anyio
-async def test_compacted_data_leaves_the_log_of_an_idle_group() -> None:
+async def test_idle_group_truncates_its_log_after_compaction() -> None:
     async with open_group() as group:
         for _ in range(12):
             await group.client.txn(put(b"a", b"v" * 1_000_000))
@@ -68,7 +68,7 @@ async def test_compacted_data_leaves_the_log_of_an_idle_group() -> None:
 
 
 @pytest.mark.anyio
-async def test_compacted_data_is_not_retained_by_earlier_runs() -> None:
+async def test_crashed_incarnations_do_not_keep_compacted_values_in_memory() -> None:
     size = 1_000_000
     async with open_group(keep_log_bytes=1000) as group:
         gc.disable()
@@ -82,13 +82,13 @@ async def test_compacted_data_is_not_retained_by_earlier_runs() -> None:
                 await group.healthy()
             await group.client.compact(13)
             await anyio.sleep(2)
-            held = [each for each in tracemalloc.take_snapshot().traces if each.size >= size]
+            retained = [trace for trace in tracemalloc.take_snapshot().traces if trace.size >= size]
         finally:
             tracemalloc.stop()
             gc.enable()
-        assert len(held) <= 3
+        assert len(retained) <= 3
 
 
-def test_a_history_that_could_not_hold_two_requests_is_refused() -> None:
+def test_history_limit_below_two_requests_is_rejected() -> None:
     with pytest.raises(ValueError, match="history_bytes_max must be 0 or at least 3145728"):
         MemberConfig(member=1, history_bytes_max=1 << 20)

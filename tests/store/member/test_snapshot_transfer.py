@@ -1,4 +1,4 @@
-"""A state on its way in chunks: nothing is lost for long, and nobody stops answering meanwhile."""
+"""Chunked snapshot transfer recovers from losses, and members keep responding meanwhile."""
 
 import random
 
@@ -18,29 +18,29 @@ from tests.store.groups import Group, open_group, put, write_until_it_works
 OPTIONS = {"snapshot_entries": 20, "keep_entries": 5, "snapshot_chunk_bytes": 2000}
 
 
-async def left_behind(group: Group, *, count: int = 100) -> int:
+async def make_follower_lag(group: Group, *, count: int = 100) -> int:
     """Cut a follower off until it needs a snapshot of about ``count`` kB; return it."""
     await group.client.txn(put(b"k"))
     leader = await group.leader()
-    away = next(member for member in group.numbers if member != leader)
-    group.isolate(away)
+    lagging = next(member for member in group.numbers if member != leader)
+    group.isolate(lagging)
     for number in range(count):
         await group.at(leader).txn(put(b"k%d" % number, b"x" * 1000))
-    return away
+    return lagging
 
 
 @pytest.mark.anyio
-async def test_chunks_that_are_lost_are_sent_again_within_ticks() -> None:
+async def test_lost_snapshot_chunks_are_resent_promptly() -> None:
     async with open_group(**OPTIONS) as group:
-        away = await left_behind(group)
+        lagging = await make_follower_lag(group)
         group.network.heal()
-        group.network.set_fault("store", f"store/{away}", drop=0.3, delay_s=0.001)
-        group.network.set_fault(f"store/{away}", "store", drop=0.3, delay_s=0.001)
-        began = anyio.current_time()
-        every = Range(b"k", b"l", serializable=True)
-        while (await group.at(away).range(every)).count < 101:  # noqa: ASYNC110
+        group.network.set_fault("store", f"store/{lagging}", drop=0.3, delay_s=0.001)
+        group.network.set_fault(f"store/{lagging}", "store", drop=0.3, delay_s=0.001)
+        start_s = anyio.current_time()
+        read_all = Range(b"k", b"l", serializable=True)
+        while (await group.at(lagging).range(read_all)).count < 101:  # noqa: ASYNC110
             await anyio.sleep(0.02)
-        assert anyio.current_time() - began < 4, "each loss costs ticks, not election timeouts"
+        assert anyio.current_time() - start_s < 4, "each loss costs ticks, not election timeouts"
         group.network.heal()
         await group.assert_equal()
 
@@ -48,24 +48,24 @@ async def test_chunks_that_are_lost_are_sent_again_within_ticks() -> None:
 @pytest.mark.anyio
 async def test_interrupted_snapshot_transfer_resumes() -> None:
     async with open_group(**OPTIONS) as group:
-        away = await left_behind(group, count=400)
+        lagging = await make_follower_lag(group, count=400)
         group.network.heal()
-        group.network.set_fault("store", f"store/{away}", delay_s=(0.05, 0.3))
+        group.network.set_fault("store", f"store/{lagging}", delay_s=(0.05, 0.3))
         await anyio.sleep(0.25)
-        assert (await group.status(away)).revision < 100
-        group.isolate(away)
+        assert (await group.status(lagging)).revision < 100
+        group.isolate(lagging)
         await anyio.sleep(0.3)
         group.network.heal()
-        began = anyio.current_time()
+        start_s = anyio.current_time()
         await group.assert_equal()
-        assert anyio.current_time() - began < 1
+        assert anyio.current_time() - start_s < 1
 
 
 @pytest.mark.anyio
-async def test_a_member_answers_its_leader_while_it_is_sent_a_large_state() -> None:
+async def test_large_snapshot_transfer_causes_no_election() -> None:
     async with open_group(**OPTIONS) as group:
-        away = await left_behind(group, count=300)
-        leader = await group.leader(*[member for member in group.numbers if member != away])
+        lagging = await make_follower_lag(group, count=300)
+        leader = await group.leader(*[member for member in group.numbers if member != lagging])
         term = (await group.status(leader)).term
         group.network.heal()
         group.network.set_fault("store", "store", delay_s=0.05)
@@ -75,12 +75,12 @@ async def test_a_member_answers_its_leader_while_it_is_sent_a_large_state() -> N
 
 
 @pytest.mark.anyio
-async def test_a_leader_that_dies_in_the_middle_is_replaced_by_one_that_sends_it_all() -> None:
+async def test_snapshot_transfer_completes_after_a_leader_failover() -> None:
     async with open_group(**OPTIONS) as group:
-        away = await left_behind(group, count=300)
-        leader = await group.leader(*[member for member in group.numbers if member != away])
+        lagging = await make_follower_lag(group, count=300)
+        leader = await group.leader(*[member for member in group.numbers if member != lagging])
         group.network.heal()
-        group.network.set_fault("store", f"store/{away}", delay_s=0.05)
+        group.network.set_fault("store", f"store/{lagging}", delay_s=0.05)
         await anyio.sleep(0.3)
         group.kill(leader)
         await write_until_it_works(
@@ -110,7 +110,7 @@ async def test_members_of_another_group_are_ignored() -> None:
         assert (await group.at(1, 2).range(Range(b"a"))).count == 1
 
 
-def test_a_large_state_is_read_and_rebuilt_in_many_small_steps() -> None:
+def test_large_snapshot_is_decoded_and_restored_incrementally() -> None:
     state = State()
     for number in range(5000):
         state.keyspace.put(b"k%d" % (number % 3000), Blob(b"v"), 0)
@@ -123,16 +123,16 @@ def test_a_large_state_is_read_and_rebuilt_in_many_small_steps() -> None:
     assert run(State.restoring(frozen)).keyspace.hash() == state.keyspace.hash()
 
 
-def test_a_state_is_read_from_its_blocks_as_if_they_were_one() -> None:
-    chance = random.Random(1)
-    blocks = [chance.randbytes(size) for size in (1, 7, 100, 3)]
-    whole = b"".join(blocks)
+def test_encoded_state_reads_contiguously_across_blocks() -> None:
+    rng = random.Random(1)
+    blocks = [rng.randbytes(size) for size in (1, 7, 100, 3)]
+    expected = b"".join(blocks)
     state = EncodedState(SnapshotMetadata(), blocks, (1, 8, 108, 111), b"")
     assert state.total_bytes == 111
     for size in (1, 5, 1000):
-        found = b""
-        while len(found) < len(whole):
-            part = state.read(len(found), size)
+        data = b""
+        while len(data) < len(expected):
+            part = state.read(len(data), size)
             assert 0 < len(part) <= size
-            found += part
-        assert found == whole
+            data += part
+        assert data == expected

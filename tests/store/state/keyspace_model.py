@@ -1,4 +1,4 @@
-"""A store that keeps its whole history in plain dicts, scripts for it, and how both compare."""
+"""A reference model of the keyspace, strategies for scripts, and comparison with the real one."""
 
 from typing import Any
 
@@ -48,43 +48,52 @@ class Model:
     def revision(self) -> int:
         return len(self.history) - 1
 
-    def select(self, now: Keys, key: bytes, end: bytes) -> list[KeyValue]:
+    def select(self, current: Keys, key: bytes, end: bytes) -> list[KeyValue]:
         if not end:
-            return [now[key]] if key in now else []
-        return [now[k] for k in sorted(now) if k >= key and (end == b"\0" or k < end)]
+            return [current[key]] if key in current else []
+        return [
+            current[stored_key]
+            for stored_key in sorted(current)
+            if stored_key >= key and (end == b"\0" or stored_key < end)
+        ]
 
-    def holds(self, now: Keys, compare: Compare) -> bool:
-        found = self.select(now, compare.key, compare.range_end)
-        if not found:
+    def holds(self, current: Keys, compare: Compare) -> bool:
+        kvs = self.select(current, compare.key, compare.range_end)
+        if not kvs:
             if compare.target is CompareTarget.VALUE:
                 return False
-            found = [KeyValue(b"", Blob(b""), 0, 0, 0)]
-        for kv in found:
-            has: Any = {
+            kvs = [KeyValue(b"", Blob(b""), 0, 0, 0)]
+        for kv in kvs:
+            actual: Any = {
                 CompareTarget.VALUE: bytes(kv.value),
                 CompareTarget.VERSION: kv.version,
                 CompareTarget.CREATE: kv.create_revision,
                 CompareTarget.MOD: kv.mod_revision,
                 CompareTarget.LEASE: kv.lease,
             }[compare.target]
-            wants: Any = compare.value if compare.target is CompareTarget.VALUE else compare.number
-            if not {"=": has == wants, "!=": has != wants, "<": has < wants, ">": has > wants}[
-                compare.result.value
-            ]:
+            operand: Any = (
+                compare.value if compare.target is CompareTarget.VALUE else compare.number
+            )
+            if not {
+                "=": actual == operand,
+                "!=": actual != operand,
+                "<": actual < operand,
+                ">": actual > operand,
+            }[compare.result.value]:
                 return False
         return True
 
     def apply(self, txn: Txn) -> bool:
         before = self.history[-1]
-        now = dict(before)
+        current = dict(before)
         succeeded = all(self.holds(before, compare) for compare in txn.compare)
         revision = self.revision + 1
         deleted: set[bytes] = set()
         changed = False
         for operation in txn.success if succeeded else txn.failure:
             if isinstance(operation, Put):
-                old = now.get(operation.key)
-                now[operation.key] = KeyValue(
+                old = current.get(operation.key)
+                current[operation.key] = KeyValue(
                     operation.key,
                     operation.value,
                     old.create_revision if old else revision,
@@ -94,21 +103,23 @@ class Model:
                 )
                 changed = True
             elif isinstance(operation, DeleteRange):
-                for kv in self.select(now, operation.key, operation.range_end):
-                    del now[kv.key]
+                for kv in self.select(current, operation.key, operation.range_end):
+                    del current[kv.key]
                     deleted.add(kv.key)
                     changed = True
         if changed:
-            self.history.append(now)
+            self.history.append(current)
             self.deleted.append(deleted)
         return succeeded
 
     def revoke(self, lease: int) -> None:
         self.leases.discard(lease)
-        now = {k: kv for k, kv in self.history[-1].items() if kv.lease != lease}
-        if len(now) < len(self.history[-1]):
-            self.deleted.append(self.history[-1].keys() - now.keys())
-            self.history.append(now)
+        current = {
+            stored_key: kv for stored_key, kv in self.history[-1].items() if kv.lease != lease
+        }
+        if len(current) < len(self.history[-1]):
+            self.deleted.append(self.history[-1].keys() - current.keys())
+            self.history.append(current)
 
 
 @st.composite
@@ -148,9 +159,10 @@ steps = st.one_of(
 def lease_is_missing(model: Model, txn: Txn) -> bool:
     before = model.history[-1]
     succeeded = all(model.holds(before, compare) for compare in txn.compare)
-    chosen = txn.success if succeeded else txn.failure
+    branch = txn.success if succeeded else txn.failure
     return any(
-        isinstance(one, Put) and one.lease and one.lease not in model.leases for one in chosen
+        isinstance(operation, Put) and operation.lease and operation.lease not in model.leases
+        for operation in branch
     )
 
 
@@ -159,19 +171,19 @@ def drive(state: State, model: Model, script: list[Any]) -> None:
         request = step
         if isinstance(step, Compact):
             request = Compact(max(1, model.revision - step.revision))
-        answer = state.apply(Command(1, 1, number, number, request))
+        response = state.apply(Command(1, 1, number, number, request))
         if isinstance(step, Txn):
             if lease_is_missing(model, step):
-                assert isinstance(answer, LeaseNotFound)
+                assert isinstance(response, LeaseNotFound)
                 continue
-            assert isinstance(answer, TxnDone)
-            assert answer.succeeded == model.apply(step)
-            assert answer.revision == model.revision
+            assert isinstance(response, TxnDone)
+            assert response.succeeded == model.apply(step)
+            assert response.revision == model.revision
         elif isinstance(step, LeaseGrant):
-            assert isinstance(answer, InvalidRequest) == (step.id in model.leases)
+            assert isinstance(response, InvalidRequest) == (step.id in model.leases)
             model.leases.add(step.id)
         elif isinstance(step, LeaseRevoke):
-            assert isinstance(answer, LeaseNotFound) == (step.id not in model.leases)
+            assert isinstance(response, LeaseNotFound) == (step.id not in model.leases)
             model.revoke(step.id)
 
 
@@ -194,10 +206,10 @@ def assert_events(state: State, model: Model, revision: int) -> None:
     before, after = model.history[revision - 1], model.history[revision]
     events = state.keyspace.changes(revision)
     puts = {event.kv.key: event.kv for event in events if event.type is EventType.PUT}
-    gone = {event.kv.key for event in events if event.type is EventType.DELETE}
+    deleted = {event.kv.key for event in events if event.type is EventType.DELETE}
     assert puts == {key: kv for key, kv in after.items() if kv.mod_revision == revision}
-    assert gone == model.deleted[revision]
-    assert len(events) == len(puts) + len(gone)
+    assert deleted == model.deleted[revision]
+    assert len(events) == len(puts) + len(deleted)
     for event in events:
         if revision - 1 > state.keyspace.compact_revision:
             assert event.prev_kv == before.get(event.kv.key)

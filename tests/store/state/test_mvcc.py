@@ -19,8 +19,9 @@ from tests.store.state.keyspace_model import Model, assert_same, drive, ends, ke
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(steps, max_size=30))
-def test_every_revision_reads_as_it_was_written(script: list[Any]) -> None:
-    state, model = State(), Model()
+def test_reads_at_every_revision_match_the_model(script: list[Any]) -> None:
+    state = State()
+    model = Model()
     drive(state, model, script)
     assert_same(state, model)
     trimmed = State.restore(state.freeze())
@@ -29,22 +30,23 @@ def test_every_revision_reads_as_it_was_written(script: list[Any]) -> None:
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(steps, max_size=25), st.lists(steps, max_size=10))
-def test_a_member_restored_from_a_snapshot_goes_on_exactly_like_one_that_never_stopped(
+def test_restored_state_applies_commands_like_the_original(
     script: list[Any], more: list[Any]
 ) -> None:
-    state, model = State(), Model()
+    state = State()
+    model = Model()
     drive(state, model, script)
     data = b"".join(encode_state(state.freeze()))
-    twin = State.restore(decode_state(data))
+    restored = State.restore(decode_state(data))
     for number, step in enumerate(more):
         command = Command(1, 2, number, number, step)
-        assert repr(state.apply(command)) == repr(twin.apply(command))
-        assert state.keyspace.changes(state.keyspace.revision) == twin.keyspace.changes(
-            twin.keyspace.revision
+        assert repr(state.apply(command)) == repr(restored.apply(command))
+        assert state.keyspace.changes(state.keyspace.revision) == restored.keyspace.changes(
+            restored.keyspace.revision
         )
-    assert state.keyspace.hash() == twin.keyspace.hash()
-    assert state.freeze() == twin.freeze()
-    assert state.keyspace.size_bytes == twin.keyspace.size_bytes
+    assert state.keyspace.hash() == restored.keyspace.hash()
+    assert state.freeze() == restored.freeze()
+    assert state.keyspace.size_bytes == restored.keyspace.size_bytes
 
 
 @settings(max_examples=100, deadline=None)
@@ -58,7 +60,7 @@ def test_a_member_restored_from_a_snapshot_goes_on_exactly_like_one_that_never_s
     st.integers(0, 5),
     st.integers(0, 8),
 )
-def test_a_range_is_sorted_filtered_and_cut_as_asked(
+def test_range_sorting_filters_and_limit_match_the_model(
     script: list[Txn],
     key: bytes,
     end: bytes,
@@ -68,7 +70,8 @@ def test_a_range_is_sorted_filtered_and_cut_as_asked(
     low: int,
     high: int,
 ) -> None:
-    state, model = State(), Model()
+    state = State()
+    model = Model()
     model.leases = set()
     drive(state, model, script)
     request = Range(
@@ -80,7 +83,7 @@ def test_a_range_is_sorted_filtered_and_cut_as_asked(
         min_mod_revision=low,
         max_create_revision=high,
     )
-    found = read_range(state.keyspace, request)
+    response = read_range(state.keyspace, request)
     everything = model.select(model.history[-1], key, end)
     attribute = {
         SortTarget.KEY: "key",
@@ -89,35 +92,35 @@ def test_a_range_is_sorted_filtered_and_cut_as_asked(
         SortTarget.CREATE: "create_revision",
         SortTarget.MOD: "mod_revision",
     }[target]
-    kept = [
+    expected = [
         kv
         for kv in everything
         if kv.mod_revision >= low and (not high or kv.create_revision <= high)
     ]
-    kept.sort(key=lambda kv: getattr(kv, attribute), reverse=order is SortOrder.DESCEND)
-    assert found.count == len(everything)
-    assert found.more == (0 < limit < len(kept))
-    assert list(found.kvs) == (kept[:limit] if limit else kept)
-    bare = read_range(state.keyspace, Range(key, end, keys_only=True))
-    assert [kv.key for kv in bare.kvs] == [kv.key for kv in everything]
-    assert all(kv.value == b"" for kv in bare.kvs)
+    expected.sort(key=lambda kv: getattr(kv, attribute), reverse=order is SortOrder.DESCEND)
+    assert response.count == len(everything)
+    assert response.more == (0 < limit < len(expected))
+    assert list(response.kvs) == (expected[:limit] if limit else expected)
+    keys_only = read_range(state.keyspace, Range(key, end, keys_only=True))
+    assert [kv.key for kv in keys_only.kvs] == [kv.key for kv in everything]
+    assert all(kv.value == b"" for kv in keys_only.kvs)
     counted = read_range(state.keyspace, Range(key, end, count_only=True))
     assert (counted.kvs, counted.count) == ((), len(everything))
 
 
 @given(st.lists(steps, max_size=8), st.data())
-def test_a_damaged_snapshot_is_refused_or_reads_as_a_state(
+def test_corrupted_snapshot_decodes_or_raises_bad_snapshot(
     script: list[Any], data: st.DataObject
 ) -> None:
     state = State()
     drive(state, Model(), script)
-    whole = b"".join(encode_state(state.freeze()))
-    cut = data.draw(st.integers(0, len(whole) - 1))
+    encoded = b"".join(encode_state(state.freeze()))
+    cut = data.draw(st.integers(0, len(encoded) - 1))
     with pytest.raises(BadSnapshot):
-        decode_state(whole[:cut])
-    bad = bytearray(whole)
-    bad[data.draw(st.integers(0, len(whole) - 1))] ^= 1 << data.draw(st.integers(0, 7))
+        decode_state(encoded[:cut])
+    corrupted = bytearray(encoded)
+    corrupted[data.draw(st.integers(0, len(encoded) - 1))] ^= 1 << data.draw(st.integers(0, 7))
     try:
-        decode_state(bytes(bad))
+        decode_state(bytes(corrupted))
     except BadSnapshot:
         return

@@ -1,4 +1,4 @@
-"""A large answer comes in pages; joined they are what one page would have been."""
+"""A paginated range read gives the same result as an unpaginated one."""
 
 from typing import Any
 
@@ -11,8 +11,8 @@ from kube_actors.store.messages import Command, Put, Range, Ranged, SortOrder, S
 from kube_actors.store.state import (
     Keyspace,
     State,
-    following,
-    joined,
+    merge_pages,
+    next_page_request,
     ranges,
     read_page,
     read_range,
@@ -33,52 +33,53 @@ requests = st.builds(
 )
 
 
-def crowd(state: State, sequence: int, value: bytes) -> None:
+def put_five_keys(state: State, sequence: int, value: bytes) -> None:
     puts = tuple(Put(b"k%d" % number, Blob(value)) for number in range(5))
     state.apply(Command(1, 1, sequence, sequence, Txn((), puts)))
 
 
-def in_pages(keyspace: Keyspace, request: Range) -> Ranged:
+def read_in_pages(keyspace: Keyspace, request: Range) -> Ranged:
     pages = [read_page(keyspace, request)]
     while pages[-1].next_key:
-        pages.append(read_page(keyspace, following(request, pages)))
-    return joined(request, pages)
+        pages.append(read_page(keyspace, next_page_request(request, pages)))
+    return merge_pages(request, pages)
 
 
 @settings(
     max_examples=250, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
 )
 @given(st.lists(txns, min_size=4, max_size=15), requests, st.integers(1, 3), st.integers(0, 3))
-def test_pages_of_any_size_make_the_same_answer(
+def test_range_result_is_independent_of_the_page_size(
     script: list[Txn], request: Range, keys_max: int, counted_max: int
 ) -> None:
-    state, model = State(), Model()
+    state = State()
+    model = Model()
     drive(state, model, script)
     keyspace: Any = state.keyspace
     if request.revision > keyspace.revision:
         return
-    whole = read_range(keyspace, request)
-    assert not whole.next_key
+    unpaged = read_range(keyspace, request)
+    assert not unpaged.next_key
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ranges, "PAGE_KEYS", keys_max)
         patch.setattr(ranges, "PAGE_BYTES", 4)
         patch.setattr(ranges, "COUNTED_KEYS", counted_max + 1)
-        assert in_pages(keyspace, request) == whole
-        assert read_range(keyspace, request) == whole
+        assert read_in_pages(keyspace, request) == unpaged
+        assert read_range(keyspace, request) == unpaged
 
 
-def test_pages_are_of_one_revision_whatever_is_written_between_them() -> None:
+def test_paginated_range_reads_one_revision_despite_concurrent_writes() -> None:
     state = State()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ranges, "PAGE_KEYS", 2)
-        crowd(state, 1, b"before")
+        put_five_keys(state, 1, b"before")
         request = Range(b"k", b"l")
         pages = [read_page(state.keyspace, request)]
-        turn = 2
+        sequence = 2
         while pages[-1].next_key:
-            crowd(state, turn, b"after")
-            turn += 1
-            pages.append(read_page(state.keyspace, following(request, pages)))
-    found = joined(request, pages)
-    assert [bytes(kv.value) for kv in found.kvs] == [b"before"] * 5
-    assert found.revision == 2
+            put_five_keys(state, sequence, b"after")
+            sequence += 1
+            pages.append(read_page(state.keyspace, next_page_request(request, pages)))
+    response = merge_pages(request, pages)
+    assert [bytes(kv.value) for kv in response.kvs] == [b"before"] * 5
+    assert response.revision == 2

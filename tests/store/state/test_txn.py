@@ -1,4 +1,4 @@
-"""What a transaction does to the state: all of it in one revision, once, or nothing."""
+"""A transaction applies atomically, in one revision and at most once."""
 
 import itertools
 from typing import Any
@@ -76,22 +76,22 @@ def test_nested_compares_are_evaluated_before_any_write() -> None:
     assert (kv.value, kv.mod_revision) == (b"was absent", 2)
 
 
-def test_a_transaction_that_must_fail_fails_before_it_writes() -> None:
+def test_failing_transaction_writes_nothing() -> None:
     state = State()
     apply(state, Txn((), (Put(b"z", Blob(b"")),)))
-    hopeless: list[tuple[Any, type[ActorError]]] = [
+    failing_operations: list[tuple[Any, type[ActorError]]] = [
         (Put(b"b", Blob(b""), lease=5), LeaseNotFound),
         (Put(b"b", Blob(b""), ignore_value=True), InvalidRequest),
         (Range(b"b", revision=9), FutureRevision),
         (Txn((), (Put(b"b", Blob(b""), lease=5),)), LeaseNotFound),
     ]
-    for operation, error in hopeless:
+    for operation, error in failing_operations:
         assert isinstance(apply(state, Txn((), (Put(b"a", Blob(b"1")), operation))), error)
         assert state.keyspace.newest(b"a") is None
         assert state.keyspace.revision == 2
 
 
-def test_a_put_can_keep_the_value_or_the_lease() -> None:
+def test_put_honours_ignore_value_and_ignore_lease() -> None:
     state = State()
     state.apply(Command(8, 1, 1, 1, LeaseGrant(10, 3)))
     apply(state, Txn((), (Put(b"a", Blob(b"1"), lease=3),)))
@@ -107,7 +107,7 @@ def test_a_put_can_keep_the_value_or_the_lease() -> None:
     assert state.keyspace.newest(b"a") is not None
 
 
-def test_a_request_is_applied_once_however_often_it_arrives() -> None:
+def test_duplicate_and_stale_commands_are_not_applied() -> None:
     state = State()
     put = Txn((), (Put(b"a", Blob(b"1")),))
     first = Command(1, 1, 5, 3, put)
@@ -122,7 +122,7 @@ def test_a_request_is_applied_once_however_often_it_arrives() -> None:
     assert state.keyspace.revision == 5
 
 
-def test_a_batch_comes_back_from_its_parts_and_from_its_flat_form() -> None:
+def test_batch_round_trips_in_memory_and_on_disk_form() -> None:
     batch = Batch(
         tuple(
             Command(1, 2, number, 3, Txn((), (Put(b"k%d" % number, Blob(b"x" * number)),)))

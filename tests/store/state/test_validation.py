@@ -1,4 +1,4 @@
-"""What etcd refuses before it is tried, so do we, in its words."""
+"""Request validation follows etcd's rules and error messages."""
 
 import pytest
 
@@ -21,37 +21,37 @@ from kube_actors.store.state import check_grant, check_range, check_txn, check_w
 CONFIG = MemberConfig(member=1)
 
 
-def a(key: bytes = b"a") -> Put:
+def put(key: bytes = b"a") -> Put:
     return Put(key, Blob(b""))
 
 
 @pytest.mark.parametrize(
     ("txn", "reason"),
     [
-        (Txn((), (a(b""),)), "key is not provided"),
+        (Txn((), (put(b""),)), "key is not provided"),
         (Txn((), (DeleteRange(b""),)), "key is not provided"),
         (Txn((), (), (Range(b""),)), "key is not provided"),
         (
             Txn((Compare(b"", CompareTarget.MOD, CompareResult.EQUAL),), ()),
             "key is not provided",
         ),
-        (Txn((), (Txn((), (a(b""),)),)), "key is not provided"),
-        (Txn((), (a(), a())), "duplicate key"),
-        (Txn((), (), (a(), a())), "duplicate key"),
-        (Txn((), (a(), DeleteRange(b"a"))), "duplicate key"),
-        (Txn((), (DeleteRange(b"a", b"c"), a(b"b"))), "duplicate key"),
-        (Txn((), (DeleteRange(b"a", b"\0"), a(b"z"))), "duplicate key"),
-        (Txn((), (a(), Txn((), (a(),)))), "duplicate key"),
-        (Txn((), (a(), Txn((), (), (DeleteRange(b"a"),)))), "duplicate key"),
-        (Txn((), (Txn((), (a(),)), Txn((), (), (a(),)))), "duplicate key"),
-        (Txn((), (Txn((), (a(), a())),)), "duplicate key"),
-        (Txn((), tuple(a(b"%d" % n) for n in range(129))), "too many operations"),
+        (Txn((), (Txn((), (put(b""),)),)), "key is not provided"),
+        (Txn((), (put(), put())), "duplicate key"),
+        (Txn((), (), (put(), put())), "duplicate key"),
+        (Txn((), (put(), DeleteRange(b"a"))), "duplicate key"),
+        (Txn((), (DeleteRange(b"a", b"c"), put(b"b"))), "duplicate key"),
+        (Txn((), (DeleteRange(b"a", b"\0"), put(b"z"))), "duplicate key"),
+        (Txn((), (put(), Txn((), (put(),)))), "duplicate key"),
+        (Txn((), (put(), Txn((), (), (DeleteRange(b"a"),)))), "duplicate key"),
+        (Txn((), (Txn((), (put(),)), Txn((), (), (put(),)))), "duplicate key"),
+        (Txn((), (Txn((), (put(), put())),)), "duplicate key"),
+        (Txn((), tuple(put(b"%d" % n) for n in range(129))), "too many operations"),
         (Txn((), (Put(b"a", Blob(b"x" * 2_000_000)),)), "request is too large"),
         (Txn((), (Put(b"a", Blob(b"x"), ignore_value=True),)), "value is provided"),
         (Txn((), (Put(b"a", Blob(b""), lease=1, ignore_lease=True),)), "lease is provided"),
     ],
 )
-def test_a_transaction_that_can_never_succeed_is_refused(txn: Txn, reason: str) -> None:
+def test_invalid_transaction_is_rejected_with_etcds_message(txn: Txn, reason: str) -> None:
     with pytest.raises(InvalidRequest, match=reason):
         check_txn(CONFIG, txn)
 
@@ -60,17 +60,17 @@ def test_a_transaction_that_can_never_succeed_is_refused(txn: Txn, reason: str) 
     "txn",
     [
         Txn((), ()),
-        Txn((), (a(), a(b"b")), (a(),)),
-        Txn((), (DeleteRange(b"a", b"c"), DeleteRange(b"b"), a(b"c"))),
-        Txn((), (Txn((), (a(),), (a(),)),)),
-        Txn((), (a(), Range(b"a"), Txn((), (a(b"b"),)))),
+        Txn((), (put(), put(b"b")), (put(),)),
+        Txn((), (DeleteRange(b"a", b"c"), DeleteRange(b"b"), put(b"c"))),
+        Txn((), (Txn((), (put(),), (put(),)),)),
+        Txn((), (put(), Range(b"a"), Txn((), (put(b"b"),)))),
     ],
 )
-def test_branches_exclude_each_other_and_deletes_may_overlap(txn: Txn) -> None:
+def test_same_key_in_both_branches_and_overlapping_deletes_are_valid(txn: Txn) -> None:
     check_txn(CONFIG, txn)
 
 
-def test_ranges_watches_and_leases_have_their_rules() -> None:
+def test_invalid_range_watch_and_lease_grant_are_rejected() -> None:
     with pytest.raises(InvalidRequest):
         check_range(Range(b""))
     with pytest.raises(InvalidRequest):

@@ -1,4 +1,4 @@
-"""What one step costs is counted in versions looked at, never in time: it must not grow."""
+"""The work per step is bounded; it is measured in versions examined, not in time."""
 
 from collections.abc import Callable, Iterator
 from itertools import pairwise
@@ -19,21 +19,21 @@ HOT = b"hot"
 class Counting(list[KeyValue]):
     """A key's versions, which count how many of them are looked at."""
 
-    looked_at = 0
+    examined = 0
 
     def __getitem__(self, index: Any) -> Any:
-        found = super().__getitem__(index)
-        Counting.looked_at += len(found) if isinstance(index, slice) else 1
-        return found
+        result = super().__getitem__(index)
+        Counting.examined += len(result) if isinstance(index, slice) else 1
+        return result
 
     def __iter__(self) -> Iterator[KeyValue]:
         for kv in super().__iter__():
-            Counting.looked_at += 1
+            Counting.examined += 1
             yield kv
 
     def __reversed__(self) -> Iterator[KeyValue]:
         for kv in super().__reversed__():
-            Counting.looked_at += 1
+            Counting.examined += 1
             yield kv
 
     def __delitem__(self, index: SupportsIndex | slice) -> None:
@@ -44,31 +44,31 @@ def apply(state: State, txn: Txn, sequence: int) -> None:
     state.apply(Command(1, 1, sequence, sequence, txn))
 
 
-def hot(versions: int, value: bytes = b"v") -> Keyspace:
+def keyspace_with_hot_key(versions: int, value: bytes = b"v") -> Keyspace:
     """Write one key so often, the first time at revision 2; another one is written in between."""
     state = State()
     for sequence in range(1, versions + 1):
         apply(state, Txn((), (Put(HOT, Blob(value)), Put(b"k%d" % sequence, Blob(b"")))), sequence)
     keyspace = state.keyspace
     keyspace._history[HOT] = Counting(keyspace._history[HOT])
-    Counting.looked_at = 0
+    Counting.examined = 0
     return keyspace
 
 
-def looked_at(what: Callable[[], object]) -> int:
-    before = Counting.looked_at
-    what()
-    return Counting.looked_at - before
+def examined(action: Callable[[], object]) -> int:
+    before = Counting.examined
+    action()
+    return Counting.examined - before
 
 
 @pytest.mark.parametrize("back", [0.0, 0.1, 0.5, 0.9])
-def test_twice_the_history_is_hardly_more_work_per_event_or_read(back: float) -> None:
+def test_version_lookup_is_logarithmic_in_the_history_length(back: float) -> None:
     for versions in (1000, 2000, 4000):
-        keyspace = hot(versions)
+        keyspace = keyspace_with_hot_key(versions)
         revision = 2 + int(back * (versions - 1))
-        most = 2 * versions.bit_length() + 4
-        assert looked_at(lambda: keyspace.changes(revision, HOT, b"")) <= most  # noqa: B023
-        assert looked_at(lambda: keyspace.at(HOT, revision)) <= most  # noqa: B023
+        limit = 2 * versions.bit_length() + 4
+        assert examined(lambda: keyspace.changes(revision, HOT, b"")) <= limit  # noqa: B023
+        assert examined(lambda: keyspace.at(HOT, revision)) <= limit  # noqa: B023
         (event,) = keyspace.changes(revision, HOT, b"")
         assert event.kv.mod_revision == revision
         assert (event.prev_kv.version if event.prev_kv else 0) == event.kv.version - 1
@@ -78,27 +78,27 @@ def test_twice_the_history_is_hardly_more_work_per_event_or_read(back: float) ->
 def test_incremental_compaction_is_bounded_per_step_and_complete(
     compact: int,
 ) -> None:
-    keyspace, twin = hot(2000), hot(2000)
-    for one in (keyspace, twin):
-        one.compact(compact)
-    Counting.looked_at = 0
+    keyspace, reference = keyspace_with_hot_key(2000), keyspace_with_hot_key(2000)
+    for replica in (keyspace, reference):
+        replica.compact(compact)
+    Counting.examined = 0
     steps = 0
     for _ in keyspace.trimming():
         steps += 1
-        assert Counting.looked_at <= TRIM_CHANGES + 40
-        Counting.looked_at = 0
+        assert Counting.examined <= TRIM_CHANGES + 40
+        Counting.examined = 0
     assert steps <= 2 + 2 * compact // TRIM_CHANGES
     assert keyspace.untrimmed == 0
-    twin.trim()
-    assert run(keyspace.freezing()) == run(twin.freezing())
-    assert (keyspace.size_bytes, keyspace.hash()) == (twin.size_bytes, twin.hash())
+    reference.trim()
+    assert run(keyspace.freezing()) == run(reference.freezing())
+    assert (keyspace.size_bytes, keyspace.hash()) == (reference.size_bytes, reference.hash())
 
 
 def test_large_transaction_is_compacted_in_steps() -> None:
     state = State()
     puts = [Put(b"k%04d" % number, Blob(b"v")) for number in range(1500)]
-    for turn in range(3):
-        apply(state, Txn((), tuple(puts)), turn + 1)
+    for index in range(3):
+        apply(state, Txn((), tuple(puts)), index + 1)
     apply(state, Txn((), (DeleteRange(b"k", b"l"),)), 4)
     apply(state, Txn((), (Put(b"z", Blob(b"v")),)), 5)
     keyspace = state.keyspace
@@ -106,29 +106,29 @@ def test_large_transaction_is_compacted_in_steps() -> None:
         keyspace.compact(compact)
         sizes = [keyspace.size_bytes]
         sizes += [keyspace.size_bytes for _ in keyspace.trimming()]
-        given_back = [one - other for one, other in pairwise(sizes)]
-        assert max(given_back) <= TRIM_CHANGES * 2 * len(b"k0000v")
+        freed_bytes = [before - after for before, after in pairwise(sizes)]
+        assert max(freed_bytes) <= TRIM_CHANGES * 2 * len(b"k0000v")
     assert keyspace.size_bytes == len(b"zv")
-    assert list(keyspace.pieces(b"\0", b"\0")) == [[keyspace.newest(b"z")]]
+    assert list(keyspace.read_chunks(b"\0", b"\0")) == [[keyspace.newest(b"z")]]
 
 
 def test_incremental_hash_is_bounded_per_step_and_equal() -> None:
-    keyspace = hot(3000)
-    digest, place = keyspace.hash_slice(b"", 2500, 100)
-    while place is not None:
-        Counting.looked_at = 0
-        digest, place = keyspace.hash_slice(place, 2500, 100, digest)
-        assert Counting.looked_at <= 100 + 40
+    keyspace = keyspace_with_hot_key(3000)
+    digest, position = keyspace.hash_slice(b"", 2500, 100)
+    while position is not None:
+        Counting.examined = 0
+        digest, position = keyspace.hash_slice(position, 2500, 100, digest)
+        assert Counting.examined <= 100 + 40
     assert digest == keyspace.hash(2500)
 
 
-def test_a_step_over_large_values_ends_by_their_bytes() -> None:
-    keyspace = hot(20, b"v" * (1 << 20))
+def test_hashing_and_encoding_steps_are_bounded_in_bytes() -> None:
+    keyspace = keyspace_with_hot_key(20, b"v" * (1 << 20))
     steps = 0
-    digest, place = keyspace.hash_slice(b"", 21, 512)
-    while place is not None:
+    digest, position = keyspace.hash_slice(b"", 21, 512)
+    while position is not None:
         steps += 1
-        digest, place = keyspace.hash_slice(place, 21, 512, digest)
+        digest, position = keyspace.hash_slice(position, 21, 512, digest)
     assert steps >= 18
     data = b"".join(encode_state(State().freeze()))
     assert decode_state(data) == State().freeze()
@@ -140,7 +140,7 @@ def test_a_step_over_large_values_ends_by_their_bytes() -> None:
     assert len(list(decoding(b"".join(blocks)))) >= (20 << 20) // (DECODED_BYTES + (1 << 20))
 
 
-def test_restoring_takes_steps_whatever_the_shape_of_the_state() -> None:
+def test_snapshot_of_one_large_revision_is_restored_incrementally() -> None:
     state = State()
     puts = tuple(Put(b"k%05d" % number, Blob(b"v")) for number in range(6000))
     apply(state, Txn((), puts), 1)

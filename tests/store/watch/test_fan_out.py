@@ -1,6 +1,6 @@
-"""Many watchers are told in steps: each sees every event once and in order, whatever comes between.
+"""Incremental watch fan-out delivers every event once and in order.
 
-The steps are taken one by one here; what one costs is counted in watchers that were told.
+The tests run the steps one by one, and measure their cost in watchers notified.
 """
 
 from collections.abc import Callable
@@ -22,12 +22,12 @@ from kube_actors.store.watch.feeds import (
     Feeds,
     Interest,
 )
-from kube_actors.store.watch.watches import OwnStream, Watches
+from kube_actors.store.watch.watches import StreamWatcher, Watches
 
 
 @define(eq=False)
 class Reader:
-    """A watcher that keeps what it is sent; one without ``room`` has to catch up."""
+    """A watcher that keeps what it is sent; one without ``has_credit`` has to catch up."""
 
     feeds: Feeds
     feed: Feed
@@ -35,7 +35,7 @@ class Reader:
     progress: bool = True
     behind: bool = True
     gone: bool = False
-    room: bool = True
+    has_credit: bool = True
     seen: list[int] = field(factory=list)
     revision: int = 0
 
@@ -46,7 +46,7 @@ class Reader:
         self.seen += [event.kv.mod_revision for event in watched.events]
 
     def send_nowait(self, watched: Watched) -> None:
-        if not self.room:
+        if not self.has_credit:
             raise anyio.WouldBlock
         self.take(watched)
 
@@ -86,11 +86,11 @@ class Group:
         return reader
 
     def step(self) -> bool:
-        """Take one step of what is under way; return whether there was any."""
-        telling = self.feeds._notifying
-        if telling is None:
+        """Run one step of the fan-out; return False if none is in progress."""
+        steps = self.feeds._notifying
+        if steps is None:
             return False
-        if next(telling, self) is self:
+        if next(steps, self) is self:
             self.feeds._notifying = None
         return True
 
@@ -98,11 +98,11 @@ class Group:
         while self.step():
             pass
         for reader in self.readers:
-            reader.room = True
+            reader.has_credit = True
             reader.collect()
 
 
-def told(group: Group) -> int:
+def delivered_count(group: Group) -> int:
     return sum(len(reader.seen) for reader in group.readers)
 
 
@@ -117,12 +117,12 @@ def test_watch_fan_out_is_bounded_per_step(keys: int) -> None:
     group.feeds.publish()
     steps = 1
     while group.feeds.busy:
-        assert told(group) - before <= STEP_WORK
-        before = told(group)
+        assert delivered_count(group) - before <= STEP_WORK
+        before = delivered_count(group)
         group.step()
         steps += 1
     assert steps >= 5000 // keys * min(keys, 5) // STEP_WORK
-    assert told(group) == 5000 // keys * min(keys, 5)
+    assert delivered_count(group) == 5000 // keys * min(keys, 5)
 
 
 def test_small_fan_out_is_synchronous() -> None:
@@ -133,14 +133,14 @@ def test_small_fan_out_is_synchronous() -> None:
     group.feeds.publish()
     assert not group.feeds.busy
     assert not group.tasks
-    assert told(group) == 100
+    assert delivered_count(group) == 100
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_every_watcher_sees_every_event_once_whatever_happens_between_two_steps(
+def test_fan_out_delivers_each_event_once_under_random_interleavings(
     seed: int,
 ) -> None:
-    chance = Random(seed)
+    rng = Random(seed)
     group = Group()
     starts: dict[Reader, int] = {}
 
@@ -153,27 +153,27 @@ def test_every_watcher_sees_every_event_once_whatever_happens_between_two_steps(
     for reader in group.readers:
         reader.collect()
     for _ in range(60):
-        what = chance.choice(("put", "put", "step", "step", "join", "full", "collect", "leave"))
-        some = chance.choice(group.readers)
-        if what == "put":
-            for _ in range(chance.randint(1, 3)):
-                group.put(chance.choice((b"k", b"other")))
+        action = rng.choice(("put", "put", "step", "step", "join", "full", "collect", "leave"))
+        random_reader = rng.choice(group.readers)
+        if action == "put":
+            for _ in range(rng.randint(1, 3)):
+                group.put(rng.choice((b"k", b"other")))
             group.feeds.publish()
-        elif what == "step":
+        elif action == "step":
             group.step()
-        elif what == "join":
-            join(chance.randint(2, group.state.keyspace.revision + 1))
-        elif what == "full":
-            for reader in chance.sample(group.readers, 100):
-                reader.room = False
-        elif what == "collect":
+        elif action == "join":
+            join(rng.randint(2, group.state.keyspace.revision + 1))
+        elif action == "full":
+            for reader in rng.sample(group.readers, 100):
+                reader.has_credit = False
+        elif action == "collect":
             for reader in group.readers:
-                reader.room = True
-                if chance.random() < 0.7:
+                reader.has_credit = True
+                if rng.random() < 0.7:
                     reader.collect()
         else:
-            some.gone = True
-        if chance.random() < 0.2:
+            random_reader.gone = True
+        if rng.random() < 0.2:
             group.feeds.progress()
             if group.feeds._reporting is not None:
                 list(group.feeds._reporting)
@@ -187,7 +187,7 @@ def test_every_watcher_sees_every_event_once_whatever_happens_between_two_steps(
     }
     for reader, start in starts.items():
         if not reader.gone:
-            expected = [r for r in range(start, last + 1) if events[r] == b"k"]
+            expected = [revision for revision in range(start, last + 1) if events[revision] == b"k"]
             assert reader.seen == expected
 
 
@@ -217,12 +217,12 @@ def test_history_is_scanned_in_bounded_batches(
     for _ in range(3 * CHUNK_CHANGES):
         group.put(b"other")
     group.put()
-    made: list[Event] = []
+    built_events: list[Event] = []
     original = group.state.keyspace._event
 
     def counted(kv: Any, previous: bool) -> Event:
-        made.append(original(kv, previous))
-        return made[-1]
+        built_events.append(original(kv, previous))
+        return built_events[-1]
 
     monkeypatch.setattr(group.state.keyspace, "_event", counted)
     reader = group.join(start=2)
@@ -233,7 +233,7 @@ def test_history_is_scanned_in_bounded_batches(
         parts.append(reader.next_revision - first)
     assert max(parts) <= CHUNK_CHANGES
     assert len(parts) == 4
-    assert len(made) == len(reader.seen) == 1
+    assert len(built_events) == len(reader.seen) == 1
 
 
 @pytest.mark.anyio
@@ -242,30 +242,30 @@ async def test_catching_up_watcher_yields_to_other_tasks() -> None:
     for sequence in range(1, 10 * CHUNK_EVENTS + 1):
         txn = Txn((), (Put(b"k", Blob(b"v")),))
         state.apply(Command(1, 1, sequence, sequence, txn))
-    turns = 0
+    iterations = 0
     sent: list[int] = []
 
-    class Roomy:
+    class UnboundedStream:
         """A stream whose reader takes everything at once."""
 
         async def send(self, _: Watched) -> None:
-            sent.append(turns)
+            sent.append(iterations)
 
     watches = Watches(state.keyspace, lambda *_: None, 10)
     feed = watches._feeds.feed_for(Interest.of(Watch(b"k")))
-    stream: Any = Roomy()
+    stream: Any = UnboundedStream()
     delivery: Any = None
-    watcher = OwnStream(delivery, stream, feed, False, 2, True, watches)
+    watcher = StreamWatcher(delivery, stream, feed, False, 2, True, watches)
     watches._feeds.join(watcher)
     async with anyio.create_task_group() as tasks:
 
-        async def other() -> None:
-            nonlocal turns
+        async def count_iterations() -> None:
+            nonlocal iterations
             while True:
-                turns += 1
+                iterations += 1
                 await anyio.lowlevel.checkpoint()
 
-        tasks.start_soon(other)
+        tasks.start_soon(count_iterations)
         await watches.catch_up(watcher)
         tasks.cancel_scope.cancel()
     assert len(sent) == 10

@@ -38,7 +38,7 @@ operations = st.one_of(
     st.builds(lambda key, size: Put(key, Blob(bytes(size))), names, st.sampled_from([0, 9, 3000])),
     st.builds(DeleteRange, names, ends),
 )
-txns = st.lists(operations, min_size=1, max_size=3).map(lambda found: Txn((), tuple(found)))
+txns = st.lists(operations, min_size=1, max_size=3).map(lambda items: Txn((), tuple(items)))
 watches = st.builds(
     Watch,
     names,
@@ -49,7 +49,7 @@ watches = st.builds(
     st.sampled_from([False, False, True]),
     st.sampled_from([False, False, True]),
 )
-troubles = st.sampled_from(
+actions = st.sampled_from(
     [
         "write",
         "write",
@@ -66,7 +66,7 @@ troubles = st.sampled_from(
 
 
 class History:
-    """What every revision did, worked out from the answers to the writes."""
+    """The events of every revision, derived from the responses to the writes."""
 
     def __init__(self) -> None:
         self.now: Keys = {}
@@ -86,21 +86,21 @@ class History:
             elif isinstance(operation, DeleteRange):
                 for key in sorted(self.now):
                     if covers(operation.key, operation.range_end, key):
-                        gone = KeyValue(key, Blob(b""), 0, revision, 0)
-                        self.events.append(Event(EventType.DELETE, gone, self.now.pop(key)))
+                        tombstone = KeyValue(key, Blob(b""), 0, revision, 0)
+                        self.events.append(Event(EventType.DELETE, tombstone, self.now.pop(key)))
         self.revision = revision
 
     def expected(self, watch: Watch, first: int, last: int) -> list[Event]:
         """Return what a watch must have shown from ``first`` to ``last``, exactly."""
-        found = []
+        items = []
         for event in self.events:
             wanted = covers(watch.key, watch.range_end, event.kv.key) and not (
                 (watch.no_put and event.type is EventType.PUT)
                 or (watch.no_delete and event.type is EventType.DELETE)
             )
             if wanted and first <= event.kv.mod_revision <= last:
-                found.append(event if watch.prev_kv else Event(event.type, event.kv))
-        return found
+                items.append(event if watch.prev_kv else Event(event.type, event.kv))
+        return items
 
 
 def covers(key: bytes, end: bytes, name: bytes) -> bool:
@@ -109,7 +109,7 @@ def covers(key: bytes, end: bytes, name: bytes) -> bool:
 
 @define
 class Follower:
-    """One watch over all its sessions: what it showed, and up to where it says it did."""
+    """One watch across its sessions: its events, and the revision that it has reached."""
 
     watch: Watch
     first: int = 0
@@ -125,7 +125,7 @@ class Follower:
             self.partial += item.events
             if item.fragment:
                 return
-            # Atomic: what is complete is complete with all of its last revision.
+            # Atomicity: an item that is not a fragment completes its last revision.
             self.events += self.partial
             self.partial = []
             self.revision = max(self.revision, item.revision)
@@ -142,14 +142,14 @@ class Reader:
         self.followers = [Follower(watch) for watch in wanted]
         self.reconnect = anyio.Event()
         self.session: WatchSessionClient | None = None
-        self._turn = 0
+        self._attempt = 0
 
     async def run(self) -> None:
         while True:
-            self._turn += 1
+            self._attempt += 1
             self.reconnect = anyio.Event()
             try:
-                async with self._group.at(self._turn % 3 + 1).watch_session() as session:
+                async with self._group.at(self._attempt % 3 + 1).watch_session() as session:
                     await self._follow(session)
             except* ActorError:
                 await anyio.sleep(0.05)
@@ -162,8 +162,8 @@ class Reader:
             for number, follower in enumerate(self.followers, 1):
                 follower.partial = []
                 start = follower.revision + 1 if follower.first else follower.watch.start_revision
-                again = evolve_start(follower.watch, start)
-                await session.open(again, watch_id=number, fragment=number % 2 == 0)
+                resumed = evolve_start(follower.watch, start)
+                await session.open(resumed, watch_id=number, fragment=number % 2 == 0)
                 ids[number] = follower
             self.session = session
             async for item in session:
@@ -176,7 +176,7 @@ class Reader:
         tasks.cancel_scope.cancel()
 
     async def caught_up(self, revision: int) -> None:
-        """Wait until progress on demand says that everything up to ``revision`` was shown."""
+        """Request progress notifications until every watch has reached ``revision``."""
         with anyio.fail_after(60):
             while True:
                 try:
@@ -186,8 +186,11 @@ class Reader:
                     pass
                 await anyio.sleep(0.05)
                 if all(
-                    one.revision >= min(revision, one.revision) for one in self.followers
-                ) and all(one.first and one.revision >= revision for one in self.followers):
+                    follower.revision >= min(revision, follower.revision)
+                    for follower in self.followers
+                ) and all(
+                    follower.first and follower.revision >= revision for follower in self.followers
+                ):
                     return
 
 
@@ -204,13 +207,13 @@ def evolve_start(watch: Watch, start: int) -> Watch:
 
 
 async def write(group: Group, history: History, txn: Txn) -> None:
-    """Write once; learn what became of it before anything else is written."""
+    """Write once, and determine the outcome before the next write."""
     try:
         revision = (await group.client.txn(txn)).revision
     except ActorError:
         group.network.heal()
         await group.leader()
-        # What was under way is decided long before this.
+        # An in-flight write is committed or dropped long before this ends.
         await anyio.sleep(1)
         revision = await group.client.current_revision()
     assert revision <= history.revision + 1
@@ -227,17 +230,17 @@ async def follow(script: list[tuple[str, Txn]], wanted: list[Watch], seed: int) 
         async with anyio.create_task_group() as tasks:
             for reader in readers:
                 tasks.start_soon(reader.run)
-            for number, (trouble, txn) in enumerate(script):
+            for number, (action, txn) in enumerate(script):
                 member = number % 3 + 1
-                if trouble == "write":
+                if action == "write":
                     await write(group, history, txn)
-                elif trouble == "crash":
+                elif action == "crash":
                     group.crash(member)
-                elif trouble == "reconnect":
+                elif action == "reconnect":
                     readers[number % 2].reconnect.set()
-                elif trouble == "isolate":
+                elif action == "isolate":
                     group.isolate(member)
-                elif trouble == "heal":
+                elif action == "heal":
                     group.network.heal()
                 else:
                     await anyio.sleep(0.3)
@@ -255,8 +258,8 @@ async def follow(script: list[tuple[str, Txn]], wanted: list[Watch], seed: int) 
 def check(history: History, follower: Follower) -> None:
     revisions = [event.kv.mod_revision for event in follower.events]
     assert revisions == sorted(revisions), "not in order"
-    named = [(event.kv.mod_revision, event.kv.key) for event in follower.events]
-    assert len(named) == len(set(named)), "an event came twice"
+    event_ids = [(event.kv.mod_revision, event.kv.key) for event in follower.events]
+    assert len(event_ids) == len(set(event_ids)), "an event came twice"
     expected = history.expected(follower.watch, follower.first, follower.revision)
     assert follower.events == expected
     for event in follower.events:
@@ -265,16 +268,18 @@ def check(history: History, follower: Follower) -> None:
 
 
 def distinct(txn: Txn) -> bool:
-    """Say whether no key could change twice in it: the store refuses those."""
-    puts = [one.key for one in txn.success if isinstance(one, Put)]
-    deletes = [one for one in txn.success if isinstance(one, DeleteRange)]
-    clash = any(covers(one.key, one.range_end, key) for one in deletes for key in puts)
+    """Check that a transaction cannot change a key twice, which the store rejects."""
+    puts = [operation.key for operation in txn.success if isinstance(operation, Put)]
+    deletes = [operation for operation in txn.success if isinstance(operation, DeleteRange)]
+    clash = any(
+        covers(operation.key, operation.range_end, key) for operation in deletes for key in puts
+    )
     return len(puts) == len(set(puts)) and not clash
 
 
 @settings(max_examples=40, suppress_health_check=[HealthCheck.too_slow])
 @given(
-    st.lists(st.tuples(troubles, txns.filter(distinct)), min_size=5, max_size=30),
+    st.lists(st.tuples(actions, txns.filter(distinct)), min_size=5, max_size=30),
     st.lists(watches, min_size=1, max_size=4),
     st.integers(0, 1000),
 )

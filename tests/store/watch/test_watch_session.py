@@ -1,4 +1,4 @@
-"""Many watches on one stream: what each item says, and in which order they come."""
+"""Watch sessions: the content and order of the items on a multiplexed stream."""
 
 import itertools
 
@@ -32,7 +32,7 @@ async def take(watches: WatchSessionClient, count: int) -> list[SessionItem]:
         return [await anext(watches) for _ in range(count)]
 
 
-def shown(items: list[SessionItem], watch_id: int) -> list[tuple[bytes, int]]:
+def events_of(items: list[SessionItem], watch_id: int) -> list[tuple[bytes, int]]:
     return [
         (event.kv.key, event.kv.mod_revision)
         for item in items
@@ -42,7 +42,7 @@ def shown(items: list[SessionItem], watch_id: int) -> list[tuple[bytes, int]]:
 
 
 @pytest.mark.anyio
-async def test_many_watches_share_a_stream_and_each_sees_its_own() -> None:
+async def test_multiplexed_watches_each_get_only_their_own_events() -> None:
     async with open_group() as group:
         await group.client.txn(put(b"a/0"))
         async with group.at(2).watch_session() as watches:
@@ -60,13 +60,13 @@ async def test_many_watches_share_a_stream_and_each_sees_its_own() -> None:
             await group.client.txn(put(b"a/1"))
             await group.client.txn(put(b"b"))
             items += await take(watches, 3)
-        assert shown(items, 0) == [(b"a/1", 3)]
-        assert shown(items, 1) == [(b"a/0", 2), (b"a/1", 3)]
-        assert shown(items, 7) == [(b"b", 4)]
+        assert events_of(items, 0) == [(b"a/1", 3)]
+        assert events_of(items, 1) == [(b"a/0", 2), (b"a/1", 3)]
+        assert events_of(items, 7) == [(b"b", 4)]
 
 
 @pytest.mark.anyio
-async def test_a_cancelled_watch_says_so_last_and_its_id_is_free_again() -> None:
+async def test_cancelled_watch_ends_with_canceled_and_its_id_can_be_reused() -> None:
     async with open_group() as group:
         async with group.at(1).watch_session() as watches:
             assert await watches.open(Watch(b"a"), watch_id=3) == 3
@@ -89,8 +89,8 @@ async def test_a_cancelled_watch_says_so_last_and_its_id_is_free_again() -> None
             SessionKind.EVENTS,
         ]
         assert items[2].text == ""
-        assert shown(items[:3], 3) == [(b"a", 2)]
-        assert shown(items[3:], 3) == [(b"b", 4)]
+        assert events_of(items[:3], 3) == [(b"a", 2)]
+        assert events_of(items[3:], 3) == [(b"b", 4)]
 
 
 @pytest.mark.anyio
@@ -100,14 +100,14 @@ async def test_a_watch_from_before_the_compaction_is_created_and_then_cancelled(
             await group.at(1).txn(put(b"k%d" % number))
         await group.at(1).compact(8)
         async with group.at(1).watch_session() as watches:
-            lost = await watches.open(Watch(b"k", b"l", start_revision=7))
-            kept = await watches.open(Watch(b"k", b"l", start_revision=8))
+            compacted_id = await watches.open(Watch(b"k", b"l", start_revision=7))
+            valid_id = await watches.open(Watch(b"k", b"l", start_revision=8))
             items = await take(watches, 4)
-        created, *_, cancelled = [item for item in items if item.watch_id == lost]
+        created, *_, cancelled = [item for item in items if item.watch_id == compacted_id]
         assert (created.kind, created.revision) == (SessionKind.CREATED, 11)
         assert (cancelled.kind, cancelled.compact_revision) == (SessionKind.CANCELED, 8)
         assert "compacted" in cancelled.text
-        assert [revision for _, revision in shown(items, kept)] == [8, 9, 10, 11]
+        assert [revision for _, revision in events_of(items, valid_id)] == [8, 9, 10, 11]
 
 
 @pytest.mark.anyio
@@ -115,8 +115,8 @@ async def test_requested_progress_follows_all_earlier_events() -> None:
     async with open_group() as group:
         async with group.at(1).watch_session() as watches:
             await watches.progress()
-            (bare,) = await take(watches, 1)
-            assert (bare.kind, bare.watch_id, bare.revision) == (
+            (progress,) = await take(watches, 1)
+            assert (progress.kind, progress.watch_id, progress.revision) == (
                 SessionKind.PROGRESS,
                 SESSION_WATCH,
                 1,
@@ -126,28 +126,28 @@ async def test_requested_progress_follows_all_earlier_events() -> None:
             await watches.open(Watch(b"k", b"l", start_revision=2))
             await watches.open(Watch(b"k1", start_revision=9_000))
             await watches.progress()
-            seen: list[int] = []
+            received: list[int] = []
             while (item := await anext(watches)).kind is not SessionKind.PROGRESS:
-                seen += [event.kv.mod_revision for event in item.events]
+                received += [event.kv.mod_revision for event in item.events]
         assert (item.watch_id, item.revision) == (SESSION_WATCH, 501)
-        assert seen == list(range(2, 502))
+        assert received == list(range(2, 502))
 
 
 @pytest.mark.anyio
-async def test_periodic_progress_names_the_watch_that_asked_for_it() -> None:
+async def test_periodic_progress_goes_only_to_watches_with_progress_notify() -> None:
     async with open_group(progress_ticks=20) as group:
         async with group.at(1).watch_session() as watches:
             await watches.open(Watch(b"quiet"))
-            asking = await watches.open(Watch(b"mine", progress_notify=True))
+            watch_id = await watches.open(Watch(b"mine", progress_notify=True))
             await take(watches, 2)
             done = await group.at(1).txn(put(b"other"))
             (item,) = await take(watches, 1)
-        assert item == SessionItem(asking, SessionKind.PROGRESS, done.revision)
+        assert item == SessionItem(watch_id, SessionKind.PROGRESS, done.revision)
 
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("start_revision", [0, 2])
-async def test_a_large_batch_is_split_and_says_where_it_ends(start_revision: int) -> None:
+async def test_large_event_batch_is_split_into_flagged_fragments(start_revision: int) -> None:
     async with open_group(request_bytes_max=10_000) as group:
 
         async def write() -> None:
@@ -168,20 +168,20 @@ async def test_a_large_batch_is_split_and_says_where_it_ends(start_revision: int
             if not start_revision:
                 await write()
             items: list[SessionItem] = []
-            while len(shown(items, whole)) < 24 or len(shown(items, split)) < 24:
+            while len(events_of(items, whole)) < 24 or len(events_of(items, split)) < 24:
                 items += await take(watches, 1)
-        assert shown(items, whole) == shown(items, split)
+        assert events_of(items, whole) == events_of(items, split)
         created = [item for item in items if item.kind is SessionKind.CREATED]
         assert [(item.watch_id, item.fragment) for item in created] == [
             (whole, False),
             (split, True),
         ]
-        pieces = [item for item in items if item.watch_id == split and item.events]
-        assert any(item.fragment for item in pieces)
-        assert not pieces[-1].fragment
-        for item in pieces:
+        fragments = [item for item in items if item.watch_id == split and item.events]
+        assert any(item.fragment for item in fragments)
+        assert not fragments[-1].fragment
+        for item in fragments:
             assert sum(map(size_of_event, item.events)) <= 10_000
-        for before, after in itertools.pairwise(pieces):
+        for before, after in itertools.pairwise(fragments):
             if before.events[-1].kv.mod_revision == after.events[0].kv.mod_revision:
                 assert before.fragment
                 assert before.revision == after.revision
@@ -190,9 +190,9 @@ async def test_a_large_batch_is_split_and_says_where_it_ends(start_revision: int
 @pytest.mark.anyio
 async def test_a_slow_reader_delays_only_its_own_session_and_misses_nothing() -> None:
     async with open_group() as group:
-        opening = WatchSession(1)
+        request = WatchSession(1)
         async with (
-            group.actor.stream("store/1", opening, credit=1) as slow,
+            group.actor.stream("store/1", request, credit=1) as slow,
             group.at(1).watch_session() as quick,
         ):
             await group.actor.call("store/1", SessionOpen(1, 5, Watch(b"k", b"l", 2)))
@@ -204,10 +204,10 @@ async def test_a_slow_reader_delays_only_its_own_session_and_misses_nothing() ->
             while len(fast) < 300:
                 fast += [event.kv.mod_revision for event in (await anext(quick)).events]
             late: list[SessionItem] = []
-            while len(shown(late, 5)) < 300 or len(shown(late, 6)) < 1:
+            while len(events_of(late, 5)) < 300 or len(events_of(late, 6)) < 1:
                 late.append(await anext(slow))
-        assert fast == [revision for _, revision in shown(late, 5)] == list(range(2, 302))
-        assert shown(late, 6) == [(b"k1", 3)]
+        assert fast == [revision for _, revision in events_of(late, 5)] == list(range(2, 302))
+        assert events_of(late, 6) == [(b"k1", 3)]
 
 
 @pytest.mark.anyio
@@ -219,8 +219,8 @@ async def test_identical_watches_share_one_stream_item() -> None:
         await anext(items)
 
         async def begin(watch_id: int, key: bytes) -> None:
-            opening = SessionOpen(1, watch_id, Watch(key, b"z"))
-            await group.actor.call("store/1", opening)
+            request = SessionOpen(1, watch_id, Watch(key, b"z"))
+            await group.actor.call("store/1", request)
             assert (await anext(items)).kind is SessionKind.CREATED
 
         for watch_id in (5, 3, 9):
@@ -229,21 +229,23 @@ async def test_identical_watches_share_one_stream_item() -> None:
         await begin(6, b"b")
         await begin(7, b"x")
         await group.client.txn(put(b"x"))
-        seen = [await anext(items) for _ in range(3)]
-        assert [getattr(one, "watch_ids", None) for one in seen] == [(5, 3, 9), (4, 6), None]
-        for one in seen[:2]:
-            assert [item.watch_id for item in one.items()] == list(one.watch_ids)
-            for item in one.items():
-                assert shown([item], item.watch_id) == [(b"x", 2)]
-        assert shown([seen[2]], 7) == [(b"x", 2)]
+        received = [await anext(items) for _ in range(3)]
+        assert [getattr(notification, "watch_ids", None) for notification in received] == [
+            (5, 3, 9),
+            (4, 6),
+            None,
+        ]
+        for notification in received[:2]:
+            assert [item.watch_id for item in notification.items()] == list(notification.watch_ids)
+            for item in notification.items():
+                assert events_of([item], item.watch_id) == [(b"x", 2)]
+        assert events_of([received[2]], 7) == [(b"x", 2)]
         await group.client.txn(put(b"aa"))
         assert (await anext(items)).watch_ids == (5, 3, 9)
 
 
 @pytest.mark.anyio
-async def test_watches_that_fell_behind_together_catch_up_together_and_each_misses_nothing() -> (
-    None
-):
+async def test_unsynced_identical_watches_catch_up_with_shared_messages() -> None:
     watches = 50
     async with (
         open_group(1) as group,
@@ -252,20 +254,22 @@ async def test_watches_that_fell_behind_together_catch_up_together_and_each_miss
         await anext(items)
         for watch_id in range(1, watches + 1):
             start = 3 if watch_id == 20 else 0
-            opening = SessionOpen(1, watch_id, Watch(b"k", b"l", start))
-            await group.actor.call("store/1", opening)
+            request = SessionOpen(1, watch_id, Watch(b"k", b"l", start))
+            await group.actor.call("store/1", request)
         for number in range(40):
             await group.client.txn(put(b"k%d" % number))
-        seen: dict[int, list[int]] = {watch_id: [] for watch_id in range(1, watches + 1)}
-        carried = 0
-        while min(len(found) for found in seen.values()) < 39 or len(seen[1]) < 40:
+        received: dict[int, list[int]] = {watch_id: [] for watch_id in range(1, watches + 1)}
+        event_messages = 0
+        while min(len(revisions) for revisions in received.values()) < 39 or len(received[1]) < 40:
             item = await anext(items)
-            carried += bool(getattr(item, "item", item).events)
-            for one in item.items() if isinstance(item, SharedItem) else [item]:
-                seen[one.watch_id] += [event.kv.mod_revision for event in one.events]
-    assert seen.pop(20) == list(range(3, 42))
-    assert all(found == list(range(2, 42)) for found in seen.values())
-    assert carried < watches
+            event_messages += bool(getattr(item, "item", item).events)
+            for notification in item.items() if isinstance(item, SharedItem) else [item]:
+                received[notification.watch_id] += [
+                    event.kv.mod_revision for event in notification.events
+                ]
+    assert received.pop(20) == list(range(3, 42))
+    assert all(revisions == list(range(2, 42)) for revisions in received.values())
+    assert event_messages < watches
 
 
 @pytest.mark.anyio
@@ -287,7 +291,7 @@ async def test_client_that_never_reads_cannot_open_unbounded_watches() -> None:
 
 
 @pytest.mark.anyio
-async def test_a_session_ends_with_its_member_and_with_its_reader() -> None:
+async def test_watch_session_ends_when_the_member_dies_or_the_client_closes_it() -> None:
     async with open_group(progress_ticks=10) as group:
         async with group.at(1).watch_session() as watches:
             await watches.open(Watch(b"a"))

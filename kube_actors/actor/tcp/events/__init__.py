@@ -6,7 +6,7 @@ This package is independent of the wire protocol.
 """
 
 from kube_actors.actor.tcp.events.events import CallbackQueue, Events
-from kube_actors.actor.tcp.events.read_waiters import ReadWaiter, inlet_of
+from kube_actors.actor.tcp.events.read_waiters import ReadWaiter, create_read_waiter
 from kube_actors.actor.tcp.events.running import running_events
 
-__all__ = ["CallbackQueue", "Events", "ReadWaiter", "inlet_of", "running_events"]
+__all__ = ["CallbackQueue", "Events", "ReadWaiter", "create_read_waiter", "running_events"]

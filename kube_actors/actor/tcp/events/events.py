@@ -51,8 +51,9 @@ class CallbackQueue:
 
     def run(self) -> None:
         """Run the queued callbacks now."""
-        # What is added meanwhile has its own turn.
+        # Callbacks that are added meanwhile run in the next loop iteration.
         for _ in range(len(self._callbacks)):
-            self._callbacks.popleft()()
+            callback = self._callbacks.popleft()
+            callback()
         if self._callbacks:
             self._events.soon(self.run)

@@ -36,82 +36,82 @@ class ReadWaiter:
             except BlockingIOError:
                 continue
 
-    def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Wait for input without a task: call ``receiving`` once, when there may be data to read.
+    def put_off(self, callback: Callable[[], None] | None) -> None:
+        """Wait for input without a task: call ``callback`` once, when there may be data to read.
 
         The callback may start a task that reads. On trio it is called immediately. Passing None
         removes it.
         """
-        if receiving is not None:
-            receiving()
+        if callback is not None:
+            callback()
 
     def close(self) -> None:
         """Raise ClosedResourceError in tasks waiting to read or write the socket."""
         anyio.notify_closing(self._sock)
 
 
-class _AsyncioInlet(ReadWaiter):
-    __slots__ = ("_came", "_is_registered", "_loop", "_max_bytes", "_receiving", "_waiting")
+class _AsyncioReadWaiter(ReadWaiter):
+    __slots__ = ("_callback", "_is_registered", "_loop", "_max_bytes", "_result", "_waiter")
 
     def __init__(self, sock: socket.socket) -> None:
         super().__init__(sock)
         self._loop = asyncio.get_running_loop()
         self._is_registered = False
         self._max_bytes = 0
-        self._receiving: Callable[[], None] | None = None
-        self._waiting: asyncio.Future[None] | None = None
-        # Not the future's result: who is cancelled in the same turn would take it along.
-        self._came: bytes | Exception | None = None
+        self._callback: Callable[[], None] | None = None
+        self._waiter: asyncio.Future[None] | None = None
+        # Not stored in the future: a reader cancelled in the same iteration would lose the data.
+        self._result: bytes | Exception | None = None
 
     async def receive(self, max_bytes: int) -> bytes:
-        if self._waiting is not None:
+        if self._waiter is not None:
             raise anyio.BusyResourceError("reading from")
         self._max_bytes = max_bytes
-        self._waiting = self._loop.create_future()
+        self._waiter = self._loop.create_future()
         try:
-            if self._came is not None:
+            if self._result is not None:
                 await anyio.lowlevel.checkpoint()
             else:
                 self._register()
-                await self._waiting
+                await self._waiter
         finally:
-            self._waiting = None
-        came, self._came = self._came, None
-        if isinstance(came, Exception):
-            raise came
-        assert came is not None
-        if len(came) > max_bytes:
-            came, self._came = came[:max_bytes], came[max_bytes:]
-        return came
+            self._waiter = None
+        result, self._result = self._result, None
+        if isinstance(result, Exception):
+            raise result
+        assert result is not None
+        if len(result) > max_bytes:
+            result, self._result = result[:max_bytes], result[max_bytes:]
+        return result
 
-    def put_off(self, receiving: Callable[[], None] | None) -> None:
-        if receiving is not None and self._came is not None:
-            receiving()
+    def put_off(self, callback: Callable[[], None] | None) -> None:
+        if callback is not None and self._result is not None:
+            callback()
             return
-        self._receiving = receiving
-        if receiving is not None:
+        self._callback = callback
+        if callback is not None:
             self._register()
 
-    def _read(self) -> None:
-        if self._receiving is not None:
-            receiving, self._receiving = self._receiving, None
+    def _on_readable(self) -> None:
+        if self._callback is not None:
+            callback, self._callback = self._callback, None
             # Outside of a task anyio cannot tell which loop runs; this holds for the callback only.
             sniffio.current_async_library_cvar.set("asyncio")
-            receiving()
-        if self._waiting is None or self._waiting.done() or self._came is not None:
+            callback()
+        if self._waiter is None or self._waiter.done() or self._result is not None:
             self._unregister()
             return
         try:
-            self._came = self._sock.recv(self._max_bytes)
+            self._result = self._sock.recv(self._max_bytes)
         except BlockingIOError:
             return
         except (OSError, MemoryError) as error:
-            self._came = error
-        self._waiting.set_result(None)
+            self._result = error
+        self._waiter.set_result(None)
 
     def _register(self) -> None:
         if not self._is_registered:
-            self._loop.add_reader(self._sock.fileno(), self._read)
+            self._loop.add_reader(self._sock.fileno(), self._on_readable)
             self._is_registered = True
 
     def _unregister(self) -> None:
@@ -122,15 +122,15 @@ class _AsyncioInlet(ReadWaiter):
     def close(self) -> None:
         self._unregister()
         super().close()
-        self._came = anyio.ClosedResourceError()
-        if self._waiting is not None and not self._waiting.done():
-            self._waiting.set_result(None)
+        self._result = anyio.ClosedResourceError()
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(None)
 
 
-def inlet_of(sock: socket.socket) -> ReadWaiter:
+def create_read_waiter(sock: socket.socket) -> ReadWaiter:
     """Create the ``ReadWaiter`` for a non-blocking socket on the running loop."""
     if sniffio.current_async_library() == "trio":
         return ReadWaiter(sock)
     # Windows' default loop has no ``add_reader``.
     proactor = isinstance(asyncio.get_running_loop(), BaseProactorEventLoop)
-    return ReadWaiter(sock) if proactor else _AsyncioInlet(sock)
+    return ReadWaiter(sock) if proactor else _AsyncioReadWaiter(sock)

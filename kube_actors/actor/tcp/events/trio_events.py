@@ -17,26 +17,26 @@ class TrioEvents:
 
     def __init__(self, tasks: TaskGroup) -> None:
         self._tasks = tasks
-        self._due: list[Callback] = []
-        self._parking = running_library().parking()
+        self._deferred: list[Callback] = []
+        self._wait_queue = running_library().parking()
         self._watched: dict[int, int] = {}
-        self._tickets = 0
+        self._last_watch_id = 0
         self.time = trio.current_time
-        tasks.start_soon(self._run_due, name="tcp")
+        tasks.start_soon(self._run_deferred, name="tcp")
 
     def soon(self, callback: Callback) -> None:
         """Queue ``callback`` for the task that runs deferred callbacks in order."""
-        self._due.append(callback)
-        if len(self._due) == 1:
-            self._parking.wake()
+        self._deferred.append(callback)
+        if len(self._deferred) == 1:
+            self._wait_queue.wake()
 
     def watch(self, sock: socket.socket, readable: Callback) -> None:
         """Start a task that calls ``readable`` each time the socket has data to read."""
-        # A descriptor's number is used again: the ticket tells whose turn it is.
-        self._tickets += 1
-        self._watched[sock.fileno()] = self._tickets
+        # Descriptor numbers are reused, so each watch gets an ID of its own.
+        self._last_watch_id += 1
+        self._watched[sock.fileno()] = self._last_watch_id
         self._tasks.start_soon(
-            self._read, sock, sock.fileno(), self._tickets, readable, name="tcp read"
+            self._read, sock, sock.fileno(), self._last_watch_id, readable, name="tcp read"
         )
 
     def when_writable(self, sock: socket.socket, writable: Callback) -> None:
@@ -49,23 +49,23 @@ class TrioEvents:
             self._watched.pop(sock.fileno(), None)
             trio.lowlevel.notify_closing(sock)
 
-    async def _run_due(self) -> None:
+    async def _run_deferred(self) -> None:
         while True:
-            while self._due:
-                due, self._due = self._due, []
-                for callback in due:
+            while self._deferred:
+                callbacks, self._deferred = self._deferred, []
+                for callback in callbacks:
                     callback()
-            await self._parking.wait()
+            await self._wait_queue.wait()
 
     async def _read(
-        self, sock: socket.socket, descriptor: int, ticket: int, readable: Callback
+        self, sock: socket.socket, descriptor: int, watch_id: int, readable: Callback
     ) -> None:
-        while self._watched.get(descriptor) == ticket:
+        while self._watched.get(descriptor) == watch_id:
             try:
                 await trio.lowlevel.wait_readable(sock)
             except (trio.ClosedResourceError, OSError, ValueError):
                 return
-            if self._watched.get(descriptor) == ticket:
+            if self._watched.get(descriptor) == watch_id:
                 readable()
 
     async def _write(self, sock: socket.socket, writable: Callback) -> None:

@@ -19,20 +19,20 @@ maintenance = inside("kube_actors.store.member.maintenance")
 
 def bootstraps_after_timeout(patch: Patch) -> None:
     """A member that hears nothing for an election timeout assumes that it is an initial member."""
-    original = handshake.PeerHandshakes.end_founding
+    original = handshake.PeerHandshakes.end_bootstrap
 
     def end_founding_on_timeout(self: Any) -> None:
         own_incarnation = self._incarnation
         if own_incarnation.missing and self._peers.ticks > self._replica.config.election_ticks:
-            own_incarnation.let_in()
+            own_incarnation.allow_voting()
             self.release()
         original(self)
 
     def conflicts_unless_started(self: Any, known: int) -> bool:
         return known not in (0, self.number) and not self.begun
 
-    patch.setattr(handshake.PeerHandshakes, "end_founding", end_founding_on_timeout)
-    patch.setattr(incarnation.Incarnation, "knows_otherwise", conflicts_unless_started)
+    patch.setattr(handshake.PeerHandshakes, "end_bootstrap", end_founding_on_timeout)
+    patch.setattr(incarnation.Incarnation, "conflicts_with", conflicts_unless_started)
     patch.setattr(handshake, "is_restored", lambda *_: False)
 
 
@@ -44,7 +44,7 @@ def bootstraps_after_one_reply(patch: Patch) -> None:
             hashes = {founder: number, self._member: self.number}
             founders = tuple(hashes.get(member_id, 0) for member_id in self.founders)
             self._identity = attrs.evolve(self._identity, begun=True, founders=founders)
-            self._keeper.keep(self._identity)
+            self._identity_store.keep(self._identity)
 
     patch.setattr(incarnation.Incarnation, "agreed", agreed)
 

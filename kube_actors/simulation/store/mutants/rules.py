@@ -90,7 +90,7 @@ def new_leader_shortens_leases(patch: Patch) -> None:
     original = lessor.Lessor.begin
 
     def begin(self: Any) -> None:
-        was_started = self._begun
+        was_started = self._started
         original(self)
         if not was_started:
             for lease in self._leases().all():
@@ -118,7 +118,7 @@ def new_leader_ignores_existing_leases(patch: Patch) -> None:
     """A new leader measures only the leases that are granted or renewed under it."""
 
     def begin(self: Any) -> None:
-        self._begun = True
+        self._started = True
 
     patch.setattr(lessor.Lessor, "begin", begin)
 

@@ -8,10 +8,10 @@ rebuilt when most entries are stale; otherwise short-lived leases with long TTLs
 from heapq import heapify, heappop, heappush
 from math import ceil
 
-REVOKE_AGAIN_S = 5.0
+REVOKE_RETRY_S = 5.0
 """How long a proposed revoke may take before it is proposed once more."""
 
-LEFT_MAX = 1000
+STALE_ENTRIES_MAX = 1000
 """Number of stale heap entries that is tolerated without a rebuild."""
 
 
@@ -29,8 +29,8 @@ class Expiry:
 
     def renew(self, lease: int, ttl_s: float, now_s: float) -> None:
         """Set a lease's deadline to ``ttl_s`` from now."""
-        known_s = self._deadlines.get(lease)
-        if known_s is None or now_s + ttl_s < known_s:
+        old_deadline_s = self._deadlines.get(lease)
+        if old_deadline_s is None or now_s + ttl_s < old_deadline_s:
             heappush(self._heap, (now_s + ttl_s, lease))
         self._deadlines[lease] = now_s + ttl_s
 
@@ -40,7 +40,7 @@ class Expiry:
     def forget(self, lease: int) -> None:
         """Drop the deadline of a lease that is gone; no-op if there is none."""
         self._deadlines.pop(lease, None)
-        if len(self._heap) > LEFT_MAX + 2 * len(self._deadlines):
+        if len(self._heap) > STALE_ENTRIES_MAX + 2 * len(self._deadlines):
             self._heap = [(deadline, lease_id) for lease_id, deadline in self._deadlines.items()]
             heapify(self._heap)
 
@@ -56,16 +56,16 @@ class Expiry:
     def over(self, now_s: float, count_max: int) -> list[int]:
         """Return up to ``count_max`` expired leases, in deadline order.
 
-        A lease that still exists ``REVOKE_AGAIN_S`` seconds later is returned again.
+        A lease that still exists ``REVOKE_RETRY_S`` seconds later is returned again.
         """
-        found: list[int] = []
-        while self._heap and self._heap[0][0] <= now_s and len(found) < count_max:
+        expired: list[int] = []
+        while self._heap and self._heap[0][0] <= now_s and len(expired) < count_max:
             _, lease = heappop(self._heap)
             deadline = self._deadlines.get(lease)
             if deadline is None:
                 continue
             if deadline <= now_s:
-                found.append(lease)
-                deadline = self._deadlines[lease] = now_s + REVOKE_AGAIN_S
+                expired.append(lease)
+                deadline = self._deadlines[lease] = now_s + REVOKE_RETRY_S
             heappush(self._heap, (deadline, lease))
-        return found
+        return expired

@@ -23,7 +23,7 @@ from kube_actors.store.messages import (
     LeaseRevoke,
     LeaseState,
     LeaseTimeToLive,
-    asked,
+    without_user,
 )
 from kube_actors.store.state import Leases
 
@@ -50,87 +50,89 @@ class Lessor:
         self._checkpoint_s = checkpoint_s
         self._checkpoint_at_s = 0.0
         self._expiry = Expiry()
-        self._begun = False
+        self._started = False
         self._revokes: dict[int, Pending] = {}
         self._checkpoints: dict[int, Pending] = {}
         self._renewals: dict[int, list[Pending]] = {}
-        self._waiting: dict[int, list[Delivery]] = {}
+        self._blocked_keep_alives: dict[int, list[Delivery]] = {}
         """Keep-alives for leases whose revocation is in flight."""
 
     def stop(self) -> list[Delivery]:
         """Stop tracking leases and return the keep-alives that the next leader must serve."""
-        again = [delivery for waiting in self._waiting.values() for delivery in waiting]
+        keep_alives = [
+            delivery for waiting in self._blocked_keep_alives.values() for delivery in waiting
+        ]
         renewals = [pending for renewals in self._renewals.values() for pending in renewals]
         for pending in (*self._revokes.values(), *self._checkpoints.values(), *renewals):
-            awaited = self._proposals.withdraw(pending)
-            if awaited and pending.delivery is not None:
-                again.append(pending.delivery)
+            was_pending = self._proposals.withdraw(pending)
+            if was_pending and pending.delivery is not None:
+                keep_alives.append(pending.delivery)
         self._revokes.clear()
         self._checkpoints.clear()
         self._renewals.clear()
-        self._waiting.clear()
+        self._blocked_keep_alives.clear()
         self._expiry.clear()
-        self._begun = False
-        return again
+        self._started = False
+        return keep_alives
 
     def begin(self) -> None:
         """Start timing leases, if not yet started. All earlier entries must have been applied."""
-        if self._begun:
+        if self._started:
             return
-        self._begun = True
+        self._started = True
         now_s = self._now_s()
         self._checkpoint_at_s = now_s + self._checkpoint_s
         for lease in self._leases().all():
             self._expiry.renew(lease.id, lease.remaining_s or lease.ttl_s, now_s)
 
-    # -- what was decided
+    # -- applied commands
 
-    def applied(self, command: Command, answer: object) -> None:
+    def applied(self, command: Command, result: object) -> None:
         """Update the deadlines after a lease command was applied."""
-        if not self._begun:
+        if not self._started:
             return
-        request = asked(command.request)
+        request = without_user(command.request)
         if isinstance(request, LeaseGrant):
-            if isinstance(answer, LeaseState):
-                self._expiry.renew(request.id, answer.ttl_s, self._now_s())
+            if isinstance(result, LeaseState):
+                self._expiry.renew(request.id, result.ttl_s, self._now_s())
         elif isinstance(request, LeaseRevoke):
-            self._revoked(request.id, answer)
-        elif isinstance(request, LeaseCheckpoint) and isinstance(answer, LeaseState):
+            self._on_revoke_applied(request.id, result)
+        elif isinstance(request, LeaseCheckpoint) and isinstance(result, LeaseState):
             for lease, remaining_s in zip(request.leases, request.remaining_s, strict=True):
                 if remaining_s:
                     self._checkpoints.pop(lease, None)
                 else:
-                    self._renewed(lease, command.sequence)
+                    self._on_renewal_applied(lease, command.sequence)
 
-    def _revoked(self, lease: int, answer: object) -> None:
+    def _on_revoke_applied(self, lease: int, result: object) -> None:
         pending = self._revokes.pop(lease, None)
         if pending is not None:
             self._proposals.withdraw(pending)
-        waiting = self._waiting.pop(lease, ())
+        waiting = self._blocked_keep_alives.pop(lease, ())
         if lease in self._leases():
             for delivery in waiting:
-                assert isinstance(answer, ActorError)
-                delivery.fail(answer)
+                assert isinstance(result, ActorError)
+                delivery.fail(result)
             return
         self._expiry.forget(lease)
         for delivery in waiting:
             delivery.reply(LeaseState(lease, -1))
 
-    def _renewed(self, lease: int, sequence: int) -> None:
+    def _on_renewal_applied(self, lease: int, sequence: int) -> None:
         self._renew(lease)
-        left = [
+        still_pending = [
             pending
             for pending in self._renewals.pop(lease, ())
-            if pending.sequence != sequence and self._proposals.awaits(pending)
+            if pending.sequence != sequence and self._proposals.is_pending(pending)
         ]
-        if left:
-            self._renewals[lease] = left
+        if still_pending:
+            self._renewals[lease] = still_pending
 
     def _renew(self, lease: int) -> None:
         if lease in self._leases():
             self._expiry.renew(lease, self._leases().get(lease).ttl_s, self._now_s())
 
-    # -- what is asked
+    # -- client requests
 
     def keep_alive(self, delivery: Delivery, request: LeaseKeepAlive, tick: int) -> None:
         """Handle a keep-alive request: renew the lease and respond.
@@ -146,10 +148,10 @@ class Lessor:
         if lease not in self._leases():
             delivery.reply(LeaseState(lease, -1))
         elif lease in self._revokes:
-            self._waiting.setdefault(lease, []).append(delivery)
+            self._blocked_keep_alives.setdefault(lease, []).append(delivery)
         elif self._leases().get(lease).remaining_s or lease in self._checkpoints:
-            clear = LeaseCheckpoint((lease,), (0,))
-            pending = self._proposals.add(clear, delivery, tick)
+            reset_checkpoint = LeaseCheckpoint((lease,), (0,))
+            pending = self._proposals.add(reset_checkpoint, delivery, tick)
             self._renewals.setdefault(lease, []).append(pending)
         else:
             self._renew(lease)
@@ -165,11 +167,12 @@ class Lessor:
 
     def tick(self, tick: int) -> None:
         """Propose revocations of expired leases, and periodic checkpoints of the others."""
-        if not self._begun:
+        if not self._started:
             return
         now_s = self._now_s()
-        room = REVOKES_MAX - len(self._revokes)
-        for lease in self._expiry.over(now_s, room) if room > 0 else ():
+        capacity = REVOKES_MAX - len(self._revokes)
+        expired = self._expiry.over(now_s, capacity) if capacity > 0 else []
+        for lease in expired:
             if not self._being_renewed(lease):
                 self._revokes[lease] = self._proposals.add(LeaseRevoke(lease), None, tick)
         if now_s >= self._checkpoint_at_s:
@@ -180,24 +183,24 @@ class Lessor:
         """Check whether ``tick`` may have anything to propose within so many seconds."""
         if not len(self._expiry):
             return False
-        by_s = self._now_s() + within_s
-        return self._checkpoint_at_s <= by_s or self._expiry.any_due(by_s)
+        horizon_s = self._now_s() + within_s
+        return self._checkpoint_at_s <= horizon_s or self._expiry.any_due(horizon_s)
 
     def _being_renewed(self, lease: int) -> bool:
-        return any(self._proposals.awaits(pending) for pending in self._renewals.get(lease, ()))
+        return any(self._proposals.is_pending(pending) for pending in self._renewals.get(lease, ()))
 
     def _checkpoint(self, now_s: float, tick: int) -> None:
         """Propose checkpoints of long leases' remaining TTLs, for the next leader."""
-        found: list[tuple[int, int]] = []
+        checkpoints: list[tuple[int, int]] = []
         for lease in self._leases().all():
             remaining_s = self._expiry.remaining_s(lease.id, now_s)
-            known_s = lease.remaining_s or lease.ttl_s
-            if lease.ttl_s > self._checkpoint_s and 0 < remaining_s < known_s:
-                found.append((lease.id, remaining_s))
-        for at in range(0, len(found), CHECKPOINT_LEASES):
-            part = found[at : at + CHECKPOINT_LEASES]
+            recorded_s = lease.remaining_s or lease.ttl_s
+            if lease.ttl_s > self._checkpoint_s and 0 < remaining_s < recorded_s:
+                checkpoints.append((lease.id, remaining_s))
+        for start in range(0, len(checkpoints), CHECKPOINT_LEASES):
+            batch = checkpoints[start : start + CHECKPOINT_LEASES]
             request = LeaseCheckpoint(
-                tuple(lease for lease, _ in part), tuple(left_s for _, left_s in part)
+                tuple(lease for lease, _ in batch), tuple(remaining_s for _, remaining_s in batch)
             )
             pending = self._proposals.add(request, None, tick)
-            self._checkpoints.update((lease, pending) for lease, _ in part)
+            self._checkpoints.update((lease, pending) for lease, _ in batch)

@@ -1,6 +1,6 @@
-"""A small language in which elections and repairs read as stories, with what must be seen.
+"""Interpreter of golden scenarios: commands for a Raft group, with their expected output.
 
-A story is a text of blocks: commands, a line ``----``, and what is printed until the next empty
+A scenario is a text of blocks: commands, a line ``----``, and what is printed until the next empty
 line. Messages wait in a queue until they are delivered. Commands::
 
     group 3 pre_vote=false      campaign 1            propose 1 x y
@@ -40,8 +40,8 @@ from tests.raft.durable import Durable
 VALUES = {"true": True, "false": False, "safe": ReadOnly.SAFE, "lease": ReadOnly.LEASE}
 
 
-class Story:
-    """One run of one story."""
+class Scenario:
+    """One run of one scenario."""
 
     def __init__(self) -> None:
         self.members: dict[int, Raft] = {}
@@ -57,27 +57,27 @@ class Story:
         self.writing: dict[int, list[Ready]] = {}
 
     def play(self, text: str) -> str:
-        """Run a story and return it with what was really seen."""
+        """Run a scenario and return its text with the actual output."""
         blocks = []
         for block in text.strip().split("\n\n"):
             commands = block.partition("\n----")[0].rstrip()
-            seen: list[str] = []
+            output: list[str] = []
             for line in commands.split("\n"):
                 if not line.startswith("#"):
-                    seen += self.run(line.split())
-            blocks.append("\n".join([commands, "----", *seen]))
+                    output += self.run(line.split())
+            blocks.append("\n".join([commands, "----", *output]))
         return "\n\n".join(blocks) + "\n"
 
     def run(self, words: list[str]) -> list[str]:
         command: Callable[..., list[str] | None] | None = getattr(self, f"do_{words[0]}", None)
         if command is None:
-            raise ValueError(f"no story has a command {words[0]!r}: {' '.join(words)}")
+            raise ValueError(f"no scenario has a command {words[0]!r}: {' '.join(words)}")
         try:
-            shown = command(*words[1:])
+            output = command(*words[1:])
         except RaftError as error:
-            shown = [str(error)]
+            output = [str(error)]
         self.pump()
-        return shown or []
+        return output or []
 
     # -- commands ------------------------------------------------------------------------
 
@@ -156,10 +156,10 @@ class Story:
 
     def do_alter(self, *words: str) -> list[str]:
         self.configuration = changed(self.configuration, arithmetic.change(list(words)))
-        return [arithmetic.who(self.configuration)]
+        return [arithmetic.format_config(self.configuration)]
 
     def do_members(self, member: str) -> list[str]:
-        return [f"{member}: {arithmetic.who(self.members[int(member)].config_state)}"]
+        return [f"{member}: {arithmetic.format_config(self.members[int(member)].config_state)}"]
 
     def do_hold(self, source: str, target: str) -> None:
         self.held.add((int(source), int(target)))
@@ -183,15 +183,15 @@ class Story:
         raft.compact(snapshot, keep_entries=int(keep))
         self.disks[int(member)].compact(snapshot)
 
-    def do_disk(self, member: str, how: str) -> None:
-        number = int(member)
-        if how == "slow":
-            self.slow.add(number)
-        elif how == "one":
-            self.finish(number, 1)
+    def do_disk(self, member: str, mode: str) -> None:
+        member_id = int(member)
+        if mode == "slow":
+            self.slow.add(member_id)
+        elif mode == "one":
+            self.finish(member_id, 1)
         else:
-            self.slow.discard(number)
-            self.finish(number)
+            self.slow.discard(member_id)
+            self.finish(member_id)
 
     def do_deliver(self, source: str, target: str, count: str = "1000") -> list[str]:
         return self.take(int(source), int(target), int(count), deliver=True)
@@ -200,34 +200,46 @@ class Story:
         return self.take(int(source), int(target), int(count), deliver=False)
 
     def take(self, source: int, target: int, count: int, *, deliver: bool) -> list[str]:
-        taken = [m for m in self.queue if (m.source, m.target) == (source, target)][:count]
-        self.queue = [m for m in self.queue if not any(m is t for t in taken)]
-        for message in taken:
+        selected = [
+            message
+            for message in self.queue
+            if (message.source, message.target) == (source, target)
+        ][:count]
+        self.queue = [
+            message
+            for message in self.queue
+            if not any(message is selected_message for selected_message in selected)
+        ]
+        for message in selected:
             if deliver and target in self.members:
                 self.members[target].step(message)
-        return [describe(message) for message in taken]
+        return [describe(message) for message in selected]
 
     def do_stabilize(self) -> list[str]:
-        while waiting := [m for m in self.queue if (m.source, m.target) not in self.held]:
-            self.queue = [m for m in self.queue if (m.source, m.target) in self.held]
+        while waiting := [
+            message for message in self.queue if (message.source, message.target) not in self.held
+        ]:
+            self.queue = [
+                message for message in self.queue if (message.source, message.target) in self.held
+            ]
             for message in waiting:
-                known = message.target in self.members
-                if known and (message.source, message.target) not in self.cut:
+                exists = message.target in self.members
+                if exists and (message.source, message.target) not in self.cut:
                     self.members[message.target].step(message)
                     self.pump()
         return self.do_show()
 
     def do_show(self) -> list[str]:
         return [
-            f"{number}: {raft.role.value} of {raft.leader or '-'} in term {raft.term}, "
-            f"commit {raft.commit_index}, applied {' '.join(self.applied[number]) or '-'}"
-            for number, raft in self.members.items()
+            f"{member_id}: {raft.role.value} of {raft.leader or '-'} in term {raft.term}, "
+            f"commit {raft.commit_index}, applied {' '.join(self.applied[member_id]) or '-'}"
+            for member_id, raft in self.members.items()
         ]
 
     def do_log(self, member: str) -> list[str]:
         log = self.members[int(member)].log
-        kept = " ".join(f"{e.index}@{e.term}" for e in log.entries)
-        return [f"{member}: after {log.offset}: {kept or '-'}; on disk to {log.persisted}"]
+        entries = " ".join(f"{entry.index}@{entry.term}" for entry in log.entries)
+        return [f"{member}: after {log.offset}: {entries or '-'}; on disk to {log.persisted}"]
 
     def do_progress(self, member: str) -> list[str]:
         return [
@@ -240,19 +252,19 @@ class Story:
     # -- the driving loop ----------------------------------------------------------------
 
     def pump(self) -> None:
-        for number, raft in self.members.items():
+        for member_id, raft in self.members.items():
             while raft.has_ready():
                 ready = raft.ready()
                 self.queue += ready.messages
-                self.writing[number].append(ready)
-                if number not in self.slow:
-                    self.finish(number)
+                self.writing[member_id].append(ready)
+                if member_id not in self.slow:
+                    self.finish(member_id)
 
     def finish(self, number: int, count: int = 1000) -> None:
         disk = self.disks[number]
-        done = self.writing[number][:count]
+        completed = self.writing[number][:count]
         self.writing[number] = self.writing[number][count:]
-        for ready in done:
+        for ready in completed:
             if ready.snapshot is not None:
                 disk.write_snapshot(ready.snapshot)
                 self.applied[number] = ready.snapshot.data.decode().split()
@@ -270,14 +282,14 @@ class Story:
 
 
 def describe(message: Message) -> str:
-    """Print a message without the fields that say nothing."""
+    """Format a message, omitting empty fields."""
     fields = []
     for name in message.__slots__:
         if name in ("source", "target", "__weakref__"):
             continue
         value = getattr(message, name)
         if name == "entries":
-            value = "[" + " ".join(f"{e.index}@{e.term}" for e in value) + "]"
+            value = "[" + " ".join(f"{entry.index}@{entry.term}" for entry in value) + "]"
         if name == "snapshot":
             value = f"{value.metadata.index}@{value.metadata.term}"
         if value not in (0, False, "[]", ()) or name == "term":
