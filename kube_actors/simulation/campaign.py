@@ -88,7 +88,7 @@ class Campaign:
         self.total ^= int(sha256(text.encode()).hexdigest()[:16], 16)
         if run.findings:
             self.found.append(run)
-            self.found.sort(key=lambda found: (found.scenario, found.seed))
+            self.found.sort(key=lambda failed_run: (failed_run.scenario, failed_run.seed))
         elif len(self.sound) < SOUND_MAX:
             self.sound.append((run.scenario, run.seed, run.steps, run.simulated_s))
 
@@ -126,9 +126,9 @@ def run_campaign(
     campaign = Campaign()
     has_time = partial(_has_time, campaign, expired)
     rarity = Rarity(tuple(scenarios), Random(f"rare/{len(seeds)}"))
-    in_order = (Task(name, seed, limit_s) for seed in seeds for name in scenarios)
-    rounds = _rare_rounds(rarity, seeds, limit_s) if seek_rare else iter([in_order])
-    with _ctrl_c() as asked_to_stop:
+    ordered_tasks = (Task(name, seed, limit_s) for seed in seeds for name in scenarios)
+    rounds = _rare_rounds(rarity, seeds, limit_s) if seek_rare else iter([ordered_tasks])
+    with _catch_sigint() as is_interrupted:
         pool = WorkerPool(
             partial(do_task, faults=tuple(faults), mutant=mutant),
             jobs,
@@ -136,83 +136,87 @@ def run_campaign(
             # A shrinking task checks its own limit between runs, so it may need one run more.
             limit_s=lambda task: task.limit_s + (limit_s if task.run else 0.0),
             clock=clock,
-            stopped=asked_to_stop,
+            stopped=is_interrupted,
         )
         try:
             for tasks in takewhile(has_time, rounds):
                 for task, outcome in pool.results(takewhile(has_time, tasks)):
                     assert not isinstance(outcome, Shrunk)
-                    run = _lost(task, outcome.reason) if isinstance(outcome, Lost) else outcome
+                    run = (
+                        _crashed_run(task, outcome.reason) if isinstance(outcome, Lost) else outcome
+                    )
                     campaign.record(run)
                     rarity.record(run)
                     on_run(campaign, run)
                     if len(campaign.found) >= findings_max:
                         break
-                if len(campaign.found) >= findings_max or asked_to_stop():
+                if len(campaign.found) >= findings_max or is_interrupted():
                     break
             pool.close()
             if campaign.found and shrink_s > 0:
-                for task, outcome in pool.results(_to_shrink(campaign, jobs, shrink_s)):
+                for task, outcome in pool.results(_shrink_tasks(campaign, jobs, shrink_s)):
                     if isinstance(outcome, Shrunk) and task.run is not None:
                         campaign.shrunk[task.scenario, task.seed] = outcome
                         on_shrunk(task.run, outcome)
         finally:
             pool.close()
-        campaign.interrupted = asked_to_stop()
+        campaign.interrupted = is_interrupted()
     return campaign
 
 
 def _has_time(campaign: Campaign, expired: Callable[[], bool], _: object) -> bool:
+    """Return True if another run may start. The first one always may."""
     return not (campaign.seeds and expired())
 
 
-def _to_shrink(campaign: Campaign, jobs: int, shrink_s: float) -> Iterator[Task]:
+def _shrink_tasks(campaign: Campaign, jobs: int, shrink_s: float) -> Iterator[Task]:
     """The first finding of each property, as many as there is time for."""
-    first: dict[tuple[str, str], Run] = {}
+    first_failures: dict[tuple[str, str], Run] = {}
     for run in campaign.found:
-        first.setdefault((run.scenario, run.findings[0].property), run)
-    chosen = [run for run in first.values() if run.digest][: max(4, jobs)]
-    each_s = min(shrink_s * jobs / max(len(chosen), 1), shrink_s)
-    return (Task(run.scenario, run.seed, each_s, run) for run in chosen)
+        first_failures.setdefault((run.scenario, run.findings[0].property), run)
+    runs = [run for run in first_failures.values() if run.digest][: max(4, jobs)]
+    limit_per_run_s = min(shrink_s * jobs / max(len(runs), 1), shrink_s)
+    return (Task(run.scenario, run.seed, limit_per_run_s, run) for run in runs)
 
 
 def _rare_rounds(rarity: Rarity, seeds: Sequence[int], limit_s: float) -> Iterator[Iterator[Task]]:
     """Yield rounds of tasks, each decided when the one before has been recorded."""
-    left = len(seeds) * len(rarity.scenarios)
-    used: Counter[str] = Counter()
-    while left:
+    runs_left = len(seeds) * len(rarity.scenarios)
+    seeds_used: Counter[str] = Counter()
+    while runs_left:
         tasks = []
-        for name in rarity.round(min(left, ROUND_RUNS * len(rarity.scenarios))):
-            tasks.append(Task(name, seeds[0] + used[name], limit_s))
-            used[name] += 1
-        left -= len(tasks)
+        for name in rarity.round(min(runs_left, ROUND_RUNS * len(rarity.scenarios))):
+            tasks.append(Task(name, seeds[0] + seeds_used[name], limit_s))
+            seeds_used[name] += 1
+        runs_left -= len(tasks)
         yield iter(tasks)
 
 
 @contextmanager
-def _ctrl_c() -> Iterator[Callable[[], bool]]:
+def _catch_sigint() -> Iterator[Callable[[], bool]]:
     """Yield a function that tests whether Ctrl-C was pressed; only the second one is raised.
 
     An exception could be lost if the signal arrived inside a finalizer.
     """
-    came: list[int] = []
+    signals_received: list[int] = []
     if threading.current_thread() is not threading.main_thread():
         yield lambda: False
         return
 
-    def note(number: int, frame: object) -> None:
-        if came:
+    def on_sigint(number: int, frame: object) -> None:
+        if signals_received:
             raise KeyboardInterrupt
-        came.append(number)
+        signals_received.append(number)
 
-    before = signal.signal(signal.SIGINT, note)
+    previous_handler = signal.signal(signal.SIGINT, on_sigint)
     try:
-        yield lambda: bool(came)
+        yield lambda: bool(signals_received)
     finally:
-        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, previous_handler)
 
 
-def _lost(task: Task, text: str) -> Run:
+def _crashed_run(task: Task, text: str) -> Run:
+    """Return a ``crash`` finding for a task whose worker died or timed out."""
     finding = Finding(task.scenario, task.seed, "crash", text, 0, 0.0)
     return Run(task.scenario, task.seed, (finding,), 0, 0.0, "", NOTHING)
 
@@ -242,7 +246,8 @@ def parse_seeds(text: str) -> range:
     """Read ``17`` or ``0..9999``, both ends included. Raises ValueError saying what is wrong."""
     first, dots, last = text.partition("..")
     try:
-        begin, end = int(first), int(last if dots else first)
+        begin = int(first)
+        end = int(last) if dots else begin
     except ValueError:
         raise ValueError(f"{text!r} is neither a seed nor a range such as 0..9999") from None
     if begin < 0:
@@ -264,7 +269,10 @@ def replay_command(
     """Return the command that replays a run; ``modules`` register its scenario."""
     parts = [f"kube-actors sim replay {run.seed} --scenario {run.scenario}"]
     parts += [f"--import {module}" for module in modules]
-    parts += [f"--mutant {shlex.quote(mutant)}"] if mutant else []
-    parts += [] if schedule_file else [f"--fault {shlex.quote(name)}" for name in faults]
-    parts += [f"--schedule {shlex.quote(schedule_file)}"] if schedule_file else []
+    if mutant:
+        parts.append(f"--mutant {shlex.quote(mutant)}")
+    if schedule_file:
+        parts.append(f"--schedule {shlex.quote(schedule_file)}")
+    else:
+        parts += [f"--fault {shlex.quote(name)}" for name in faults]
     return " ".join(parts)

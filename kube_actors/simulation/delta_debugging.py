@@ -46,9 +46,9 @@ def minimize(
         expired: Ends the search early when it returns True.
     """
     search = _Search(tuple(faults), failure, reproduce, runs_max, expired)
-    before = None
-    while search.best != before and not search.over:
-        before = search.best
+    previous_best = None
+    while search.best != previous_best and not search.is_exhausted:
+        previous_best = search.best
         search.drop(keep)
         search.weaken(weaken)
     return Minimized(search.best, search.failure, search.runs)
@@ -64,36 +64,40 @@ class _Search(Generic[T, F]):
     runs: int = 0
 
     @property
-    def over(self) -> bool:
+    def is_exhausted(self) -> bool:
         return self.runs >= self.runs_max or self.expired()
 
     def fails(self, faults: tuple[T, ...]) -> bool:
         """Try a candidate, and keep it if it fails."""
-        if self.over:
+        if self.is_exhausted:
             return False
         self.runs += 1
         failure = self.reproduce(faults)
         if failure is not None:
-            self.best, self.failure = faults, failure
+            self.best = faults
+            self.failure = failure
         return failure is not None
 
     def drop(self, keep: Callable[[T], bool]) -> None:
         """Remove runs of faults: half of them at first, single ones at last."""
-        size = max(sum(not keep(fault) for fault in self.best) // 2, 1)
-        while size:
-            at = 0
-            while not self.over:
-                removable = [n for n, fault in enumerate(self.best) if not keep(fault)]
-                removed = set(removable[at : at + size])
+        chunk_size = max(sum(not keep(fault) for fault in self.best) // 2, 1)
+        while chunk_size:
+            start = 0
+            while not self.is_exhausted:
+                removable = [index for index, fault in enumerate(self.best) if not keep(fault)]
+                removed = set(removable[start : start + chunk_size])
                 if not removed:
                     break
-                if not self.fails(tuple(f for n, f in enumerate(self.best) if n not in removed)):
-                    at += size
-            size //= 2
+                candidate = tuple(
+                    fault for index, fault in enumerate(self.best) if index not in removed
+                )
+                if not self.fails(candidate):
+                    start += chunk_size
+            chunk_size //= 2
 
-    def weaken(self, ways: Sequence[Callable[[T], T | None]]) -> None:
-        for at in range(len(self.best)):
-            for way in ways:
-                while (weaker := way(self.best[at])) is not None:
-                    if not self.fails((*self.best[:at], weaker, *self.best[at + 1 :])):
+    def weaken(self, weakeners: Sequence[Callable[[T], T | None]]) -> None:
+        for index in range(len(self.best)):
+            for weakener in weakeners:
+                while (weaker := weakener(self.best[index])) is not None:
+                    if not self.fails((*self.best[:index], weaker, *self.best[index + 1 :])):
                         break

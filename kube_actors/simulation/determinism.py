@@ -72,7 +72,7 @@ class Environment(Protocol):
         """Do what is due before an iteration of the loop."""
 
 
-class _Turns:
+class _IterationCounter:
     """Counts loop iterations at one instant, and aborts the run if there are too many."""
 
     def __init__(self, turns_max: int, collect_turns: int) -> None:
@@ -92,7 +92,8 @@ class _Turns:
             self._until_collection = self._collect_turns
             collect()
         if now_s != self._now_s:
-            self._now_s, self._count = now_s, 0
+            self._now_s = now_s
+            self._count = 0
             return
         self._count += 1
         if self._count == self._turns_max and self.scope is not None:
@@ -100,10 +101,10 @@ class _Turns:
             self.scope.cancel()
 
 
-class _TrioTurns(trio.abc.Instrument):
-    """Reports trio's loop iterations to ``_Turns``."""
+class _TrioIterations(trio.abc.Instrument):
+    """Reports trio's loop iterations to ``_IterationCounter``."""
 
-    def __init__(self, turns: _Turns) -> None:
+    def __init__(self, turns: _IterationCounter) -> None:
         self._turns = turns
 
     def before_io_wait(self, timeout: float) -> None:
@@ -161,14 +162,14 @@ class ShuffledLoop(VirtualTimeLoop):
         """Return False, because no thread of a deterministic run works while its loop does."""
         return False
 
-    def __init__(self, seed: int, turns: _Turns) -> None:
-        self._draw = partial(next, iter(random.Random(f"{seed}/schedule").random, None))
-        """A key for sorting that is drawn, whatever it is given."""
+    def __init__(self, seed: int, turns: _IterationCounter) -> None:
+        self._random_key = partial(next, iter(random.Random(f"{seed}/schedule").random, None))
+        """A sort key that ignores its argument and returns a random number, entirely in C."""
         self._turns = turns
         self._timers: list[tuple[float, int, Any]] = []
         self._timer_number = 0
         super().__init__()
-        # Each future would call these two methods: so it runs no Python.
+        # Every future calls these two methods, so replace them with faster C callables.
         vars(self).update(get_debug=bool, create_future=partial(asyncio.Future, loop=self))
 
     def call_soon(  # type: ignore[override]
@@ -177,7 +178,9 @@ class ShuffledLoop(VirtualTimeLoop):
         """Schedule a callback for the next loop iteration, without asyncio's debug information."""
         handle: Any = object.__new__(asyncio.Handle)
         handle._context = copy_context() if context is None else context
-        handle._loop, handle._callback, handle._args = self, callback, args
+        handle._loop = self
+        handle._callback = callback
+        handle._args = args
         handle._cancelled = False
         handle._repr = handle._source_traceback = None
         self._ready.append(handle)
@@ -194,19 +197,19 @@ class ShuffledLoop(VirtualTimeLoop):
         return timer  # type: ignore[no-any-return]
 
     def _run_once(self) -> None:
-        """Do what is ready, and let time pass if nothing is."""
+        """Run the ready callbacks, or advance the clock if there are none."""
         self._turns.turned(self._virtual_s)
         ready = self._ready
         if len(ready) > 1:
             self._shuffle()
         if self._timer_cancelled_count * 2 > len(self._timers) > CANCELLED_MIN:
-            self._sweep()
-        if not ready and not self._stopping and not self._wait_timer():
+            self._drop_cancelled_timers()
+        if not ready and not self._stopping and not self._advance_to_next_timer():
             self._wait_for_signal()
             return
         timers = self._timers
         while timers and timers[0][0] <= self._virtual_s:
-            ready.append(self._next_timer())
+            ready.append(self._pop_timer())
         for _ in range(len(ready)):
             handle = ready.popleft()
             if not handle._cancelled:
@@ -215,41 +218,42 @@ class ShuffledLoop(VirtualTimeLoop):
                 except (SystemExit, KeyboardInterrupt):
                     raise
                 except BaseException as error:
-                    said = f"exception in {handle!r}"
-                    self.call_exception_handler({"message": said, "exception": error})
+                    message = f"exception in {handle!r}"
+                    self.call_exception_handler({"message": message, "exception": error})
 
     def _wait_for_signal(self) -> None:
         """Block, because nothing else will ever happen again."""
         super()._run_once()  # type: ignore[misc]
 
-    def _next_timer(self) -> Any:
+    def _pop_timer(self) -> Any:
         timer = heapq.heappop(self._timers)[2]
         timer._scheduled = False
         self._timer_cancelled_count -= timer._cancelled
         return timer
 
-    def _wait_timer(self) -> bool:
+    def _advance_to_next_timer(self) -> bool:
         """Move time to the next timer; False if there is none."""
         timers = self._timers
         while timers and timers[0][2]._cancelled:
-            self._next_timer()
+            self._pop_timer()
         if timers:
             self._virtual_s = max(self._virtual_s, timers[0][0])
         return bool(timers)
 
     def _shuffle(self) -> None:
+        """Shuffle the ready tasks among their positions; other callbacks stay in place."""
         ready = self._ready
-        places = [
-            place
-            for place, handle in enumerate(ready)
+        task_indexes = [
+            index
+            for index, handle in enumerate(ready)
             if type(getattr(handle._callback, "__self__", None)) is asyncio.Task
         ]
-        if len(places) > 1:
-            handles = sorted(map(ready.__getitem__, places), key=self._draw)
-            for place, handle in zip(places, handles, strict=True):
-                ready[place] = handle
+        if len(task_indexes) > 1:
+            handles = sorted(map(ready.__getitem__, task_indexes), key=self._random_key)
+            for index, handle in zip(task_indexes, handles, strict=True):
+                ready[index] = handle
 
-    def _sweep(self) -> None:
+    def _drop_cancelled_timers(self) -> None:
         """Take all cancelled timers out of the heap: they are most of it."""
         self._timers = [entry for entry in self._timers if not entry[2]._cancelled]
         heapq.heapify(self._timers)
@@ -282,7 +286,7 @@ def run(
     check_hooks(backend)
 
     turns_max = turns_max or TURNS_MAX
-    turns = _Turns(turns_max, collect_turns)
+    turns = _IterationCounter(turns_max, collect_turns)
 
     async def guarded() -> T:
         # The loop's own sockets exist by now.
@@ -294,12 +298,12 @@ def run(
         raise Livelock(f"more than {turns_max} turns of the loop at {turns.stuck_at_s:.6f} s")
 
     with ExitStack() as stack:
-        stack.enter_context(_collected_by_hand(tidy))
+        stack.enter_context(_manual_gc(tidy))
         stack.enter_context(_seeded_random(seed))
         options: dict[str, Any]
         if backend == "trio":
             stack.enter_context(_ordered_trio())
-            options = {"clock": trio_clock(seed), "instruments": [_TrioTurns(turns)]}
+            options = {"clock": trio_clock(seed), "instruments": [_TrioIterations(turns)]}
         else:
             stack.enter_context(_ordered_asyncio())
             loop_class = environment.loop_class if environment else ShuffledLoop
@@ -321,21 +325,21 @@ def collect() -> None:
 def replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
     """Put ``value`` in the place of a module's or class's name, which may be a builtin's."""
     missing = object()
-    before = vars(owner).get(name, missing)
+    original = vars(owner).get(name, missing)
     setattr(owner, name, value)
     try:
         yield
     finally:
-        if before is missing:
+        if original is missing:
             delattr(owner, name)
         else:
-            setattr(owner, name, before)
+            setattr(owner, name, original)
 
 
 @contextmanager
-def _collected_by_hand(tidy: bool) -> Iterator[None]:
+def _manual_gc(tidy: bool) -> Iterator[None]:
     """Disable automatic garbage collection, because finalizers run code."""
-    enabled = gc.isenabled()
+    was_enabled = gc.isenabled()
     gc.collect(1 if tidy else 2)
     gc.disable()
     try:
@@ -343,44 +347,46 @@ def _collected_by_hand(tidy: bool) -> Iterator[None]:
     finally:
         if tidy:
             collect()
-        if enabled:
+        if was_enabled:
             gc.enable()
 
 
 @contextmanager
 def _seeded_random(seed: int) -> Iterator[None]:
-    before = random.getstate()
+    previous_state = random.getstate()
     random.seed(f"{seed}/module")
     try:
         yield
     finally:
-        random.setstate(before)
+        random.setstate(previous_state)
 
 
 @contextmanager
 def _ordered_trio() -> Iterator[None]:
     from trio._core import _run
 
-    first: list[int] = []
+    first_counter: list[int] = []
 
-    def number(task: trio.lowlevel.Task) -> int:
-        # Tables of a set depend on the numbers themselves: each run counts from its own first.
-        if not first:
-            first.append(task._counter)
-        return task._counter - first[0]
+    def task_hash(task: trio.lowlevel.Task) -> int:
+        # The order of a set depends on the hashes, so each run counts from its first task.
+        if not first_counter:
+            first_counter.append(task._counter)
+        return task._counter - first_counter[0]
 
-    def ordered(status: Any) -> None:
+    def init_with_ordered_sets(status: Any) -> None:
         status._tasks = OrderedSet(status._tasks)
         status._children = OrderedSet(status._children)
-        enter(status)
+        original_init(status)
 
-    enter = _run.CancelStatus.__attrs_post_init__
-    ties = itertools.count()
+    original_init = _run.CancelStatus.__attrs_post_init__
+    tie_breakers = itertools.count()
     with ExitStack() as stack:
-        stack.enter_context(replaced(_run.Task, "__hash__", number))
-        stack.enter_context(replaced(_run.CancelStatus, "__attrs_post_init__", ordered))
+        stack.enter_context(replaced(_run.Task, "__hash__", task_hash))
+        stack.enter_context(
+            replaced(_run.CancelStatus, "__attrs_post_init__", init_with_ordered_sets)
+        )
         # Breaks the ties of the heap of deadlines: first come, first served.
-        stack.enter_context(replaced(_run, "id", lambda _: next(ties)))
+        stack.enter_context(replaced(_run, "id", lambda _: next(tie_breakers)))
         yield
 
 
@@ -414,11 +420,12 @@ def _guards() -> Iterator[None]:
 
 
 def _forbidden(owner: str, real: Callable[..., Any]) -> Callable[..., Any]:
-    thread = threading.get_ident()
+    """Wrap ``real`` so that it raises Nondeterminism when the simulated code calls it."""
+    thread_id = threading.get_ident()
 
     def forbidden(*args: Any, **kwargs: Any) -> Any:
         caller = sys._getframe(1).f_globals.get("__name__", "?")
-        if caller.partition(".")[0] in EXEMPT or threading.get_ident() != thread:
+        if caller.partition(".")[0] in EXEMPT or threading.get_ident() != thread_id:
             return real(*args, **kwargs)
         if (caller, real.__name__) == ("http.cookiejar", "time"):
             # httpx asks it for every response. Cookies expire on virtual time.
@@ -432,10 +439,14 @@ def _forbidden(owner: str, real: Callable[..., Any]) -> Callable[..., Any]:
 
 
 async def _run_inline(
-    thread: int, real: Callable[..., Awaitable[T]], func: Callable[..., T], *args: Any, **rest: Any
+    thread_id: int,
+    real: Callable[..., Awaitable[T]],
+    func: Callable[..., T],
+    *args: Any,
+    **options: Any,
 ) -> T:
     """Do a thread's work at once: no time passes, and the order is always the same."""
-    if threading.get_ident() != thread:
-        return await real(func, *args, **rest)
+    if threading.get_ident() != thread_id:
+        return await real(func, *args, **options)
     await anyio.lowlevel.checkpoint()
     return func(*args)

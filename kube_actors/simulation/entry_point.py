@@ -72,8 +72,8 @@ def run(
         if check:
             raise ValueError("runs in real time always differ: add virtual_time=True")
         return anyio.run(main, *args, backend=backend)
-    once = partial(_simulate, lambda: main(*args), seed or 0, backend)
-    return _run_twice(once, seed or 0) if check else once(None)
+    run_once = partial(_simulate, lambda: main(*args), seed or 0, backend)
+    return _run_twice(run_once, seed or 0) if check else run_once(None)
 
 
 def _simulate(
@@ -92,13 +92,13 @@ def _simulate(
     )
 
 
-def _run_twice(once: "Callable[[Trace], T]", seed: int) -> T:
+def _run_twice(run_once: "Callable[[Trace], T]", seed: int) -> T:
     from kube_actors.simulation.ambient import Trace
     from kube_actors.simulation.determinism import Nondeterminism
 
     def traced(trace: Trace) -> T:
         try:
-            result = once(trace)
+            result = run_once(trace)
         except Exception as error:
             trace.finish("raises", error)
             raise
@@ -109,7 +109,7 @@ def _run_twice(once: "Callable[[Trace], T]", seed: int) -> T:
             if trace.difference:
                 raise Nondeterminism(f"two runs of seed {seed} differ:\n{trace.difference}")
 
-    first = Trace()
+    first_trace = Trace()
     with suppress(Exception):
-        traced(first)
-    return traced(Trace(first))
+        traced(first_trace)
+    return traced(Trace(first_trace))

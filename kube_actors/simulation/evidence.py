@@ -43,12 +43,14 @@ class Evidence:
     def lines(self) -> list[str]:
         """Return the three lines with which a campaign ends."""
         total = self.injected.total()
-        faults = f"{total:,} fault{'s' * (total != 1)} ({_counts(self.injected)})"
+        noun = "fault" if total == 1 else "faults"
+        faults = f"{total:,} {noun} ({_format_counts(self.injected)})"
         withheld = f"; {self.withheld:,} withheld" if self.withheld else ""
         affected = [f"{unit}: {count:,}" for unit, count in sorted(self.affected.items()) if count]
+        hits = "; ".join(filter(None, [_format_counts(self.targets), *affected]))
         return [
             f"injected: {faults if total else 'no fault'}{withheld}",
-            f"hit: {'; '.join(filter(None, [_counts(self.targets), *affected])) or 'nothing'}",
+            f"hit: {hits or 'nothing'}",
             f"checked: {', '.join(sorted(self.checked)) or 'nothing'}",
         ]
 
@@ -63,8 +65,8 @@ class Evidence:
         }
 
 
-def _counts(counts: Counter[str]) -> str:
+def _format_counts(counts: Counter[str]) -> str:
     ranked = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
     listed = ", ".join(f"{name} ×{count:,}" for name, count in ranked[:_LISTED_MAX])
-    more = len(ranked) - _LISTED_MAX
-    return f"{listed} and {more} more" if more > 0 else listed
+    omitted_count = len(ranked) - _LISTED_MAX
+    return f"{listed} and {omitted_count} more" if omitted_count > 0 else listed

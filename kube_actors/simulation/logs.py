@@ -17,8 +17,10 @@ class _Forwarder(logging.Handler):
 @contextmanager
 def captured_logs(receive: Callable[[logging.LogRecord], None]) -> Iterator[None]:
     """Pass the records of the ``kube_actors`` logger to ``receive`` instead of printing them."""
-    logger, handler = logging.getLogger("kube_actors"), _Forwarder(receive)
-    propagate, logger.propagate = logger.propagate, False
+    logger = logging.getLogger("kube_actors")
+    handler = _Forwarder(receive)
+    propagate = logger.propagate
+    logger.propagate = False
     logger.addHandler(handler)
     try:
         yield

@@ -50,8 +50,10 @@ class Rarity:
     def round(self, runs: int) -> list[str]:
         """Return the names of the scenarios for the next ``runs`` runs, in order."""
         names = list(self.scenarios)
-        even = [names[n % len(names)] for n in range(max(runs // 2, min(runs, len(names))))]
+        equal_share = [
+            names[index % len(names)] for index in range(max(runs // 2, min(runs, len(names))))
+        ]
         if not self.seen:
-            return [names[n % len(names)] for n in range(runs)]
+            return [names[index % len(names)] for index in range(runs)]
         weights = [self.worth(name) or 1e-9 for name in names]
-        return even + self.random.choices(names, weights, k=runs - len(even))
+        return equal_share + self.random.choices(names, weights, k=runs - len(equal_share))

@@ -34,7 +34,7 @@ Datum = int | float | str | bool
 FORMAT = 1
 Fate = Literal["delivered", "lost", "cut", "duplicate"]
 FATES: tuple[str, ...] = get_args(Fate)
-_BOUNDARY = StrictConverter(complete=True)
+_CONVERTER = StrictConverter(complete=True)
 
 
 class RecordingError(ValueError):
@@ -157,9 +157,9 @@ class Recording:
         assert fate in FATES, f"{fate!r} is not one of {FATES}"
         self.lanes.setdefault(source)
         self.lanes.setdefault(target)
-        known = cast(Fate, fate)
+        typed_fate = cast(Fate, fate)
         self.messages.append(
-            RecordedMessage(step, sent_s, source, target, received_s, kind, text, known)
+            RecordedMessage(step, sent_s, source, target, received_s, kind, text, typed_fate)
         )
 
     def window(
@@ -195,15 +195,20 @@ class Recording:
         times = [event.time_s for event in self.events]
         times += [message.sent_s for message in self.messages]
         times += [violation.time_s for violation in self.violations]
-        times = times or [w.begin_s if w.end_s is None else w.end_s for w in self.windows]
+        if not times:
+            times = [
+                window.begin_s if window.end_s is None else window.end_s for window in self.windows
+            ]
         return max(times, default=0.0)
 
     def to_json_lines(self) -> str:
         """Write a header line and then one line for each thing recorded."""
         header = _Header(FORMAT, self.scenario, self.seed, tuple(self.lanes))
-        lines = [_encode(_BOUNDARY.write(header))]
-        for word, records in self._records():
-            lines += [_encode({"record": word, **_BOUNDARY.write(record)}) for record in records]
+        lines = [_encode(_CONVERTER.write(header))]
+        for record_type, records in self._records():
+            lines += [
+                _encode({"record": record_type, **_CONVERTER.write(record)}) for record in records
+            ]
         return "".join(line + "\n" for line in lines)
 
     @classmethod
@@ -211,13 +216,13 @@ class Recording:
         """Read what ``to_json_lines`` wrote. Raises RecordingError naming the line."""
         number = 1
         try:
-            first, *lines = decode_text(text).split("\n")
-            recording = cls._from_header(_decode(first))
-            lists = dict(recording._records())
-            for number, line in enumerate(lines, start=2):  # noqa: B007 - named in the refusal
+            header_line, *lines = decode_text(text).split("\n")
+            recording = cls._from_header(_decode(header_line))
+            records_by_type = dict(recording._records())
+            for number, line in enumerate(lines, start=2):  # noqa: B007 - used in the error
                 if line.strip():
-                    word, record = _read_record(_decode(line))
-                    lists[word].append(record)
+                    record_type, record = _read_record(_decode(line))
+                    records_by_type[record_type].append(record)
         except InputError as error:
             raise RecordingError(error.line, error.problem) from None
         except Malformed as error:
@@ -232,9 +237,9 @@ class Recording:
             raise Malformed("", f"{text}: upgrade kube_actors")
         if version != FORMAT:
             raise Malformed("", f'not the header of a recording ("recording": {FORMAT})')
-        read = _BOUNDARY.read(_Header, header)
-        recording = cls(read.scenario, read.seed)
-        recording.lane(*read.lanes)
+        parsed = _CONVERTER.read(_Header, header)
+        recording = cls(parsed.scenario, parsed.seed)
+        recording.lane(*parsed.lanes)
         return recording
 
     def _records(self) -> tuple[tuple[str, list[Any]], ...]:
@@ -276,7 +281,7 @@ def _decode(line: str) -> dict[str, Any]:
 
 
 def _read_record(record: dict[str, Any]) -> tuple[str, Any]:
-    word = record.pop("record", None)
-    if not isinstance(word, str) or word not in RECORDS:
-        raise Malformed("record", f"expected one of {', '.join(RECORDS)}, got {shown(word)}")
-    return word, _BOUNDARY.read(RECORDS[word], record)
+    record_type = record.pop("record", None)
+    if not isinstance(record_type, str) or record_type not in RECORDS:
+        raise Malformed("record", f"expected one of {', '.join(RECORDS)}, got {shown(record_type)}")
+    return record_type, _CONVERTER.read(RECORDS[record_type], record)

@@ -56,17 +56,27 @@ class Finding:
         details: Iterable[str] = (),
     ) -> "Finding":
         """Attribute a violation to a run."""
-        where = (found.step, found.time_s, found.object, found.faults)
-        return cls(scenario, seed, found.invariant, found.text, *where, replay, tuple(details))
+        return cls(
+            scenario,
+            seed,
+            found.invariant,
+            found.text,
+            found.step,
+            found.time_s,
+            found.object,
+            found.faults,
+            replay,
+            tuple(details),
+        )
 
     def lines(self) -> list[str]:
         """Describe the finding. The lines contain untrusted text, and are not yet escaped."""
-        where = f" by {self.object}" if self.object else ""
+        culprit = f" by {self.object}" if self.object else ""
         lines = [
-            f"{self.property}: violated at {self.time_s:.3f} s{where}: {self.text}",
+            f"{self.property}: violated at {self.time_s:.3f} s{culprit}: {self.text}",
             f"active faults: {'; '.join(self.faults)}" if self.faults else "",
             *self.details,
-            self.replay and f"replay: {self.replay}",
+            f"replay: {self.replay}" if self.replay else "",
         ]
         return list(filter(None, lines))
 
@@ -160,10 +170,11 @@ def find_scenario(name: str) -> Scenario:
         return SCENARIOS[name]
     for module in SHIPPED:
         for mutant in import_module(f"{module}.mutants").MUTANTS:
-            if (scenario := cast("Scenario", mutant.scenario)).name == name:
+            scenario = cast("Scenario", mutant.scenario)
+            if scenario.name == name:
                 return scenario
-    known = f"{', '.join(SCENARIOS)}, and those that `sim mutants` names"
-    raise UnknownScenario(f"there is no scenario {name!r}; there are {known}")
+    known_names = f"{', '.join(SCENARIOS)}, and those that `sim mutants` names"
+    raise UnknownScenario(f"there is no scenario {name!r}; there are {known_names}")
 
 
 def _import_shipped(module: str) -> None:
@@ -198,9 +209,9 @@ def describe_exception(error: BaseException) -> str:
     trace = error.__traceback__
     while trace is not None and trace.tb_next is not None:
         trace = trace.tb_next
-    where = ""
+    location = ""
     if trace is not None:
         code = trace.tb_frame.f_code
         file = code.co_filename.rpartition("kube_actors/")[2]
-        where = f" at {file}:{trace.tb_lineno} in {code.co_name}"
-    return f"{type(error).__name__}: {error}{where}"
+        location = f" at {file}:{trace.tb_lineno} in {code.co_name}"
+    return f"{type(error).__name__}: {error}{location}"

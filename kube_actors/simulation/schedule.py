@@ -28,7 +28,7 @@ FAULTS_MAX: Final = 10_000
 FORMAT_VERSION: Final = 1
 _FAULTS_KEY = re.compile(r"""^(?:[^#\n]*[{,])?[ \t]*["']?faults["']?[ \t]*:""", re.MULTILINE)
 """Only a file of the catalogue has the key ``faults``."""
-_BOUNDARY: Final = StrictConverter(omit_defaults=True, units=True)
+_CONVERTER: Final = StrictConverter(omit_defaults=True, units=True)
 
 
 class ScheduleError(ValueError):
@@ -59,7 +59,7 @@ class Fault:
 
     def to_json(self) -> str:
         """Return the fault as one line of JSON, omitting the fields that have their defaults."""
-        return json.dumps(_BOUNDARY.write(self))
+        return json.dumps(_CONVERTER.write(self))
 
     def __str__(self) -> str:
         amount = [f"amount={self.amount:g}"] if self.amount else []
@@ -120,9 +120,14 @@ class VerbRule:
     @property
     def takes(self) -> str:
         """The fields that a fault of this verb has besides ``at_s``, as help text."""
-        least, most = self.targets
-        what = "links" if self.of_links else "targets"
-        fields = [] if not most else [f"{what}: {least}" + (f" to {most}" if most > least else "")]
+        targets_min, targets_max = self.targets
+        target_kind = "links" if self.of_links else "targets"
+        fields = []
+        if targets_max:
+            count = (
+                f"{targets_min} to {targets_max}" if targets_max > targets_min else str(targets_min)
+            )
+            fields.append(f"{target_kind}: {count}")
         if self.window is not False:
             fields.append("until_s" if self.window else "until_s if it ends")
         low, high = self.amount
@@ -151,7 +156,7 @@ class FaultSchedule:
     @property
     def entries(self) -> tuple[kinds.Entry, ...]:
         """The faults that are not verbs, as entries of a ``kube_actors.faults.Schedule``."""
-        return tuple(each.entry for each in self.faults if isinstance(each, CatalogueFault))
+        return tuple(fault.entry for fault in self.faults if isinstance(fault, CatalogueFault))
 
     @property
     def verbs(self) -> tuple[str, ...]:
@@ -185,21 +190,23 @@ class FaultSchedule:
 
         Raises ScheduleError naming the first line that is not a valid fault.
         """
-        found: list[tuple[Fault, int]] = []
+        numbered_faults: list[tuple[Fault, int]] = []
         try:
             text = decode_text(text)
             if _FAULTS_KEY.search(text):
                 return cls.from_catalogue(kinds.Schedule.parse(text))
         except InputError as error:
             raise ScheduleError(error.line, error.problem) from None
-        for number, line in enumerate(text.split("\n"), 1):
+        for line_number, line in enumerate(text.split("\n"), 1):
             if line.strip() and not line.lstrip().startswith("#"):
-                if len(found) == FAULTS_MAX:
-                    raise ScheduleError(number, f"more than {FAULTS_MAX} faults")
-                if (fault := _read_line(number, line)) is not None:
-                    found.append((fault, number))
-        found.sort(key=lambda pair: pair[0].at_s)
-        return cls(tuple(fault for fault, _ in found), tuple(line for _, line in found))
+                if len(numbered_faults) == FAULTS_MAX:
+                    raise ScheduleError(line_number, f"more than {FAULTS_MAX} faults")
+                if (fault := _read_line(line_number, line)) is not None:
+                    numbered_faults.append((fault, line_number))
+        numbered_faults.sort(key=lambda pair: pair[0].at_s)
+        return cls(
+            tuple(fault for fault, _ in numbered_faults), tuple(line for _, line in numbered_faults)
+        )
 
     def check(
         self,
@@ -219,7 +226,7 @@ class FaultSchedule:
             if isinstance(fault, CatalogueFault):
                 if problem := _catalogue_problem(fault, catalogue, end_s):
                     raise ScheduleError(line, f"{fault.entry}: {problem}")
-            elif problem := _problem(fault, verbs, targets, end_s):
+            elif problem := _verb_problem(fault, verbs, targets, end_s):
                 raise ScheduleError(line, f"{fault.verb}: {problem}")
 
 
@@ -232,10 +239,10 @@ def catalogue_faults(
     schedule: FaultSchedule, simulation: str, *context: object
 ) -> Sequence[CatalogueFault]:
     """Return the faults to inject, with the simulation's old verbs read as catalogue faults."""
-    found = schedule.faults
+    faults = schedule.faults
     if _has_verbs(schedule):
-        found = old_verbs().READERS[simulation](found, *context)
-    return cast("Sequence[CatalogueFault]", found)
+        faults = old_verbs().READERS[simulation](faults, *context)
+    return cast("Sequence[CatalogueFault]", faults)
 
 
 def _has_verbs(schedule: FaultSchedule) -> bool:
@@ -266,33 +273,39 @@ def check_fault(
     if isinstance(fault, kinds.MisdirectedWrite) and "position" in fault.to_data():
         raise kinds.UnsupportedFault(f"{system} does not support position")
     group = "clock" if isinstance(fault, kinds.ClockReset) else fault.spec.group
-    heads = {"disk": ("master/", "store/"), "clock": ("master/", "node/"), "pod": ()}.get(group, "")
+    prefixes_by_group = {"disk": ("master/", "store/"), "clock": ("master/", "node/"), "pod": ()}
+    prefixes = prefixes_by_group.get(group, "")
     targets = [
         kinds.Target(name)
         for name in names
-        if name.startswith(heads) and (group == "network" or "/" in name)
+        if name.startswith(prefixes) and (group == "network" or "/" in name)
     ]
-    matched = []
+    matched_groups = []
     for text in (*getattr(fault, "targets", ()), *getattr(fault, "peers", ())):
-        matched.append(set[str]())
+        matched_groups.append(set[str]())
         for selector in kinds.parse_selectors(text):
             if selector.role or selector.labels is not None:
                 if not roles:
                     raise kinds.UnsupportedFault(f"{system} cannot select by role or label")
             elif group != "pod" or not selector.pattern.startswith("pod/"):
-                chosen = kinds.select(selector.text, targets, Random(0))
-                matched[-1].update(() if selector.count else chosen)
+                selected = kinds.select(selector.text, targets, Random(0))
+                if not selector.count:
+                    matched_groups[-1].update(selected)
     if isinstance(fault, kinds.Partition):
-        for one, other in combinations(matched, 2):
-            if shared := sorted(one & other):
+        for first_group, second_group in combinations(matched_groups, 2):
+            if shared := sorted(first_group & second_group):
                 raise kinds.UnsupportedFault(f"{shared[0]} is in two groups")
-        if len(matched) == 1 and {name for name in names if "/" in name} <= matched[0]:
+        if (
+            len(matched_groups) == 1
+            and {name for name in names if "/" in name} <= matched_groups[0]
+        ):
             raise kinds.UnsupportedFault("there is no link between these targets and the rest")
 
 
 def _catalogue_problem(
     fault: CatalogueFault, check: Callable[[kinds.Fault], None] | None, end_s: float
 ) -> str:
+    """Return why the scenario cannot inject a catalogue fault, or "" if it can."""
     if check is None:
         return "this scenario takes no catalogue faults, only its own verbs"
     try:
@@ -303,9 +316,10 @@ def _catalogue_problem(
     return f"the faults of this run must end by {end_s:g} s" if is_late else ""
 
 
-def _problem(
+def _verb_problem(
     fault: Fault, verbs: Mapping[str, VerbRule], targets: Collection[str], end_s: float
 ) -> str:
+    """Return why the scenario cannot inject a verb's fault, or "" if it can."""
     rule = verbs.get(fault.verb)
     if rule is None:
         return f"there is no such verb here, there are {', '.join(sorted(verbs))}"
@@ -313,11 +327,11 @@ def _problem(
         if target not in targets:
             return f"there is no {target!r}, there are {', '.join(sorted(targets))}"
         if rule.of_links is not None and rule.of_links is not (">" in target):
-            what = "links, such as 1>2" if rule.of_links else "members, not links"
-            return f"its targets are {what}: {target!r} is none"
-    least, most = rule.targets
-    if not least <= len(fault.targets) <= most:
-        return f"it takes {least} to {most} targets, not {len(fault.targets)}"
+            target_kind = "links, such as 1>2" if rule.of_links else "members, not links"
+            return f"its targets are {target_kind}: {target!r} is none"
+    targets_min, targets_max = rule.targets
+    if not targets_min <= len(fault.targets) <= targets_max:
+        return f"it takes {targets_min} to {targets_max} targets, not {len(fault.targets)}"
     if fault.at_s > end_s:
         return f"at_s is {fault.at_s}, the faults end at {end_s}"
     if fault.until_s is None and rule.window is True:
@@ -343,14 +357,14 @@ def _reject_newer(fields: object) -> None:
 def _read_line(line: int, text: str) -> Fault | None:
     """Return the fault of a line, or None for the line that states the format version."""
     try:
-        # Whole numbers too are times and amounts; one beyond all bounds becomes an endless one.
+        # Integers are times and amounts too. One too large for a float becomes infinity.
         fields = parse_json(text, parse_int=float)
         _reject_newer(fields)
         if fields == {"schedule": FORMAT_VERSION}:
             return None
         if isinstance(fields, dict) and "fault" in fields and "verb" not in fields:
             return CatalogueFault.of(kinds.Entry.from_data(parse_json(text)))
-        fault = _BOUNDARY.read(Fault, fields)
+        fault = _CONVERTER.read(Fault, fields)
     except ValueError as error:
         raise ScheduleError(line, str(error)) from None
     if not fault.verb:

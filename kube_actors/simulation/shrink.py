@@ -28,11 +28,10 @@ class Shrunk:
 
     def describe(self) -> str:
         """Describe the schedule's size before and after shrinking, in one line."""
-        sizes = [(_real(s), _requests(s)) for s in (self.before, self.after)]
-        (faults, requests), (faults_left, requests_left) = sizes
-        text = f"{faults_left} of {faults} faults"
+        text = f"{_fault_count(self.after)} of {_fault_count(self.before)} faults"
+        requests = _request_count(self.before)
         if requests:
-            text += f", {requests_left} of {requests} requests"
+            text += f", {_request_count(self.after)} of {requests} requests"
         return f"{text}, after {self.runs} runs"
 
 
@@ -50,20 +49,22 @@ def shrink_schedule(
     """
     if not run.findings:
         raise ValueError(f"seed {run.seed} of {run.scenario} has no finding to shrink")
-    first = run.findings[0]
+    original = run.findings[0]
 
     def reproduce(faults: tuple[Fault, ...]) -> Finding | None:
         try:
             findings = repeat(FaultSchedule.of(faults)).findings
         except ScheduleError:  # A verb that needs all its targets cannot take fewer.
             return None
-        return next((each for each in findings if each.property == first.property), None)
+        return next(
+            (finding for finding in findings if finding.property == original.property), None
+        )
 
     smallest = minimize(
         run.schedule.faults,
-        first,
+        original,
         reproduce,
-        weaken=(_fewer, _shorter, _narrower),
+        weaken=(_with_fewer_requests, _with_half_duration, _without_last_target),
         keep=lambda fault: fault.verb == OPERATIONS,
         runs_max=runs_max,
         expired=expired,
@@ -71,7 +72,7 @@ def shrink_schedule(
     return Shrunk(run.schedule, FaultSchedule.of(smallest.faults), smallest.failure, smallest.runs)
 
 
-def _fewer(fault: Fault) -> Fault | None:
+def _with_fewer_requests(fault: Fault) -> Fault | None:
     if _requests_of(fault) < 1:
         return None
     if isinstance(fault, CatalogueFault):
@@ -79,27 +80,33 @@ def _fewer(fault: Fault) -> Fault | None:
     return evolve(fault, amount=float(int(fault.amount * 0.6)))
 
 
-def _shorter(fault: Fault) -> Fault | None:
+def _with_half_duration(fault: Fault) -> Fault | None:
     if fault.until_s is None or fault.until_s - fault.at_s < SHORTEST_S:
         return None
     return evolve(fault, until_s=round((fault.at_s + fault.until_s) / 2, 3))
 
 
-def _narrower(fault: Fault) -> Fault | None:
+def _without_last_target(fault: Fault) -> Fault | None:
     if isinstance(fault, CatalogueFault) and isinstance(fault.fault, TargetedFault):
-        *groups, last = fault.fault.targets
-        fewer = ",".join(selector.text for selector in parse_selectors(last)[:-1])
-        return evolve(fault, fault=evolve(fault.fault, targets=(*groups, fewer))) if fewer else None
+        *groups, last_group = fault.fault.targets
+        remaining_selectors = ",".join(
+            selector.text for selector in parse_selectors(last_group)[:-1]
+        )
+        return (
+            evolve(fault, fault=evolve(fault.fault, targets=(*groups, remaining_selectors)))
+            if remaining_selectors
+            else None
+        )
     if len(fault.targets) < 2:
         return None
     return evolve(fault, targets=fault.targets[:-1])
 
 
-def _real(schedule: FaultSchedule) -> int:
+def _fault_count(schedule: FaultSchedule) -> int:
     return sum(fault.verb != OPERATIONS for fault in schedule.faults)
 
 
-def _requests(schedule: FaultSchedule) -> int:
+def _request_count(schedule: FaultSchedule) -> int:
     return sum(map(_requests_of, schedule.faults))
 
 

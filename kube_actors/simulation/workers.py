@@ -46,13 +46,13 @@ def run_in_order(
         return
     pool: WorkerPool[tuple[int, T], R] = WorkerPool(lambda pair: function(pair[1]), jobs, fork=True)
     finished: dict[int, R | Lost] = {}
-    due = 0
+    next_position = 0
     try:
         for (position, _), result in pool.results(enumerate(tasks)):
             finished[position] = result
-            while due in finished:
-                yield finished.pop(due)
-                due += 1
+            while next_position in finished:
+                yield finished.pop(next_position)
+                next_position += 1
     finally:
         pool.close(drain=True)
 
@@ -69,7 +69,7 @@ class _Worker:
     connection: Connection
     started: bool = False
     task: Any = None
-    begun_s: float = 0.0
+    task_started_s: float = 0.0
 
 
 class WorkerPool(Generic[T, R]):
@@ -96,8 +96,13 @@ class WorkerPool(Generic[T, R]):
         clock: Callable[[], float] = time.monotonic,
         stopped: Callable[[], bool] = lambda: False,
     ) -> None:
-        self._function, self._jobs, self._fork, self._prepare = function, jobs, fork, prepare
-        self._limit_s, self._clock, self._stopped = limit_s, clock, stopped
+        self._function = function
+        self._jobs = jobs
+        self._fork = fork
+        self._prepare = prepare
+        self._limit_s = limit_s
+        self._clock = clock
+        self._stopped = stopped
         self._workers: list[_Worker] = []
 
     def results(self, tasks: Iterable[T]) -> Iterator[tuple[T, R | Lost]]:
@@ -106,7 +111,9 @@ class WorkerPool(Generic[T, R]):
         for worker in self._workers:
             self._assign(worker, pending)
         self._workers += [self._start() for _ in range(self._jobs - len(self._workers))]
-        while busy := [w for w in self._workers if w.task is not None or not w.started]:
+        while busy := [
+            worker for worker in self._workers if worker.task is not None or not worker.started
+        ]:
             ready = wait([worker.connection for worker in busy], POLL_S)
             if self._stopped():
                 return
@@ -114,7 +121,9 @@ class WorkerPool(Generic[T, R]):
                 task = worker.task
                 if worker.connection in ready:
                     result = self._receive(worker)
-                elif task is not None and self._clock() - worker.begun_s > self._limit_s(task):
+                elif task is not None and self._clock() - worker.task_started_s > self._limit_s(
+                    task
+                ):
                     result = Lost(f"it did not end within {self._limit_s(task):g} seconds")
                 else:
                     continue
@@ -139,13 +148,13 @@ class WorkerPool(Generic[T, R]):
 
     def _start(self) -> _Worker:
         context: Any = get_context("fork" if self._fork else "spawn")
-        ours, theirs = context.Pipe()
+        parent_end, child_end = context.Pipe()
         # A daemon may not have children, and forked tasks run the user's programs.
-        arguments = (theirs, self._function, self._prepare, self._fork)
-        process = context.Process(target=_work, args=arguments, daemon=not self._fork)
+        arguments = (child_end, self._function, self._prepare, self._fork)
+        process = context.Process(target=_run_worker, args=arguments, daemon=not self._fork)
         process.start()
-        theirs.close()
-        return _Worker(process, ours)
+        child_end.close()
+        return _Worker(process, parent_end)
 
     def _receive(self, worker: _Worker) -> Any:
         worker.task = None
@@ -164,7 +173,7 @@ class WorkerPool(Generic[T, R]):
 
     def _assign(self, worker: _Worker, pending: Iterator[T]) -> None:
         worker.task = next(pending, None)
-        worker.begun_s = self._clock()
+        worker.task_started_s = self._clock()
         if worker.task is not None:
             try:
                 worker.connection.send(worker.task)
@@ -178,7 +187,7 @@ def _kill(worker: _Worker) -> None:
     worker.connection.close()
 
 
-def _work(
+def _run_worker(
     connection: Connection, function: Callable[[Any], Any], prepare: Callable[[], Any], forked: bool
 ) -> None:
     """Run tasks until the parent closes the connection or dies."""

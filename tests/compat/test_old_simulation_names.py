@@ -5,7 +5,7 @@ from pkgutil import resolve_name
 import pytest
 from attrs import evolve
 
-from kube_actors.simulation import Mutant, load_mutants
+from kube_actors.simulation import Mutant, find_mutants, load_mutants
 
 
 @pytest.mark.parametrize(
@@ -19,12 +19,12 @@ from kube_actors.simulation import Mutant, load_mutants
         ("surroundings.disk:SimulatedDisk", "harness:SimulatedDisk"),
     ],
 )
-def test_an_old_name_is_the_new_object(old: str, new: str) -> None:
+def test_old_name_resolves_to_the_renamed_object(old: str, new: str) -> None:
     package = "kube_actors.simulation"
     assert resolve_name(f"{package}.{old}") is resolve_name(f"{package}.{new}")
 
 
-def test_a_mutant_is_made_and_used_with_its_old_words() -> None:
+def test_mutant_accepts_its_old_keywords_and_attributes() -> None:
     known = load_mutants(world="raft")["votes for any log"]
     mutant = Mutant("mine", plant=known.plant, source="", scenario=known.scenario, seeds_max=1)
     assert evolve(mutant, promises=("liveness",)).promises == ("liveness",)
@@ -41,3 +41,12 @@ def test_catalogue_faults_are_still_translated_for_a_scenario_with_its_own_verbs
     support = FaultSupport("mine", {"kill": "stop"}, rules, 9.0, ("host/1",), prefix="host/")
     translated = translate_schedule(Schedule([Entry(1, Kill("host/*"))]), support, 0)
     assert translated.faults == (Fault(1.0, "stop", ("1",), 9.0),)
+
+
+@pytest.mark.parametrize(
+    "name", ["waits for its heir for ever", "reads at home", "lets dependents lie"]
+)
+def test_released_mutant_name_is_still_its_key_and_its_name(name: str) -> None:
+    (mutant,) = find_mutants([name])
+    assert mutant.name == name
+    assert dict(load_mutants())[name] is mutant

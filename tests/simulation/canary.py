@@ -23,7 +23,7 @@ def deployment(replicas: int) -> dict[str, object]:
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta, "spec": spec}
 
 
-async def live(network: LoggedNetwork) -> None:
+async def run_cluster(network: LoggedNetwork) -> None:
     async with Cluster(
         3, 3, runtime="simulated", listen=None, seed=SEED, network=network, clock=Clock(1.8e9)
     ) as cluster:
@@ -42,16 +42,16 @@ async def live(network: LoggedNetwork) -> None:
 
 
 def main(backend: str, ballast: int) -> None:
-    kept = [object() for _ in range(ballast)]
+    heap_padding = [object() for _ in range(ballast)]
     for _ in range(1 if ballast else 2):
         network = LoggedNetwork(SEED)
 
         async def run(network: LoggedNetwork = network) -> None:
-            await live(network)
+            await run_cluster(network)
 
         determinism.run(run, backend=backend, seed=SEED)
         print(network.steps, network.digest)
-    del kept
+    del heap_padding
 
 
 if __name__ == "__main__":

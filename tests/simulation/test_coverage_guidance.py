@@ -1,4 +1,4 @@
-"""What has hardly happened decides what runs next: bounded, seeded, with any number of workers."""
+"""Coverage guidance prefers the scenarios that reach rare coverage points."""
 
 import time
 from collections import Counter
@@ -17,18 +17,18 @@ def run(scenario: str, *events: str) -> Run:
 
 def rarity_of(*runs: Run) -> Rarity:
     rarity = Rarity(("plain", "odd"), Random(1))
-    for each in runs:
-        rarity.record(each)
+    for finished_run in runs:
+        rarity.record(finished_run)
     return rarity
 
 
-def test_who_reaches_what_is_rare_is_worth_more() -> None:
+def test_scenario_that_reaches_rare_coverage_points_scores_higher() -> None:
     rarity = rarity_of(*[run("plain", "elected")] * 8, *[run("odd", "elected", "torn")] * 2)
     assert rarity.worth("plain") == pytest.approx(0.1)
     assert rarity.worth("odd") == pytest.approx(0.1 + 0.5)
 
 
-def test_half_of_a_round_is_shared_equally_and_the_other_half_goes_by_worth() -> None:
+def test_half_of_the_runs_are_split_evenly_and_half_by_rarity_score() -> None:
     rarity = rarity_of(*[run("plain", "elected")] * 98, *[run("odd", "elected", "torn")] * 2)
     chosen = Counter(rarity.round(100))
     assert chosen.total() == 100
@@ -36,26 +36,26 @@ def test_half_of_a_round_is_shared_equally_and_the_other_half_goes_by_worth() ->
     assert chosen["odd"] > 60
 
 
-def test_the_first_round_is_shared_equally_and_a_short_one_leaves_nobody_out() -> None:
+def test_first_round_is_split_evenly_and_short_rounds_include_every_scenario() -> None:
     assert Counter(rarity_of().round(6)) == {"plain": 3, "odd": 3}
     assert {*rarity_of(run("odd", "torn")).round(2)} == {"plain", "odd"}
 
 
-def test_what_reaches_nothing_is_still_run() -> None:
+def test_scenario_without_coverage_is_still_scheduled() -> None:
     assert "plain" in rarity_of(run("plain"), run("odd", "torn")).round(4)
 
 
 @pytest.mark.real_time
-def test_a_campaign_that_seeks_what_is_rare_is_the_same_with_any_number_of_workers() -> None:
+def test_coverage_guided_campaign_is_independent_of_the_worker_count() -> None:
     names = ("raft-3", "raft-crossing")
-    alone, pair = (
+    one_worker, two_workers = (
         run_campaign(
             names, parse_seeds("5..13"), clock=time.monotonic, jobs=jobs, shrink_s=0, seek_rare=True
         )
         for jobs in (1, 2)
     )
-    assert alone.seeds == 18
-    assert alone.digest == pair.digest
-    assert alone.runs == pair.runs
-    assert alone.events == pair.events
-    assert {seed for _, seed, *_ in alone.sound} >= {5, 6, 7, 8}
+    assert one_worker.seeds == 18
+    assert one_worker.digest == two_workers.digest
+    assert one_worker.runs == two_workers.runs
+    assert one_worker.events == two_workers.events
+    assert {seed for _, seed, *_ in one_worker.sound} >= {5, 6, 7, 8}

@@ -27,7 +27,7 @@ ROOT = Path(__file__).parent.parent.parent
 pytestmark = pytest.mark.parametrize("backend", BACKENDS)
 
 
-def tangle() -> Callable[[], Any]:
+def program_with_ties() -> Callable[[], Any]:
     """Make a run in which everything is tied: deadlines, wake-ups and cancellations."""
     log: list[str] = []
 
@@ -58,32 +58,34 @@ def tangle() -> Callable[[], Any]:
     return main
 
 
-def test_ties_are_broken_alike_by_one_seed_and_otherwise_by_another(backend: str) -> None:
-    first = determinism.run(tangle(), backend=backend, seed=1)
+def test_seed_determines_the_order_of_simultaneous_events(backend: str) -> None:
+    first = determinism.run(program_with_ties(), backend=backend, seed=1)
     ballast = [object() for _ in range(12_345)]
-    assert determinism.run(tangle(), backend=backend, seed=1) == first
+    assert determinism.run(program_with_ties(), backend=backend, seed=1) == first
     del ballast
-    orders = {tuple(determinism.run(tangle(), backend=backend, seed=seed)) for seed in range(4)}
+    orders = {
+        tuple(determinism.run(program_with_ties(), backend=backend, seed=seed)) for seed in range(4)
+    }
     assert len(orders) > 1
 
 
-def test_a_run_in_which_no_time_passes_is_given_up(
+def test_run_that_never_advances_time_raises_livelock(
     backend: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(determinism, "TURNS_MAX", 500)
 
-    async def circle(turns: int) -> str:
+    async def spin(turns: int) -> str:
         await anyio.sleep(1.5)
         for _ in range(turns):
             await anyio.lowlevel.checkpoint()
         return "done"
 
-    assert determinism.run(lambda: circle(400), backend=backend) == "done"
+    assert determinism.run(lambda: spin(400), backend=backend) == "done"
     with pytest.raises(Livelock, match=r"more than 500 turns of the loop at 1\.500000 s"):
-        determinism.run(lambda: circle(10_000), backend=backend)
+        determinism.run(lambda: spin(10_000), backend=backend)
 
 
-REACHES: dict[str, Callable[[], Any]] = {
+FORBIDDEN_CALLS: dict[str, Callable[[], Any]] = {
     **{name: lambda name=name: getattr(time, name)() for name in ("time", "monotonic")},
     "sleep": lambda: getattr(time, "sleep")(0),  # noqa: B009
     "uuid4": uuid.uuid4,
@@ -93,10 +95,12 @@ REACHES: dict[str, Callable[[], Any]] = {
 }
 
 
-@pytest.mark.parametrize("reach", REACHES)
-def test_the_world_outside_cannot_be_reached(backend: str, reach: str) -> None:
+@pytest.mark.parametrize("reach", FORBIDDEN_CALLS)
+def test_real_clocks_entropy_sockets_and_threads_raise_nondeterminism(
+    backend: str, reach: str
+) -> None:
     async def main() -> None:
-        REACHES[reach]()
+        FORBIDDEN_CALLS[reach]()
 
     with pytest.raises(Nondeterminism, match="no other run would answer alike"):
         determinism.run(main, backend=backend)
@@ -104,17 +108,17 @@ def test_the_world_outside_cannot_be_reached(backend: str, reach: str) -> None:
     assert uuid.uuid4()
 
 
-def test_a_threads_work_is_done_in_place_and_chance_comes_from_the_seed(backend: str) -> None:
+def test_to_thread_runs_inline_and_random_is_seeded(backend: str) -> None:
     async def main() -> tuple[int, float]:
         return await anyio.to_thread.run_sync(threading.get_ident), random.random()
 
-    thread, drawn = determinism.run(main, backend=backend, seed=3)
+    thread, random_value = determinism.run(main, backend=backend, seed=3)
     assert thread == threading.get_ident()
-    assert determinism.run(main, backend=backend, seed=3)[1] == drawn
-    assert determinism.run(main, backend=backend, seed=4)[1] != drawn
+    assert determinism.run(main, backend=backend, seed=3)[1] == random_value
+    assert determinism.run(main, backend=backend, seed=4)[1] != random_value
 
 
-def test_everything_is_put_back(backend: str) -> None:
+def test_monkey_patches_are_undone_after_a_failed_run(backend: str) -> None:
     from anyio._backends import _asyncio
     from trio._core import _run
 
@@ -131,13 +135,13 @@ def test_everything_is_put_back(backend: str) -> None:
         assert "id" not in vars(module)
 
 
-def test_an_unknown_backend_is_refused(backend: str) -> None:
+def test_an_unknown_backend_is_rejected(backend: str) -> None:
     with pytest.raises(ValueError, match=f"no-{backend}"):
-        determinism.run(tangle(), backend=f"no-{backend}")
+        determinism.run(program_with_ties(), backend=f"no-{backend}")
 
 
 def canary(backend: str, ballast: int, hash_seed: str) -> list[str]:
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-m", "tests.simulation.canary", backend, str(ballast)],
         capture_output=True,
         text=True,
@@ -145,7 +149,7 @@ def canary(backend: str, ballast: int, hash_seed: str) -> list[str]:
         cwd=ROOT,
         env={"PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(ROOT)},
     )
-    return done.stdout.splitlines()
+    return process.stdout.splitlines()
 
 
 @pytest.mark.sample(1)
@@ -156,16 +160,17 @@ def test_a_cluster_sends_the_same_bytes_in_every_run_of_one_seed(backend: str) -
     assert len(set(digests)) == 1
 
 
-def test_garbage_goes_when_a_run_collects_and_what_lived_then_after_the_run(backend: str) -> None:
-    class Circle:
+def test_collect_frees_young_cycles_and_defers_old_ones_until_after_the_run(backend: str) -> None:
+    class ReferenceCycle:
         def __init__(self) -> None:
             self.itself = self
 
-    async def main() -> "weakref.ref[Circle]":
-        kept = Circle()
-        young, old = weakref.ref(Circle()), weakref.ref(kept)
+    async def main() -> "weakref.ref[ReferenceCycle]":
+        survivor = ReferenceCycle()
+        young = weakref.ref(ReferenceCycle())
+        old = weakref.ref(survivor)
         determinism.collect()
-        del kept
+        del survivor
         determinism.collect()
         assert (young(), bool(old())) == (None, True)
         return old

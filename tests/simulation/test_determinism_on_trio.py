@@ -34,22 +34,22 @@ def seeded(main: Callable[[], Awaitable[Any]], **_: Any) -> None:
 pytestmark = pytest.mark.trio(run=seeded)
 
 
-async def test_a_parked_tasks_deadline_is_met_to_the_moment_without_waiting() -> None:
-    parking = running_library().parking()
+async def test_waiting_task_times_out_exactly_at_its_virtual_deadline() -> None:
+    wait_queue = running_library().parking()
     with trio.move_on_after(86_400) as scope:
-        await parking.wait()
+        await wait_queue.wait()
     assert scope.cancelled_caught
     assert trio.current_time() == 86_400
     LOG.append(trio.current_time())
 
 
-async def test_parked_tasks_with_one_deadline_are_cut_off_in_one_order() -> None:
-    parking = running_library().parking()
+async def test_tasks_with_equal_deadlines_are_cancelled_in_deterministic_order() -> None:
+    wait_queue = running_library().parking()
 
     async def wait(number: int) -> None:
         with trio.move_on_after(5):
             try:
-                await parking.wait()
+                await wait_queue.wait()
             finally:
                 LOG.append(number)
 
@@ -60,11 +60,11 @@ async def test_parked_tasks_with_one_deadline_are_cut_off_in_one_order() -> None
     assert len(LOG) == 9 * ROUNDS
 
 
-async def test_tasks_that_are_woken_together_run_in_one_order() -> None:
-    parking = running_library().parking()
+async def test_tasks_woken_together_run_in_deterministic_order() -> None:
+    wait_queue = running_library().parking()
 
     async def wait(number: int) -> None:
-        await parking.wait()
+        await wait_queue.wait()
         LOG.append(number)
 
     for _ in range(ROUNDS):
@@ -72,11 +72,11 @@ async def test_tasks_that_are_woken_together_run_in_one_order() -> None:
             for number in range(9):
                 nursery.start_soon(wait, number)
             await trio.sleep(1)
-            parking.wake_all()
+            wait_queue.wake_all()
     assert len(LOG) == 9 * ROUNDS
 
 
-async def test_a_socket_of_the_machine_is_refused() -> None:
-    with pytest.raises(Nondeterminism) as refused:
+async def test_real_socket_raises_nondeterminism() -> None:
+    with pytest.raises(Nondeterminism) as caught:
         socket.socket()
-    LOG.append(str(refused.value))
+    LOG.append(str(caught.value))

@@ -30,12 +30,12 @@ async def one_pod() -> Any:
 
 @pytest.mark.parametrize("backend", determinism.BACKENDS)
 def test_the_seed_decides_the_run_of_a_cluster_with_default_arguments(backend: str) -> None:
-    first, again, other = (
+    first, same_seed, other_seed = (
         kube_actors.run(one_pod, virtual_time=True, seed=seed, backend=backend)
         for seed in (7, 7, 8)
     )
-    assert first == again
-    assert first["metadata"]["uid"] != other["metadata"]["uid"]
+    assert first == same_seed
+    assert first["metadata"]["uid"] != other_seed["metadata"]["uid"]
     assert first["metadata"]["creationTimestamp"].startswith("2026-01-01T00:00:0")
 
 
@@ -43,8 +43,8 @@ def test_two_clusters_of_one_run_have_different_seeds() -> None:
     async def main() -> list[int | None]:
         return [Cluster().config.seed, Cluster().config.seed, Cluster(seed=1).config.seed]
 
-    first, second, given = kube_actors.run(main, virtual_time=True, seed=7)
-    assert (first, given) == (7, 1)
+    first, second, explicit = kube_actors.run(main, virtual_time=True, seed=7)
+    assert (first, explicit) == (7, 1)
     assert second not in (7, None)
     assert Cluster(nodes=0).config.listen == "127.0.0.1:0"
 
@@ -73,7 +73,7 @@ def test_the_machines_clock_is_available_in_real_time_only() -> None:
     assert kube_actors.run(main, 0, virtual_time=True) == 1_767_225_600
 
 
-def test_a_busy_instant_is_not_taken_for_a_livelock() -> None:
+def test_many_iterations_at_one_instant_are_not_a_livelock() -> None:
     async def main() -> float:
         for _ in range(determinism.TURNS_MAX + 1):
             await anyio.lowlevel.checkpoint()
@@ -82,7 +82,7 @@ def test_a_busy_instant_is_not_taken_for_a_livelock() -> None:
     assert kube_actors.run(main, virtual_time=True) == 0
 
 
-def test_wrong_arguments_are_explained() -> None:
+def test_invalid_arguments_raise_errors_with_a_remedy() -> None:
     with pytest.raises(TypeError, match=r"as in run\(main\)"):
         kube_actors.run(one_pod())
     with pytest.raises(ValueError, match="add virtual_time=True"):
@@ -91,8 +91,9 @@ def test_wrong_arguments_are_explained() -> None:
         kube_actors.run(one_pod, backend="curio")
 
 
-def test_a_run_in_a_thread_leaves_the_loop_that_waits_for_it_alone() -> None:
-    begun, checked = threading.Event(), threading.Event()
+def test_run_in_a_worker_thread_does_not_affect_the_calling_loop() -> None:
+    begun = threading.Event()
+    checked = threading.Event()
 
     async def main() -> None:
         begun.set()

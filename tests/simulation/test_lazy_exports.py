@@ -1,4 +1,4 @@
-"""The one door of the simulation: it gives every name, and loads nothing before it is asked."""
+"""The simulation package imports each exported name on first use."""
 
 import subprocess
 import sys
@@ -9,24 +9,24 @@ from kube_actors import simulation
 
 
 @pytest.mark.parametrize("name", simulation.__all__)
-def test_the_door_gives_what_it_promises(name: str) -> None:
+def test_every_exported_name_resolves(name: str) -> None:
     assert getattr(simulation, name) is not None
 
 
-def test_the_door_refuses_what_it_does_not_know() -> None:
+def test_unknown_name_raises_attribute_error() -> None:
     with pytest.raises(AttributeError, match="no attribute 'Weather'"):
         simulation.Weather  # type: ignore[attr-defined]  # noqa: B018
 
 
-def test_standing_before_the_door_loads_nothing_behind_it() -> None:
+def test_importing_the_package_loads_no_submodule() -> None:
     program = (
         "import sys, kube_actors.simulation\n"
         "print(*(name for name in sys.modules if name.startswith('kube_actors.')))"
     )
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", program], check=True, capture_output=True, text=True
     )
-    assert done.stdout.split() == [
+    assert process.stdout.split() == [
         "kube_actors._base",
         "kube_actors._base.compat_finder",
         "kube_actors.simulation",

@@ -1,4 +1,4 @@
-"""The catalogue of planted bugs is public: listed, hunted, scored, and taken out again."""
+"""Listing, injecting, scoring and removing the built-in mutants."""
 
 import json
 import sys
@@ -17,40 +17,42 @@ def sim(*words: str) -> Result:
     return CliRunner().invoke(main, ["sim", "mutants", *words])
 
 
-def code() -> dict[str, object]:
-    """Everything that a bug may be planted in."""
-    return {
-        f"{name}.{each}": value
-        for name, module in sys.modules.items()
-        if name.startswith("kube_actors.") and isinstance(module, ModuleType)
-        for owner in (module, *(v for v in vars(module).values() if isinstance(v, type)))
-        for each, value in vars(owner).items()
-        if callable(value) or isinstance(value, property | staticmethod | classmethod)
-    }
+def patchable_code() -> dict[str, object]:
+    """Return every function and property that a mutant could patch."""
+    functions: dict[str, object] = {}
+    for name, module in sys.modules.items():
+        if not name.startswith("kube_actors.") or not isinstance(module, ModuleType):
+            continue
+        classes = [value for value in vars(module).values() if isinstance(value, type)]
+        for owner in (module, *classes):
+            for attribute, value in vars(owner).items():
+                if callable(value) or isinstance(value, property | staticmethod | classmethod):
+                    functions[f"{name}.{attribute}"] = value
+    return functions
 
 
-def test_every_bug_says_what_where_and_from_which_rule() -> None:
+def test_every_mutant_has_a_description_a_location_and_a_source() -> None:
     for mutant in load_mutants().values():
         assert mutant.text.endswith("."), mutant.name
         assert mutant.where, mutant.name
         assert mutant.source, mutant.name
 
 
-def test_what_was_planted_is_taken_out_again_also_after_a_crash() -> None:
+def test_mutant_patches_are_undone_even_after_an_exception() -> None:
     mutants = load_mutants()
-    before = code()
+    before = patchable_code()
     with mutants["votes for any log"].injected():
-        assert code() != before
+        assert patchable_code() != before
     for mutant in mutants.values():
         with suppress(RuntimeError), mutant.injected():
             raise RuntimeError
-    assert code() == before
+    assert patchable_code() == before
 
 
-def test_they_are_listed_by_world_with_all_that_is_known_of_them() -> None:
-    done = sim("--json")
-    assert done.exit_code == 0
-    listed = {each["name"]: each for each in json.loads(done.stdout)["mutants"]}
+def test_sim_mutants_lists_details_and_filters_by_simulation() -> None:
+    result = sim("--json")
+    assert result.exit_code == 0
+    listed = {entry["name"]: entry for entry in json.loads(result.stdout)["mutants"]}
     assert sorted(listed) == sorted(load_mutants())
     assert listed["votes for any log"]["where"] == ["raft.log.MemoryLog.is_up_to_date"]
     assert listed["votes for any log"]["source"] == "paper §5.4.1"
@@ -59,61 +61,61 @@ def test_they_are_listed_by_world_with_all_that_is_known_of_them() -> None:
     assert "votes for any log" not in text
 
 
-def test_they_are_hunted_for_a_score() -> None:
-    done = sim("--seeds", "20", "votes twice in a term", "appends without a match")
-    assert done.exit_code == 0
-    assert done.stdout.endswith("2 of 2 found within 20 seeds each\n")
-    assert "found by raft-elections seed" in done.stdout
-    told = json.loads(sim("--seeds", "20", "--json", "votes twice in a term").stdout)
-    assert told["score"] == {"found": 1, "of": 1, "wrong": []}
-    assert told["mutants"][0]["finding"]["property"] == "one vote per term"
+def test_sim_mutants_with_seeds_prints_the_mutation_score() -> None:
+    result = sim("--seeds", "20", "votes twice in a term", "appends without a match")
+    assert result.exit_code == 0
+    assert result.stdout.endswith("2 of 2 found within 20 seeds each\n")
+    assert "found by raft-elections seed" in result.stdout
+    report = json.loads(sim("--seeds", "20", "--json", "votes twice in a term").stdout)
+    assert report["score"] == {"found": 1, "of": 1, "wrong": []}
+    assert report["mutants"][0]["finding"]["property"] == "one vote per term"
 
 
-def test_one_that_survives_spoils_the_exit_code_and_a_harmless_one_does_not() -> None:
-    done = sim("--seeds", "1", "trusts every clock", "commits its own tail")
-    assert done.exit_code == 1
-    assert "SURVIVES: 1 seeds of silenced" in done.stdout
-    assert "survives, as it must" in done.stdout
-    assert done.stdout.endswith("0 of 1 found within 1 seeds each\n")
+def test_surviving_mutant_fails_the_command_unless_it_is_harmless() -> None:
+    result = sim("--seeds", "1", "trusts every clock", "commits its own tail")
+    assert result.exit_code == 1
+    assert "SURVIVES: 1 seeds of silenced" in result.stdout
+    assert "survives, as it must" in result.stdout
+    assert result.stdout.endswith("0 of 1 found within 1 seeds each\n")
 
 
-def test_an_unknown_name_is_a_wrong_question() -> None:
-    done = sim("votes never")
-    assert done.exit_code == 2
-    assert "there is no mutant 'votes never'; there are forgets its vote" in done.stderr
+def test_unknown_mutant_name_is_a_usage_error() -> None:
+    result = sim("votes never")
+    assert result.exit_code == 2
+    assert "there is no mutant 'votes never'; there are forgets its vote" in result.stderr
 
 
-def test_only_a_promise_that_it_names_counts() -> None:
+def test_mutant_search_counts_only_the_listed_invariants() -> None:
     (mutant,) = find_mutants(("votes twice in a term",))
     assert evolve(mutant, invariants=("liveness",), seeds_max=3).search().finding is None
     assert evolve(mutant, invariants=("one vote per term",)).search().finding is not None
 
 
-def test_a_patch_undoes_what_it_added_to_a_class() -> None:
-    class Above:
-        def told(self) -> int:
+def test_undo_removes_the_override_of_an_inherited_method() -> None:
+    class Base:
+        def method(self) -> int:
             return 1
 
-    class Below(Above):
+    class Derived(Base):
         pass
 
     patch = Patch()
-    patch.setattr(Below, "told", lambda self: 2)
-    assert Below().told() == 2
-    assert Above().told() == 1
+    patch.setattr(Derived, "method", lambda self: 2)
+    assert Derived().method() == 2
+    assert Base().method() == 1
     patch.undo()
-    assert "told" not in vars(Below)
+    assert "method" not in vars(Derived)
     with pytest.raises(AttributeError):
-        patch.setattr(Below, "untold", None)
+        patch.setattr(Derived, "missing", None)
 
 
-def test_two_bugs_of_one_name_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_duplicate_mutant_names_are_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     from kube_actors.simulation.raft import mutants
 
-    twice: tuple[Mutant, ...] = (
+    duplicates: tuple[Mutant, ...] = (
         mutants.MUTANTS[0],
         evolve(mutants.MUTANTS[1], name="forgets its vote"),
     )
-    monkeypatch.setattr(mutants, "MUTANTS", twice)
+    monkeypatch.setattr(mutants, "MUTANTS", duplicates)
     with pytest.raises(ValueError, match="two mutants are called 'forgets its vote'"):
         load_mutants("raft")

@@ -1,4 +1,4 @@
-"""A recording survives its file, and a file that is none is refused with the line."""
+"""Recordings round-trip through files, and malformed ones are rejected."""
 
 import json
 from contextlib import suppress
@@ -23,14 +23,13 @@ def recordings(draw: st.DrawFn) -> Recording:
     recording = Recording(draw(texts), draw(st.integers()))
     recording.lane(*draw(st.lists(texts, max_size=2)))
     for _ in range(draw(st.integers(0, 3))):
-        step, time_s, lane, kind = (
-            draw(st.integers()),
-            draw(times),
-            draw(texts),
-            draw(texts),
-        )
+        step = draw(st.integers())
+        time_s = draw(times)
+        lane = draw(texts)
+        kind = draw(texts)
         recording.event(step, time_s, lane, kind, draw(texts), **draw(data))
-        received_s, fate = draw(st.none() | times), draw(st.sampled_from(FATES))
+        received_s = draw(st.none() | times)
+        fate = draw(st.sampled_from(FATES))
         recording.message(step, time_s, lane, draw(texts), received_s, kind, draw(texts), fate)
         recording.window(draw(st.lists(texts, max_size=2)), time_s, received_s, kind, draw(texts))
         recording.violation(step, time_s, lane, kind, draw(texts))
@@ -38,12 +37,12 @@ def recordings(draw: st.DrawFn) -> Recording:
 
 
 @given(recordings())
-def test_a_recording_survives_its_file(recording: Recording) -> None:
+def test_recording_round_trips_through_json_lines(recording: Recording) -> None:
     text = recording.to_json_lines()
-    again = Recording.from_json_lines(text)
-    assert again == recording
-    assert list(again.lanes) == list(recording.lanes)
-    assert again.to_json_lines() == text
+    parsed = Recording.from_json_lines(text)
+    assert parsed == recording
+    assert list(parsed.lanes) == list(recording.lanes)
+    assert parsed.to_json_lines() == text
 
 
 def small() -> Recording:
@@ -68,7 +67,7 @@ def changed(line: int, **fields: object) -> str:
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("", "line 1: not JSON"),
         ("[]", "line 1: expected an object, got []"),
@@ -96,23 +95,23 @@ def changed(line: int, **fields: object) -> str:
         ),
     ],
 )
-def test_what_is_no_recording_is_refused_with_its_line(text: str, said: str) -> None:
+def test_malformed_recording_is_rejected_with_its_line_number(text: str, message: str) -> None:
     with pytest.raises(RecordingError) as caught:
         Recording.from_json_lines(text)
-    assert str(caught.value).startswith(said)
+    assert str(caught.value).startswith(message)
 
 
-@given(st.text() | st.integers(0, 400).map(lambda at: small().to_json_lines()[:at]))
-def test_any_text_is_read_or_refused(text: str) -> None:
+@given(st.text() | st.integers(0, 400).map(lambda length: small().to_json_lines()[:length]))
+def test_arbitrary_text_is_parsed_or_rejected_without_a_crash(text: str) -> None:
     with suppress(RecordingError):
         Recording.from_json_lines(text)
 
 
-def test_a_window_can_be_closed_when_its_end_is_known() -> None:
+def test_close_window_sets_the_end_of_an_open_fault() -> None:
     recording = Recording()
     open_window = recording.window(("a", "b"), 1.0, None, "partition")
     recording.close_window(open_window, 4.0)
-    assert [(w.begin_s, w.end_s) for w in recording.windows] == [(1.0, 4.0)]
+    assert [(window.begin_s, window.end_s) for window in recording.windows] == [(1.0, 4.0)]
     assert recording.end_s == 4.0
     recording.event(1, 2.0, "a", "note")
     assert recording.end_s == 2.0

@@ -1,4 +1,4 @@
-"""A schedule is data: it survives a file, and what is impossible is refused where it stands."""
+"""Fault schedules round-trip through files, and invalid ones are rejected."""
 
 import pytest
 
@@ -13,7 +13,7 @@ from kube_actors.simulation import (
 )
 
 
-def test_a_schedule_survives_its_file() -> None:
+def test_schedule_round_trips_through_json_lines() -> None:
     schedule = FaultSchedule.of(
         [
             Fault(2.5, "crash", ("1",), 3.0, 0.5),
@@ -26,7 +26,7 @@ def test_a_schedule_survives_its_file() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "says"),
+    ("line", "message"),
     [
         ("crash 1", "not JSON"),
         ("[]", "expected an object, got []"),
@@ -54,15 +54,15 @@ def test_a_schedule_survives_its_file() -> None:
         ('{"at_s": 1' + "0" * 400 + ', "verb": "crash"}', "at_s: expected a number, got"),
     ],
 )
-def test_a_line_that_is_no_fault_is_refused_with_its_number(line: str, says: str) -> None:
-    with pytest.raises(ScheduleError) as refused:
+def test_malformed_fault_is_rejected_with_its_line_number(line: str, message: str) -> None:
+    with pytest.raises(ScheduleError) as caught:
         FaultSchedule.from_json_lines('{"at_s": 0, "verb": "lose"}\n' + line)
-    assert refused.value.line == 2
-    assert says in str(refused.value)
+    assert caught.value.line == 2
+    assert message in str(caught.value)
 
 
 @pytest.mark.parametrize(
-    ("fault", "says"),
+    ("fault", "message"),
     [
         (Fault(1, "explode", ("1",)), "no such verb"),
         (Fault(1, "crash", ("9",)), "there is no '9'"),
@@ -74,27 +74,27 @@ def test_a_line_that_is_no_fault_is_refused_with_its_number(line: str, says: str
         (Fault(1, "lose", (), 2, 7.0), "the amount must be from 0 to 1"),
     ],
 )
-def test_an_impossible_fault_is_refused_with_its_number(fault: Fault, says: str) -> None:
+def test_unsupported_fault_is_rejected_with_its_line_number(fault: Fault, message: str) -> None:
     schedule = FaultSchedule((Fault(0, "lose", (), 1, 0.5), fault))
-    with pytest.raises(ScheduleError) as refused:
+    with pytest.raises(ScheduleError) as caught:
         schedule.check(RULES["raft"], ["1", "2", "1>2"], end_s=5)
-    assert refused.value.line == 2
-    assert says in str(refused.value)
+    assert caught.value.line == 2
+    assert message in str(caught.value)
 
 
-def test_every_drawn_schedule_is_possible_and_gives_the_same_run_from_its_file() -> None:
+def test_generated_schedule_replays_the_same_run_from_json_lines() -> None:
     for name in ("raft-3", "raft-5", "raft-storage", "raft-membership", "raft-bench"):
-        drawn = find_scenario(name).run(3)
-        read = FaultSchedule.from_json_lines(drawn.schedule.to_json_lines())
-        assert find_scenario(name).run(3, schedule=read) == drawn
+        run = find_scenario(name).run(3)
+        parsed = FaultSchedule.from_json_lines(run.schedule.to_json_lines())
+        assert find_scenario(name).run(3, schedule=parsed) == run
 
 
-def test_an_unknown_scenario_is_named_beside_those_that_there_are() -> None:
+def test_unknown_scenario_error_lists_the_known_scenarios() -> None:
     with pytest.raises(UnknownScenario, match=r"no scenario 'raft-7'; there are .*raft-5"):
         find_scenario("raft-7")
 
 
-def test_a_name_is_taken_once() -> None:
+def test_duplicate_scenario_name_is_rejected() -> None:
     class Other:
         name = "raft-5"
         summary = "another"

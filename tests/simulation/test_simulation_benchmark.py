@@ -1,4 +1,4 @@
-"""The benchmark of the simulated Raft group runs, and its seeds break no promise."""
+"""The Raft simulation's benchmark runs, and its seeds violate no invariant."""
 
 import json
 import subprocess
@@ -12,7 +12,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.mark.real_time
 def test_the_benchmark_runs_at_its_smoke_size() -> None:
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-m", "benchmarks.simulation.raft", "--smoke", "--json"],
         cwd=ROOT,
         capture_output=True,
@@ -20,8 +20,7 @@ def test_the_benchmark_runs_at_its_smoke_size() -> None:
         timeout=500,
         check=True,
     )
-    seen = json.loads(done.stdout)
-    assert seen["benchmark"] == "simulation_raft"
-    assert {figure["what"]: figure["value"] for figure in seen["figures"]}[
-        "seeds with findings"
-    ] == 0
+    report = json.loads(process.stdout)
+    assert report["benchmark"] == "simulation_raft"
+    figures = {figure["what"]: figure["value"] for figure in report["figures"]}
+    assert figures["seeds with findings"] == 0

@@ -34,15 +34,16 @@ anyio.run(main, backend=backend, backend_options=options)
 
 
 @pytest.mark.anyio
-async def test_a_day_passes_at_once_and_exactly() -> None:
-    began, began_really = anyio.current_time(), time.perf_counter()
+async def test_long_sleep_advances_virtual_time_without_waiting() -> None:
+    start_s = anyio.current_time()
+    real_start_s = time.perf_counter()
     await anyio.sleep(86_400 - 1)
-    assert anyio.current_time() - began == pytest.approx(86_399)
-    assert time.perf_counter() - began_really < 60
+    assert anyio.current_time() - start_s == pytest.approx(86_399)
+    assert time.perf_counter() - real_start_s < 60
 
 
 @pytest.mark.anyio
-async def test_sleepers_wake_in_the_order_of_their_times() -> None:
+async def test_sleeping_tasks_wake_in_deadline_order() -> None:
     woken: list[float] = []
 
     async def sleep(for_s: float) -> None:
@@ -56,17 +57,17 @@ async def test_sleepers_wake_in_the_order_of_their_times() -> None:
 
 
 @pytest.mark.anyio
-async def test_time_stands_still_while_something_can_run() -> None:
-    began = anyio.current_time()
+async def test_clock_does_not_advance_while_a_task_is_runnable() -> None:
+    start_s = anyio.current_time()
     with anyio.fail_after(1):
         for _ in range(1000):
             await anyio.lowlevel.checkpoint()
-    assert anyio.current_time() == began
+    assert anyio.current_time() == start_s
 
 
 @pytest.mark.parametrize("limited", [True, False])
 @pytest.mark.anyio
-async def test_a_thread_at_work_holds_the_clock(limited: bool) -> None:
+async def test_clock_does_not_advance_while_a_worker_thread_runs(limited: bool) -> None:
     limiter = anyio.CapacityLimiter(1) if limited else None
     release = threading.Event()
     slept: list[float] = []
@@ -81,15 +82,17 @@ async def test_a_thread_at_work_holds_the_clock(limited: bool) -> None:
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(sleep_an_hour)
         for _ in range(3):
-            began = anyio.current_time()
+            start_s = anyio.current_time()
             assert not await anyio.to_thread.run_sync(work, limiter=limiter)
-            assert anyio.current_time() == began
+            assert anyio.current_time() == start_s
             assert slept == []
     assert len(slept) == 1
 
 
 @pytest.mark.anyio
-async def test_an_executor_at_work_holds_the_clock_of_asyncio(anyio_backend_name: str) -> None:
+async def test_clock_does_not_advance_while_an_asyncio_executor_runs(
+    anyio_backend_name: str,
+) -> None:
     if anyio_backend_name != "asyncio":
         return
     release = threading.Event()
@@ -100,23 +103,23 @@ async def test_an_executor_at_work_holds_the_clock_of_asyncio(anyio_backend_name
 
 
 @pytest.mark.anyio
-async def test_a_timeout_that_is_not_needed_never_passes() -> None:
+async def test_clock_advances_only_to_the_earliest_timer() -> None:
     event = anyio.Event()
 
     async def set_soon() -> None:
         await anyio.sleep(1)
         event.set()
 
-    began = anyio.current_time()
+    start_s = anyio.current_time()
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(set_soon)
         with anyio.fail_after(100):
             await event.wait()
-    assert anyio.current_time() - began == pytest.approx(1)
+    assert anyio.current_time() - start_s == pytest.approx(1)
 
 
 @pytest.mark.anyio
-async def test_what_has_already_arrived_is_read_before_time_goes_on() -> None:
+async def test_readable_socket_is_served_before_the_clock_advances() -> None:
     left, right = socket.socketpair()
     with left, right:
         left.setblocking(False)
@@ -127,44 +130,45 @@ async def test_what_has_already_arrived_is_read_before_time_goes_on() -> None:
 
 
 @pytest.mark.anyio
-async def test_all_tasks_blocked_comes_before_the_clock_jumps() -> None:
-    began = anyio.current_time()
+async def test_wait_all_tasks_blocked_returns_before_the_clock_advances() -> None:
+    start_s = anyio.current_time()
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(anyio.sleep, 5)
         await anyio.wait_all_tasks_blocked()
-        assert anyio.current_time() == began
+        assert anyio.current_time() == start_s
         tasks.cancel_scope.cancel()
 
 
 @pytest.mark.real_time
 @pytest.mark.anyio
 async def test_a_test_marked_real_time_runs_on_the_machines_clock() -> None:
-    began, began_really = anyio.current_time(), time.perf_counter()
+    start_s = anyio.current_time()
+    real_start_s = time.perf_counter()
     await anyio.sleep(0.05)
-    assert time.perf_counter() - began_really >= 0.04
-    assert anyio.current_time() - began < 60
+    assert time.perf_counter() - real_start_s >= 0.04
+    assert anyio.current_time() - start_s < 60
 
 
 def run_once(backend: str, ballast: int, hash_seed: str) -> str:
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", SCRIPT, backend, str(ballast)],
         capture_output=True,
         text=True,
         check=True,
         env={"PYTHONHASHSEED": hash_seed},
     )
-    return done.stdout
+    return process.stdout
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-def test_one_seed_gives_one_order_in_another_process_with_another_hash_seed(backend: str) -> None:
+def test_task_order_is_the_same_across_processes_and_hash_seeds(backend: str) -> None:
     first = run_once(backend, 0, "1")
     assert first
     assert run_once(backend, 54_321, "2") == first
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
-def test_the_options_drive_anyio_run(backend: str) -> None:
+def test_backend_options_give_anyio_run_virtual_time(backend: str) -> None:
     async def main() -> float:
         await anyio.sleep(80_000)
         return anyio.current_time()

@@ -9,7 +9,7 @@ import pytest
 from kube_actors.simulation import Lost, minimize, run_in_order
 
 
-def test_results_come_in_the_order_of_the_tasks_and_a_dead_worker_loses_only_its_own() -> None:
+def test_results_keep_task_order_and_a_worker_crash_loses_only_its_task() -> None:
     overtaken = Event()
 
     def square(number: int) -> int:
@@ -33,7 +33,7 @@ def test_an_exception_in_a_worker_is_raised_and_no_worker_remains() -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_exactly_the_faults_that_are_needed_remain(seed: int) -> None:
+def test_minimize_keeps_exactly_the_required_faults(seed: int) -> None:
     needed = set(Random(seed).sample(range(1, 40), seed % 4))
     smallest = minimize(
         range(40),

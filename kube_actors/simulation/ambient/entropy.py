@@ -19,7 +19,7 @@ from kube_actors.simulation.ambient.interception import (
 )
 from kube_actors.simulation.ambient.state import Run
 
-_NODE: Final = 0x020000000001
+_UUID_NODE: Final = 0x020000000001
 # Python reseeds ``random`` after a fork, and the copy of a run must draw what the run would.
 _REAL_SEEDS: Final = (*TOOLS, "kube_actors.cluster.host_loop")
 
@@ -36,10 +36,17 @@ def _seed(run: Run, real: Function, generator: Any, value: Any = None) -> None:
     real(generator, int.from_bytes(_urandom(run, real, 32)) if value is None else value)
 
 
-def _draw(name: str) -> Function:
+def _isolated_method(name: str) -> Function:
     """Return a method of the module's generator for which other threads have a separate state."""
-    method, ours, theirs = getattr(_random.Random, name), vars(random)["_inst"], random.Random()
-    return lambda *args: method(theirs if RUNS and get_ident() not in RUNS else ours, *args)
+    method = getattr(_random.Random, name)
+    run_generator = vars(random)["_inst"]
+    outside_generator = random.Random()
+
+    def draw(*args: Any) -> Any:
+        is_outside_run = RUNS and get_ident() not in RUNS
+        return method(outside_generator if is_outside_run else run_generator, *args)
+
+    return draw
 
 
 def install(patches: Interceptions, seed: int) -> None:
@@ -48,17 +55,15 @@ def install(patches: Interceptions, seed: int) -> None:
         patches.intercept(owner, name, _urandom, TOOLS)
     patches.intercept(_random.Random, "seed", _seed, _REAL_SEEDS)
     for name in ("random", "getrandbits"):
-        draw = _draw(name)
+        draw = _isolated_method(name)
         patches.replace(vars(random)["_inst"], name, draw)
         patches.rewrite(vars(random)[name], lambda _, draw=draw: draw)  # type: ignore[misc]
     # Otherwise uuid1 reads the clock in C, and counts on from its last result.
-    for name in (
-        "_generate_time_safe",
-        *(n for n in vars(uuid) if n.startswith("_last_timestamp")),
-    ):
+    timestamp_names = [name for name in vars(uuid) if name.startswith("_last_timestamp")]
+    for name in ("_generate_time_safe", *timestamp_names):
         patches.replace(uuid, name, None)
-    patches.intercept(uuid, "getnode", lambda *_: _NODE, ())
+    patches.intercept(uuid, "getnode", lambda *_: _UUID_NODE, ())
     if sys.modules.get("numpy"):
-        legacy = import_module("numpy.random")
-        patches.callback(legacy.set_state, legacy.get_state())
-        legacy.seed(seed % 2**32)
+        numpy_random = import_module("numpy.random")
+        patches.callback(numpy_random.set_state, numpy_random.get_state())
+        numpy_random.seed(seed % 2**32)

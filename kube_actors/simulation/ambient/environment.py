@@ -27,9 +27,9 @@ from kube_actors.simulation.determinism import Nondeterminism, ShuffledLoop
 
 T = TypeVar("T")
 
-_ONE_RUN: Final = threading.RLock()
+_RUN_LOCK: Final = threading.RLock()
 """The replacements are the process's, so runs in different threads take turns."""
-_FOREIGN: Final = (
+_FOREIGN_THREAD_MESSAGE: Final = (
     "a thread that was started before the simulated run called into its event loop: "
     "start the thread inside the run"
 )
@@ -77,7 +77,7 @@ class _TrioSteps(trio.abc.Instrument):
 
 
 class Ambient:
-    """The surroundings of one run of ordinary code.
+    """The simulated environment of one run of ordinary code.
 
     Args:
         seed: The run's seed.
@@ -93,7 +93,10 @@ class Ambient:
     def __init__(
         self, seed: int, epoch_s: float, *, hosting: bool = False, trace: Trace | None = None
     ) -> None:
-        self._seed, self._epoch_s, self._hosting, self._trace = seed, epoch_s, hosting, trace
+        self._seed = seed
+        self._epoch_s = epoch_s
+        self._hosting = hosting
+        self._trace = trace
         self.loop_class = ShuffledLoop if hosting else loops.OrderedLoop
         self._errors: list[BaseException] = []
 
@@ -106,7 +109,7 @@ class Ambient:
             with self._scope:
                 return await main()
 
-        with _ONE_RUN:
+        with _RUN_LOCK:
             result: T = determinism.run(abortable, seed=self._seed, environment=self, **options)
         if self._errors:
             raise self._errors[0]
@@ -165,7 +168,7 @@ class Ambient:
 
         def checked(target: object, *args: Any, **kwargs: Any) -> Any:
             if target is entry and threading.get_ident() not in (loop_thread, *RUNS):
-                self._errors.append(Nondeterminism(_FOREIGN))
+                self._errors.append(Nondeterminism(_FOREIGN_THREAD_MESSAGE))
             return real(target, *args, **kwargs)
 
         patches.replace(type(entry), name, checked)

@@ -55,12 +55,12 @@ def frames() -> Iterator[FrameType]:
 
 def importing() -> str:
     """Return the name of the module that the run is importing, or "" if there is none."""
-    inner = ""
+    module_name = ""
     for frame in frames():
         if frame.f_code.co_name == "<module>":
-            inner = module_of(frame)
-        elif inner and frame.f_code.co_name == "exec_module":
-            return inner
+            module_name = module_of(frame)
+        elif module_name and frame.f_code.co_name == "exec_module":
+            return module_name
     return ""
 
 
@@ -68,10 +68,12 @@ def location(stack: list[FrameType]) -> str:
     """Return FILE:LINE of the innermost frame of the user's code, or else of a library."""
 
     def distance(frame: FrameType) -> int:
+        """Rank a frame: user code, third-party code, kube_actors, then the runtime's libraries."""
         package = module_of(frame).partition(".")[0]
         if package in _LIBRARIES:
             return 2 if package == "kube_actors" else 3
-        return "-packages" + os.sep in frame.f_code.co_filename
+        is_third_party = "-packages" + os.sep in frame.f_code.co_filename
+        return 1 if is_third_party else 0
 
     frame = min(stack, key=distance, default=None)
     return f"{frame.f_code.co_filename}:{frame.f_lineno}" if frame else "an unknown place"
@@ -93,8 +95,8 @@ def _is_called_by(frame: FrameType | None, callers: tuple[str, ...]) -> bool:
         module = module_of(frame)
         if module.startswith(callers):
             return True
-        is_ours = frame.f_code.co_name == "dispatch" and module.startswith(_PACKAGE)
-        if not is_ours and module.partition(".")[0] not in sys.stdlib_module_names:
+        is_dispatcher = frame.f_code.co_name == "dispatch" and module.startswith(_PACKAGE)
+        if not is_dispatcher and module.partition(".")[0] not in sys.stdlib_module_names:
             return False
         frame = frame.f_back
     return False

@@ -34,10 +34,12 @@ _REJECTED: Final = (
 )
 
 
-def _reject(why: tuple[str, str], run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
+def _reject(
+    reason_and_remedy: tuple[str, str], run: Run, real: Function, *args: Any, **kwargs: Any
+) -> Any:
     if not importing():
-        run.refuse(*why)
-    # A library looks at its machine, as it could have done before the run.
+        run.refuse(*reason_and_remedy)
+    # A library may inspect the machine on import, as it could have done before the run.
     with outside():
         return real(*args, **kwargs)
 
@@ -49,7 +51,7 @@ def _wait_for_process(_: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
 
 def install(patches: Interceptions) -> None:
     """Intercept the rejected calls."""
-    for owner, name, why in _REJECTED:
-        patches.intercept(owner, name, partial(_reject, why))
+    for owner, name, reason_and_remedy in _REJECTED:
+        patches.intercept(owner, name, partial(_reject, reason_and_remedy))
     for name in ("communicate", "wait"):
         patches.intercept(subprocess.Popen, name, _wait_for_process)

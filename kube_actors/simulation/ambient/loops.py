@@ -43,7 +43,9 @@ class _Watch:
     """Calls a reader or writer in each iteration of the loop while its socket is ready."""
 
     def __init__(self, sock: SimulatedSocket, events: int, handle: Any) -> None:
-        self._socket, self._events, self._handle = sock, events, handle
+        self._socket = sock
+        self._events = events
+        self._handle = handle
         self._is_due = False
         sock.watchers[events] = self._check
         self._check()
@@ -84,7 +86,8 @@ class SocketLoop(BaseSelectorEventLoop):
         raise asyncio.SendfileNotAvailableError("the socket is simulated")
 
     def _watch(self, events: int, file: Any, callback: Any, args: Any) -> asyncio.Handle:
-        sock, handle = socket_of(current_run(), file), asyncio.Handle(callback, args, self)
+        sock = socket_of(current_run(), file)
+        handle = asyncio.Handle(callback, args, self)
         self._unwatch(events, file)
         self._watches[descriptor_of(file), events] = _Watch(sock, events, handle)
         return handle
@@ -118,13 +121,15 @@ class OrderedLoop(SocketLoop, ShuffledLoop):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
         self._task_class: Any = Task
-        self.set_task_factory(lambda loop, coro, **more: self._task_class(coro, loop=loop, **more))
+        self.set_task_factory(
+            lambda loop, coro, **options: self._task_class(coro, loop=loop, **options)
+        )
 
     def create_task(self, coro: Any, **options: Any) -> Any:
         """Create a task whose hash and default name are the same in every run."""
         # anyio's sets are ordered already, and it hashes its tasks very often.
-        is_anyios = module_of(sys._getframe(1)).startswith("anyio.")
-        self._task_class = asyncio.Task if is_anyios else Task
+        is_anyio_task = module_of(sys._getframe(1)).startswith("anyio.")
+        self._task_class = asyncio.Task if is_anyio_task else Task
         task = super().create_task(coro, **options)
         if options.get("name") is None and isinstance(task, Task):
             task.set_name(f"Task-{hash(task) + 1}")
@@ -144,7 +149,7 @@ class OrderedLoop(SocketLoop, ShuffledLoop):
         ordered: list[Any] = []
         for resumes, group in itertools.groupby(self._ready, _resumes_task):
             handles = [*group]
-            ordered += sorted(handles, key=self._draw) if resumes else handles
+            ordered += sorted(handles, key=self._random_key) if resumes else handles
         self._ready.clear()
         self._ready.extend(ordered)
 
@@ -189,15 +194,17 @@ class _FutureSet(set[Any]):
         return super().pop()
 
     def __iter__(self) -> Iterator[Any]:
-        known = self._order | dict.fromkeys(super().__iter__())
-        self._order = {item: None for item in known if item in self}
+        candidates = self._order | dict.fromkeys(super().__iter__())
+        self._order = {item: None for item in candidates if item in self}
         return iter([*self._order])
 
 
 async def _wait(_: Run, real: Function, *args: Any) -> tuple[set[Any], ...]:
     """Return plain sets wherever those are in the same order in every run."""
     return tuple(
-        {*futures} if all(isinstance(one, Numbered) for one in futures) else _FutureSet(futures)
+        {*futures}
+        if all(isinstance(future, Numbered) for future in futures)
+        else _FutureSet(futures)
         for futures in await real(*args)
     )
 
@@ -205,12 +212,12 @@ async def _wait(_: Run, real: Function, *args: Any) -> tuple[set[Any], ...]:
 def _as_completed(_: Run, real: Function, awaitables: Any, **options: Any) -> Any:
     """Start a set of coroutines, as kopf passes one, in the order of their names and arguments."""
 
-    def identity(awaitable: Any) -> tuple[str, str]:
-        given = inspect.getcoroutinelocals(awaitable).values()
-        plain = [value for value in given if isinstance(value, str | int)]
-        return getattr(awaitable, "__qualname__", ""), repr(plain)
+    def sort_key(awaitable: Any) -> tuple[str, str]:
+        arguments = inspect.getcoroutinelocals(awaitable).values()
+        plain_arguments = [value for value in arguments if isinstance(value, str | int)]
+        return getattr(awaitable, "__qualname__", ""), repr(plain_arguments)
 
-    ordered = sorted(awaitables, key=identity) if isinstance(awaitables, set) else awaitables
+    ordered = sorted(awaitables, key=sort_key) if isinstance(awaitables, set) else awaitables
     return real(ordered, **options)
 
 

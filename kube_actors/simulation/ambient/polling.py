@@ -37,13 +37,13 @@ def _wait(run: Run, ready: Function, timeout_s: float | None) -> None:
 
 
 def _select(run: Run, _: Function, reads: Any, writes: Any, __: Any, timeout_s: Any = None) -> Any:
-    wanted = [
-        [(file, socket_of(run, file), events) for file in files]
-        for files, events in ((reads, READABLE), (writes, WRITABLE), ((), 0))
-    ]
+    readers = [(file, socket_of(run, file)) for file in reads]
+    writers = [(file, socket_of(run, file)) for file in writes]
 
     def ready() -> tuple[list[Any], ...]:
-        return tuple([file for file, sock, on in group if sock.is_ready(on)] for group in wanted)
+        readable = [file for file, sock in readers if sock.is_ready(READABLE)]
+        writable = [file for file, sock in writers if sock.is_ready(WRITABLE)]
+        return readable, writable, []
 
     _wait(run, lambda: any(ready()), timeout_s)
     return ready()
@@ -52,15 +52,15 @@ def _select(run: Run, _: Function, reads: Any, writes: Any, __: Any, timeout_s: 
 class _Poll:
     def __init__(self, run: Run, _: Function) -> None:
         self._run = run
-        self._wanted: dict[int, tuple[SimulatedSocket, int]] = {}
+        self._registered: dict[int, tuple[SimulatedSocket, int]] = {}
 
     def register(self, file: Any, events: int = READABLE | WRITABLE) -> None:
-        self._wanted[descriptor_of(file)] = socket_of(self._run, file), events
+        self._registered[descriptor_of(file)] = socket_of(self._run, file), events
 
     modify = register
 
     def unregister(self, file: Any) -> None:
-        del self._wanted[descriptor_of(file)]
+        del self._registered[descriptor_of(file)]
 
     def poll(self, timeout_ms: float | None = None) -> list[tuple[int, int]]:
         timeout_s = None if timeout_ms is None or timeout_ms < 0 else timeout_ms / 1000
@@ -68,13 +68,15 @@ class _Poll:
         return self._ready()
 
     def _ready(self) -> list[tuple[int, int]]:
-        return [
-            (descriptor, found)
-            for descriptor, (sock, events) in self._wanted.items()
-            if (
-                found := sum(on for on in (READABLE, WRITABLE) if events & on and sock.is_ready(on))
-            )
-        ]
+        ready = []
+        for descriptor, (sock, events) in self._registered.items():
+            ready_events = 0
+            for event in (READABLE, WRITABLE):
+                if events & event and sock.is_ready(event):
+                    ready_events |= event
+            if ready_events:
+                ready.append((descriptor, ready_events))
+        return ready
 
 
 def _new_selector(_: Run, __: Function, selector: Any) -> None:
@@ -105,7 +107,8 @@ def _trio_closing(run: Run, real: Function, manager: Any, file: Any) -> None:
     if (sock := run.sockets.get(descriptor_of(file))) is None:
         real(manager, file)
     while sock and sock.watchers:
-        sock.watchers.popitem()[1]()
+        _, wake = sock.watchers.popitem()
+        wake()
 
 
 def _trio_call(

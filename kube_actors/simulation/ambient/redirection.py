@@ -15,7 +15,7 @@ _VARARGS_AND_KEYWORDS: Final = 3
 _new_builtin = ctypes.PYFUNCTYPE(ctypes.py_object, *[ctypes.c_void_p] * 3)(
     ("PyCFunction_NewEx", ctypes.pythonapi)
 )
-_keep = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
+_incref = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
 _type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 
 
@@ -42,13 +42,14 @@ class Redirection:
         if type(builtin).__basicsize__ != size or self._fields[1] != id(builtin.__self__):
             raise RuntimeError("virtual time does not support this build of Python: use CPython")
         self._original = self._fields[0], self._fields[1], self._fields[4]
-        call = staticmethod(wrap(_new_builtin(*self._fields[:2], id(__name__))))
+        original_copy = _new_builtin(*self._fields[:2], id(__name__))
+        call = staticmethod(wrap(original_copy))
         # With a module as its ``self``, the function keeps its name and can still be pickled.
         self._target = type("Redirected", (ModuleType,), {"__call__": call})(builtin.__name__)
         function = ctypes.cast(ctypes.pythonapi.PyObject_Call, ctypes.c_void_p)
         self._definition = _MethodDef(builtin.__name__.encode(), function, _VARARGS_AND_KEYWORDS)
-        _keep(self)
-        _keep(self._target)
+        _incref(self)
+        _incref(self._target)
 
     def __enter__(self) -> None:
         self._write(ctypes.addressof(self._definition), id(self._target), None)

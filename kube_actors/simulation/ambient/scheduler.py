@@ -38,6 +38,7 @@ def never() -> bool:
 
 
 def _baton() -> _thread.LockType:
+    """Return a held lock. A thread blocks on it until another releases it to hand over control."""
     lock = _thread.allocate_lock()
     _acquire(lock)
     return lock
@@ -67,28 +68,29 @@ class Scheduler:
     """The threads and timers of a run. ``current`` is None while the event loop's thread runs."""
 
     def __init__(self, clock: LoopClock, seed: int) -> None:
-        self.now, self._clock = clock.now, clock
+        self.now = clock.now
+        self._clock = clock
         self.workers: list[Worker] = []
         self.current: Worker | None = None
         self.timers: list[tuple[float, int, _Timer]] = []
         self._random = Random(f"{seed}/threads")
         self._baton = _baton()
-        self._numbers = itertools.count()
-        self._wakes_s: list[float] = []
+        self._timer_sequence = itertools.count()
+        self._wake_times_s: list[float] = []
 
     def after(self, delay_s: float, action: Callable[[], None], /) -> _Timer:
         """Call ``action`` in the loop's thread after a delay; equal times keep their order."""
         timer = _Timer(action)
-        heapq.heappush(self.timers, (self.now() + delay_s, next(self._numbers), timer))
+        heapq.heappush(self.timers, (self.now() + delay_s, next(self._timer_sequence), timer))
         return timer
 
     def turn(self) -> None:
         """Run what is due, and have the loop wake up for what is due next."""
-        next_s = self.now() if self.step() else self._next_s()
-        while self._wakes_s and self._wakes_s[-1] <= self.now():
-            self._wakes_s.pop()
-        if next_s < (self._wakes_s[-1] if self._wakes_s else math.inf):
-            self._wakes_s.append(next_s)
+        next_s = self.now() if self.step() else self._next_deadline_s()
+        while self._wake_times_s and self._wake_times_s[-1] <= self.now():
+            self._wake_times_s.pop()
+        if next_s < (self._wake_times_s[-1] if self._wake_times_s else math.inf):
+            self._wake_times_s.append(next_s)
             self._clock.wake_at(next_s)
 
     def step(self) -> bool:
@@ -96,11 +98,13 @@ class Scheduler:
         now_s = self.now()
         while self.timers and self.timers[0][0] <= now_s:
             heapq.heappop(self.timers)[2].action()
-        due = [one for one in self.workers if one.deadline_s <= now_s or one.condition()]
-        self._random.shuffle(due)
-        for worker in due:
+        runnable = [
+            worker for worker in self.workers if worker.deadline_s <= now_s or worker.condition()
+        ]
+        self._random.shuffle(runnable)
+        for worker in runnable:
             self._resume(worker)
-        return bool(due)
+        return bool(runnable)
 
     def wait(self, condition: Callable[[], object], timeout_s: float | None) -> bool:
         """Block the calling thread until ``condition`` holds, and return whether it does.
@@ -114,10 +118,12 @@ class Scheduler:
             if self.now() >= deadline_s:
                 return False
             if worker := self.current:
-                worker.condition, worker.deadline_s = condition, deadline_s
+                worker.condition = condition
+                worker.deadline_s = deadline_s
                 self._suspend(worker)
             elif not self.step() and not condition():
-                next_s, steps = min(deadline_s, self._next_s()), steps + 1
+                next_s = min(deadline_s, self._next_deadline_s())
+                steps = steps + 1
                 if next_s == math.inf or (timeout_s is None and steps > _BLOCKED_STEPS_MAX):
                     return False
                 self._clock.skip_to(next_s)
@@ -159,7 +165,7 @@ class Scheduler:
                 worker.is_killed = True
                 self._resume(worker)
 
-    def _next_s(self) -> float:
+    def _next_deadline_s(self) -> float:
         timer_s = self.timers[0][0] if self.timers else math.inf
         return min([timer_s, *(worker.deadline_s for worker in self.workers)])
 
@@ -170,8 +176,10 @@ class Scheduler:
             raise SystemExit
 
     def _resume(self, worker: Worker) -> None:
+        """Run a worker until it waits or ends, serving its ``in_loop_thread`` calls meanwhile."""
         while True:
-            self.current, worker.request = worker, None
+            self.current = worker
+            worker.request = None
             worker.baton.release()
             try:
                 _acquire(self._baton)
@@ -182,13 +190,13 @@ class Scheduler:
                 raise
             finally:
                 self.current = None
-            if not self._serve(worker):
+            if not self._serve_request(worker):
                 break
         if worker.is_done:
             self.workers.remove(worker)
             worker.join()
 
-    def _serve(self, worker: Worker) -> bool:
+    def _serve_request(self, worker: Worker) -> bool:
         if worker.request:
             worker.request()
         return worker.request is not None

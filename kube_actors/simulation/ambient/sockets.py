@@ -56,8 +56,8 @@ def _error(code: int) -> OSError:
 
 def _host(run: Run, name: str) -> Host:
     """Return the calling pod's host, or else the one from which the run's code reaches a name."""
-    if owner := CURRENT_PROGRAM.get():
-        return owner.host
+    if program := CURRENT_PROGRAM.get():
+        return program.host
     if not run.hosts or name in ("", "localhost") or is_loopback(name):
         return run.loopback
     return run.scheduler.in_loop_thread(run.hosts[-1])
@@ -77,10 +77,13 @@ class SimulatedSocket:
     """The state behind a standard socket. ``watchers`` are called when its events may change."""
 
     def __init__(self, run: Run, family: int, kind: int, proto: int) -> None:
-        self.family, self.type = socket.AddressFamily(family), socket.SocketKind(kind)
-        self.proto, self.timeout = proto, socket.getdefaulttimeout()
+        self.family = socket.AddressFamily(family)
+        self.type = socket.SocketKind(kind)
+        self.proto = proto
+        self.timeout = socket.getdefaulttimeout()
         self.watchers: dict[int, Callable[[], object]] = {}
-        self._run, self._descriptor = run, next(run.descriptors)
+        self._run = run
+        self._descriptor = next(run.descriptors)
         self._options: dict[tuple[int, int], Any] = {}
         self._inner: Any = None
         run.sockets[self._descriptor] = self
@@ -96,9 +99,10 @@ class SimulatedSocket:
 
     def abandon(self) -> None:
         """Close the socket without touching the event loop, which has ended."""
-        self._descriptor, self._inner = -1, None
+        self._descriptor = -1
+        self._inner = None
 
-    def _changed(self) -> None:
+    def _notify_watchers(self) -> None:
         for watcher in [*self.watchers.values()]:
             watcher()
 
@@ -111,9 +115,10 @@ class SimulatedSocket:
         return ip, address[1]
 
     def _adopt(self, inner: Any) -> None:
-        self._inner, inner.on_change = inner, self._changed
-        if owner := CURRENT_PROGRAM.get():
-            owner.add_socket(inner)
+        self._inner = inner
+        inner.on_change = self._notify_watchers
+        if program := CURRENT_PROGRAM.get():
+            program.add_socket(inner)
 
     def _call(self, name: str, *args: Any, wait: int = 0) -> Any:
         if wait and self.timeout != 0:
@@ -214,9 +219,9 @@ class _Methods(SimulatedSocket):
         return count
 
     def sendall(self, data: Any, _flags: int = 0) -> None:
-        rest = memoryview(data).cast("B")
-        while rest:
-            rest = rest[self.send(rest) :]
+        unsent = memoryview(data).cast("B")
+        while unsent:
+            unsent = unsent[self.send(unsent) :]
 
     def sendmsg(self, buffers: Iterable[Any]) -> int:
         return self.send(b"".join(buffers))
@@ -262,20 +267,21 @@ def _create(
 ) -> None:
     family = socket.AF_INET if family == -1 else family
     type = socket.SOCK_STREAM if type == -1 else type
-    sock._io_refs, sock._closed = 0, False
+    sock._io_refs = 0
+    sock._closed = False
     if fileno is not None or family not in _INTERNET or type not in _PROTOCOLS:
         run.refuse("it opens a real socket", "only TCP and UDP are simulated")
     _simulated[id(sock)] = _Methods(run, family, type, max(proto, 0))
-    weakref.finalize(sock, _collected, id(sock))
+    weakref.finalize(sock, _close_collected, id(sock))
 
 
-def _collected(key: int) -> None:
+def _close_collected(key: int) -> None:
     simulated: Any = _simulated.pop(key)
     if simulated.fileno() >= 0:
         simulated._run.scheduler.after(0, simulated._real_close)
 
 
-def _real_io(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
+def _guard_real_io(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
     caller = sys._getframe(3)
     is_wake_up = caller.f_code.co_name in _WAKE_UP_CALLS
     if not (is_wake_up or module_of(caller).startswith(("trio._core.", "logging"))):
@@ -283,9 +289,9 @@ def _real_io(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
     return real(*args, **kwargs)
 
 
-def _method(name: str, real: Function) -> Function:
+def _dispatching_method(name: str, real: Function) -> Function:
     if name.startswith(_REAL_IO):
-        real = dispatcher(_real_io, SIMULATOR, real)
+        real = dispatcher(_guard_real_io, SIMULATOR, real)
 
     def dispatch(sock: socket.socket, *args: Any, **kwargs: Any) -> Any:
         if simulated := _simulated.get(id(sock)):
@@ -304,13 +310,15 @@ def _attribute(name: str, real: Any, sock: socket.socket) -> Any:
 def _getaddrinfo(
     run: Run, real: Function, host: Any, port: Any, family: int, kind: int, proto: int, flags: int
 ) -> list[Any]:
-    """Resolve the name here, and let the C library expand the addresses, which asks nobody."""
+    """Resolve the name here, and let the C library expand the addresses, without any lookup."""
     is_name = host and not flags & socket.AI_NUMERICHOST
     ips = _resolve(run, host) if is_name else [host]
     if is_name and family:
         ips = [ip for ip in ips if (":" in ip) == (family == socket.AF_INET6)] or ips
     flags = flags & socket.AI_PASSIVE | socket.AI_NUMERICHOST
-    return [found for ip in ips for found in real(ip, port, family, kind, proto, flags)]
+    return [
+        address_info for ip in ips for address_info in real(ip, port, family, kind, proto, flags)
+    ]
 
 
 def _getnameinfo(_: Run, real: Function, address: Any, flags: int) -> Any:
@@ -323,13 +331,18 @@ def _gethostbyname_ex(run: Run, _: Function, name: str) -> tuple[str, list[str],
 
 def install(patches: Interceptions) -> None:
     """Intercept sockets and name lookups."""
-    kind, native = socket.socket, vars(socket)["_socket"]
-    patches.intercept(kind, "__init__", _create)
+    socket_class = socket.socket
+    native = vars(socket)["_socket"]
+    patches.intercept(socket_class, "__init__", _create)
     for name in vars(_Methods):
-        if not name.startswith("__") and hasattr(kind, name):
-            patches.replace(kind, name, _method(name, getattr(kind, name)))
+        if not name.startswith("__") and hasattr(socket_class, name):
+            patches.replace(
+                socket_class, name, _dispatching_method(name, getattr(socket_class, name))
+            )
     for name in ("family", "type", "proto", "timeout"):
-        patches.replace(kind, name, property(partial(_attribute, name, getattr(kind, name))))
+        patches.replace(
+            socket_class, name, property(partial(_attribute, name, getattr(socket_class, name)))
+        )
     patches.intercept(native, "getaddrinfo", _getaddrinfo)
     patches.intercept(native, "getnameinfo", _getnameinfo)
     patches.intercept(native, "gethostbyname", lambda run, _, name: _resolve(run, name)[0])

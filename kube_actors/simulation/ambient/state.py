@@ -36,7 +36,10 @@ class Run:
         *,
         has_threads: bool,
     ) -> None:
-        self.seed, self.epoch_s, self.abort, self.has_threads = seed, epoch_s, abort, has_threads
+        self.seed = seed
+        self.epoch_s = epoch_s
+        self.abort = abort
+        self.has_threads = has_threads
         self.scheduler = Scheduler(clock, seed)
         self.entropy = {"": Random(f"{seed}/entropy")}
         self.loopback = Network(self.scheduler).add_host("127.0.0.1", "localhost")

@@ -29,7 +29,7 @@ from kube_actors.simulation.determinism import Livelock, Nondeterminism
 FOREIGN_WAIT_S = 10.0
 """The real time for which the loop's thread waits for a lock that no thread of the run frees."""
 _LOCKS: Final[tuple[Any, ...]] = (_thread.LockType, _thread.RLock)
-_ACQUIRE: Final = {kind: kind.acquire for kind in _LOCKS}
+_ACQUIRE: Final = {lock_type: lock_type.acquire for lock_type in _LOCKS}
 
 
 def _is_free(lock: Any) -> bool:
@@ -49,7 +49,10 @@ def _acquire(run: Run, _: object, lock: Any, blocking: bool = True, timeout: flo
         if timeout >= 0:
             return False
     # A thread outside the run may hold it for a moment, as it does the lock of a log handler.
-    return bool(timeout < 0 and acquire(lock, True, FOREIGN_WAIT_S)) or run.refuse_blocking()
+    acquired = timeout < 0 and acquire(lock, True, FOREIGN_WAIT_S)
+    if not acquired:
+        run.refuse_blocking()
+    return True
 
 
 def _reacquire(run: Run, real: Function, lock: Any, state: Any) -> None:
@@ -57,7 +60,9 @@ def _reacquire(run: Run, real: Function, lock: Any, state: Any) -> None:
     real(lock, state)
 
 
-def _get(run: Run, real: Function, items: Any, block: bool = True, timeout: Any = None) -> Any:
+def _queue_get(
+    run: Run, real: Function, items: Any, block: bool = True, timeout: Any = None
+) -> Any:
     if block and items.empty():
         arrived = run.has_threads and run.scheduler.wait(items.qsize, timeout)
         if not arrived and (timeout is None or not run.has_threads):
@@ -65,23 +70,25 @@ def _get(run: Run, real: Function, items: Any, block: bool = True, timeout: Any 
     return real(items, False)
 
 
-def _inheriting(work: Function) -> Function:
+def _with_current_program(work: Function) -> Function:
     """Give another thread's work the network and clock of the pod that hands it over."""
-    owner = CURRENT_PROGRAM.get()
+    program = CURRENT_PROGRAM.get()
 
-    def owned(*args: Any, **kwargs: Any) -> Any:
-        CURRENT_PROGRAM.set(owner)
+    def run_in_program(*args: Any, **kwargs: Any) -> Any:
+        CURRENT_PROGRAM.set(program)
         return work(*args, **kwargs)
 
-    return owned
+    return run_in_program
 
 
-def _start(run: Run, real: Function, thread: Any) -> None:
+def _start_thread(run: Run, real: Function, thread: Any) -> None:
     if not run.has_threads:
         run.refuse("it called Thread.start", "run it as a process")
     if thread.ident is not None:
         raise RuntimeError("threads can only be started once")
-    worker, bootstrap = Worker(outside()(thread.join)), _inheriting(thread._bootstrap)
+    real_join = outside()(thread.join)
+    worker = Worker(real_join)
+    bootstrap = _with_current_program(thread._bootstrap)
 
     def body() -> None:
         RUNS[threading.get_ident()] = run
@@ -90,8 +97,9 @@ def _start(run: Run, real: Function, thread: Any) -> None:
         finally:
             del RUNS[threading.get_ident()], thread._bootstrap, thread._simulated
 
-    # One that never ends must not keep the interpreter from exiting.
-    thread._simulated, thread._daemonic = worker, True
+    # A thread that never ends must not keep the interpreter from exiting.
+    thread._simulated = worker
+    thread._daemonic = True
     thread._bootstrap = partial(run.scheduler.run_worker, worker, body)
     run.scheduler.workers.append(worker)
     try:
@@ -118,7 +126,7 @@ def _join(run: Run, real: Function, thread: Any, timeout: float | None = None) -
         run.refuse_blocking()
 
 
-def _uncaught(run: Run, real: Function, failure: Any) -> None:
+def _excepthook(run: Run, real: Function, failure: Any) -> None:
     if isinstance(failure.exc_value, Nondeterminism | Livelock):
         run.abort(failure.exc_value)
     elif failure.exc_type is not SystemExit:
@@ -130,14 +138,14 @@ def _submit(
 ) -> Any:
     if executor not in run.executors:
         # The threads that it has already are outside the run.
-        fresh = {
+        fresh_state = {
             "_work_queue": queue.SimpleQueue(),
             "_idle_semaphore": threading.Semaphore(0),
             "_threads": set(),
         }
-        run.executors[executor] = {name: vars(executor)[name] for name in fresh}
-        vars(executor).update(fresh)
-    return real(executor, _inheriting(work), *args, **kwargs)
+        run.executors[executor] = {name: vars(executor)[name] for name in fresh_state}
+        vars(executor).update(fresh_state)
+    return real(executor, _with_current_program(work), *args, **kwargs)
 
 
 def _start_for_trio(_: Run, __: Function, work: Function, deliver: Function, name: Any) -> None:
@@ -149,42 +157,42 @@ def _start_for_trio(_: Run, __: Function, work: Function, deliver: Function, nam
 def _run_sync(run: Run, real: Function, function: Function, /, *args: Any, **options: Any) -> Any:
     """Do the cluster's own file work without a thread: it never waits."""
     caller = module_of(sys._getframe(2))
-    is_ours = caller.startswith("kube_actors.") and ".controllers.custom." not in caller
-    if is_ours or not run.has_threads:
-        return _inline(function, *args)
+    is_cluster_code = caller.startswith("kube_actors.") and ".controllers.custom." not in caller
+    if is_cluster_code or not run.has_threads:
+        return _run_inline(function, *args)
     return real(function, *args, **options)
 
 
-async def _inline(function: Function, *args: Any) -> Any:
+async def _run_inline(function: Function, *args: Any) -> Any:
     await anyio.lowlevel.checkpoint()
     return function(*args)
 
 
 def stop(run: Run) -> None:
     """End the run's threads, and give thread pools their earlier ones back."""
-    for executor, before in run.executors.items():
-        before["_shutdown"] = executor._shutdown
+    for executor, saved_state in run.executors.items():
+        saved_state["_shutdown"] = executor._shutdown
         executor.shutdown(wait=False, cancel_futures=True)
     for _ in range(len(run.scheduler.workers)):
         run.scheduler.step()
     run.scheduler.kill_workers()
-    for executor, before in run.executors.items():
-        vars(executor).update(before)
+    for executor, saved_state in run.executors.items():
+        vars(executor).update(saved_state)
         if executor._shutdown:
             executor.shutdown(wait=False)
 
 
 def install(patches: Interceptions) -> None:
     """Intercept the calls that start a thread or wait for one."""
-    for kind in _LOCKS:
-        patches.intercept(kind, "acquire", _acquire)
-        patches.intercept(kind, "__enter__", _acquire)
+    for lock_type in _LOCKS:
+        patches.intercept(lock_type, "acquire", _acquire)
+        patches.intercept(lock_type, "__enter__", _acquire)
     patches.intercept(_thread.RLock, "_acquire_restore", _reacquire)
-    patches.intercept(queue.SimpleQueue, "get", _get)
-    patches.intercept(threading.Thread, "start", _start)
+    patches.intercept(queue.SimpleQueue, "get", _queue_get)
+    patches.intercept(threading.Thread, "start", _start_thread)
     patches.intercept(threading.Thread, "join", _join)
     patches.intercept(_thread, "start_new_thread", _start_new_thread)
-    patches.intercept(threading, "excepthook", _uncaught, ())
+    patches.intercept(threading, "excepthook", _excepthook, ())
     patches.intercept(ThreadPoolExecutor, "submit", _submit)
     patches.intercept(trio._threads, "start_thread_soon", _start_for_trio, ())
     patches.intercept(anyio.to_thread, "run_sync", _run_sync, ())

@@ -24,7 +24,7 @@ from kube_actors.simulation.linearizability import CasRegister, Event, Verdict, 
 REGISTERS = 3
 CHECK_STEPS_MAX = 2_000_000
 NAMESPACE = "default"
-_NOT_ACTED = (409, 404, 422, 429, 503)
+_DEFINITE_FAILURE_CODES = (409, 404, 422, 429, 503)
 
 
 @asynccontextmanager
@@ -57,27 +57,29 @@ class Acknowledged:
 
     def settle(self, *, final: bool = False) -> None:
         """Check the responses whose revisions are in the store's history; with ``final``, all."""
-        left = []
+        still_waiting = []
         for entry in self._waiting:
             revision, key, uid, client_name = entry
             if revision > self._history.revision:
                 if final:
-                    self._lost(
+                    self._report_lost_write(
                         client_name, key, revision, f"the store is at {self._history.revision}"
                     )
-                left.append(entry)
+                still_waiting.append(entry)
                 continue
             changes = self._history.changes.get(revision, ())
-            there = next((c for c in changes if c.key == key), None)
-            if there is None:
-                found = ", ".join(c.key for c in changes) or "nothing"
-                self._lost(client_name, key, revision, f"that revision changed {found}")
-            elif there.object is not None and there.object["metadata"]["uid"] != uid:
-                self._lost(client_name, key, revision, "it is another object there")
-        self._waiting = left
+            stored = next((change for change in changes if change.key == key), None)
+            if stored is None:
+                changed_keys = ", ".join(change.key for change in changes) or "nothing"
+                self._report_lost_write(
+                    client_name, key, revision, f"that revision changed {changed_keys}"
+                )
+            elif stored.object is not None and stored.object["metadata"]["uid"] != uid:
+                self._report_lost_write(client_name, key, revision, "it is another object there")
+        self._waiting = still_waiting
 
-    def _lost(self, client_name: str, key: str, revision: int, why: str) -> None:
-        text = f"{client_name} got {key} at revision {revision}: {why}"
+    def _report_lost_write(self, client_name: str, key: str, revision: int, reason: str) -> None:
+        text = f"{client_name} got {key} at revision {revision}: {reason}"
         self._violations.report("acknowledged-write-kept", text, object=client_name)
 
 
@@ -87,34 +89,34 @@ class Registers:
     def __init__(self, network: LoggedNetwork) -> None:
         self.events: list[Event] = []
         self._network = network
-        self._numbers = 0
+        self._last_value = 0
 
     def begin(self, name: str) -> None:
         """Record the creation of a register with the value 0."""
-        self._note(f"maker.{name}", "invoke", "write", 0, name)
-        self._note(f"maker.{name}", "ok", "write", 0, name)
+        self._record_event(f"maker.{name}", "invoke", "write", 0, name)
+        self._record_event(f"maker.{name}", "ok", "write", 0, name)
 
     async def use(
         self, client: Client, client_name: str, draw: Random, acked: Acknowledged
     ) -> None:
         """Run one client of the registers until cancelled."""
-        seen: dict[str, Object] = {}
-        turn = 0
+        last_read: dict[str, Object] = {}
+        request_number = 0
         while True:
             await anyio.sleep(draw.uniform(0.05, 0.6))
-            turn += 1
+            request_number += 1
             name = f"register-{draw.randrange(REGISTERS)}"
-            process = f"{client_name}.{turn}"
+            process = f"{client_name}.{request_number}"
             choice = draw.random()
             if choice < 0.4:
-                seen[name] = await self._read(client, process, name) or seen.get(name, {})
-            elif choice < 0.7 or not seen.get(name):
+                last_read[name] = await self._read(client, process, name) or last_read.get(name, {})
+            elif choice < 0.7 or not last_read.get(name):
                 await self._write(client, process, name, None, acked)
             else:
-                await self._write(client, process, name, seen.pop(name), acked)
+                await self._write(client, process, name, last_read.pop(name), acked)
 
     async def _read(self, client: Client, process: str, name: str) -> Object | None:
-        self._note(process, "invoke", "read", None, name)
+        self._record_event(process, "invoke", "read", None, name)
         path = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{name}"
         try:
             response = await client.raw(ApiRequest("GET", path))
@@ -122,45 +124,46 @@ class Registers:
             response = None
         # A read that is marked as possibly stale guarantees nothing: the cluster is read-only.
         if response is None or response.status != 200 or response.warnings:
-            self._note(process, "fail", "read", None, name)
+            self._record_event(process, "fail", "read", None, name)
             return None
-        found: Object = orjson.loads(response.body)
-        self._note(process, "ok", "read", int(found["data"]["value"]), name)
-        return found
+        configmap: Object = orjson.loads(response.body)
+        self._record_event(process, "ok", "read", int(configmap["data"]["value"]), name)
+        return configmap
 
     async def _write(
         self, client: Client, process: str, name: str, old: Object | None, acked: Acknowledged
     ) -> None:
         """Write unconditionally, or compare-and-swap against ``old``."""
-        self._numbers += 1
-        number = self._numbers
-        wanted = register(name, number)
+        self._last_value += 1
+        new_value = self._last_value
+        configmap = register(name, new_value)
         function: str = "write"
-        value: Any = number
+        value: Any = new_value
         if old is not None:
-            wanted["metadata"]["resourceVersion"] = old["metadata"]["resourceVersion"]
-            function, value = "cas", (int(old["data"]["value"]), number)
-        self._note(process, "invoke", function, value, name)
+            configmap["metadata"]["resourceVersion"] = old["metadata"]["resourceVersion"]
+            function = "cas"
+            value = (int(old["data"]["value"]), new_value)
+        self._record_event(process, "invoke", function, value, name)
         outcome = "ok"
         try:
-            answer = await client.update(wanted)
-            acked.note(process, "core/configmaps", answer)
+            response = await client.update(configmap)
+            acked.note(process, "core/configmaps", response)
         except StatusError as error:
-            outcome = "fail" if error.code in _NOT_ACTED else "info"
+            outcome = "fail" if error.code in _DEFINITE_FAILURE_CODES else "info"
         except (Unreachable, Overloaded):
             outcome = "fail"
         except ActorError:
             outcome = "info"
-        self._note(process, outcome, function, value, name)
+        self._record_event(process, outcome, function, value, name)
 
     def check(self, violations: Violations) -> None:
         """Check ``registers-linearizable`` on the whole history; undecided counts as a pass."""
         model = CasRegister()
-        judgement = check(self.events, model, steps_max=CHECK_STEPS_MAX, explain=True)
-        if judgement.verdict is Verdict.NOT:
-            violations.report("registers-linearizable", explain(judgement, model))
+        result = check(self.events, model, steps_max=CHECK_STEPS_MAX, explain=True)
+        if result.verdict is Verdict.NOT:
+            violations.report("registers-linearizable", explain(result, model))
 
-    def _note(self, process: str, type: str, function: str, value: Any, key: str) -> None:
+    def _record_event(self, process: str, type: str, function: str, value: Any, key: str) -> None:
         self.events.append(Event(process, type, function, value, key, f"{len(self.events) + 1}"))
         recording = self._network.recording
         if recording is not None:
@@ -186,12 +189,12 @@ async def watch_for_ever(client: Client, kind: str, checker: WatchChecker) -> No
     while True:
         try:
             if not revision:
-                listed = await client.list(kind)
-                revision = listed["metadata"]["resourceVersion"]
+                listing = await client.list(kind)
+                revision = listing["metadata"]["resourceVersion"]
                 checker.listed(int(revision))
             async with client.watch(kind, resource_version=revision, bookmarks=True) as events:
                 async for event in events:
-                    revision = str(_accept(event.type, bytes(event.object), checker))
+                    revision = str(_record_watch_event(event.type, bytes(event.object), checker))
         except StatusError as error:
             if error.code == 410:
                 revision = ""
@@ -200,7 +203,7 @@ async def watch_for_ever(client: Client, kind: str, checker: WatchChecker) -> No
             await anyio.sleep(0.2)
 
 
-def _accept(type: str, data: bytes, checker: WatchChecker) -> int:
+def _record_watch_event(type: str, data: bytes, checker: WatchChecker) -> int:
     meta = orjson.loads(data)["metadata"]
     revision = int(meta["resourceVersion"])
     key = f"/registry/{checker.resource}/{meta.get('namespace') or '-'}/{meta.get('name')}"

@@ -46,7 +46,7 @@ class History:
         self.changes: dict[int, tuple[Change, ...]] = {}
         self.objects: dict[str, Object] = {}
         self.by_resource: dict[str, list[Change]] = {}
-        self._now: dict[str, dict[str, Object]] = {}
+        self._objects_by_resource: dict[str, dict[str, Object]] = {}
         self.revision = FIRST_REVISION
         self.applied: dict[int, int] = {}
         self.listeners: list[Callable[[Change], None]] = []
@@ -57,16 +57,16 @@ class History:
         by_revision: dict[int, list[Event]] = {}
         for event in events:
             by_revision.setdefault(event.kv.mod_revision, []).append(event)
-        for number, part in by_revision.items():
-            if number <= applied:
-                text = f"store/{member} reported revision {number} after {applied}"
+        for event_revision, revision_events in by_revision.items():
+            if event_revision <= applied:
+                text = f"store/{member} reported revision {event_revision} after {applied}"
                 self.violations.report("store-history-whole", text, object=f"store/{member}")
                 continue
-            if number > applied + 1:
-                text = f"store/{member} went from revision {applied} to {number}"
+            if event_revision > applied + 1:
+                text = f"store/{member} went from revision {applied} to {event_revision}"
                 self.violations.report("store-history-whole", text, object=f"store/{member}")
-            applied = number
-            self._compare(member, number, part)
+            applied = event_revision
+            self._append_or_compare(member, event_revision, revision_events)
         if revision > applied:
             text = f"store/{member} is at revision {revision} but reported only {applied}"
             self.violations.report("store-history-whole", text, object=f"store/{member}")
@@ -80,29 +80,34 @@ class History:
         """Note that a member has compacted its history, and reports only what follows."""
         self.applied[member] = max(self.applied.get(member, FIRST_REVISION), compacted - 1)
 
-    def _compare(self, member: int, revision: int, events: list[Event]) -> None:
-        known = self.changes.get(revision)
-        if known is None:
+    def _append_or_compare(self, member: int, revision: int, events: list[Event]) -> None:
+        recorded = self.changes.get(revision)
+        if recorded is None:
             self._append(revision, events)
             return
-        same = [(c.key, c.value) for c in known] == [(_key(e), _value(e)) for e in events]
-        if not same:
+        expected = [(change.key, change.value) for change in recorded]
+        actual = [(_key(event), _value(event)) for event in events]
+        if actual != expected:
             text = (
-                f"store/{member} has {[_key(e) for e in events]} at revision {revision}, another"
-                f" member had {[c.key for c in known]}"
+                f"store/{member} has {[_key(event) for event in events]} at revision {revision},"
+                f" another member had {[change.key for change in recorded]}"
             )
             self.violations.report("store-history-whole", text, object=f"store/{member}")
 
     def _append(self, revision: int, events: list[Event]) -> None:
         changes = []
         for event in events:
-            key, value = _key(event), _value(event)
+            key = _key(event)
+            value = _value(event)
             change = Change(revision, key, value, _decoded(key, value), self.objects.get(key))
-            for where in (self.objects, self._now.setdefault(change.resource, {})):
+            for objects in (
+                self.objects,
+                self._objects_by_resource.setdefault(change.resource, {}),
+            ):
                 if change.object is None:
-                    where.pop(key, None)
+                    objects.pop(key, None)
                 else:
-                    where[key] = change.object
+                    objects[key] = change.object
             changes.append(change)
         self.changes[revision] = tuple(changes)
         self.revision = max(self.revision, revision)
@@ -114,7 +119,7 @@ class History:
 
     def of(self, resource: str) -> Mapping[str, Object]:
         """Every object of one resource as it is now, by key."""
-        return self._now.get(resource, {})
+        return self._objects_by_resource.get(resource, {})
 
 
 def _key(event: Event) -> str:
@@ -128,5 +133,5 @@ def _value(event: Event) -> bytes:
 def _decoded(key: str, value: bytes) -> Object | None:
     if not value or not key.startswith("/registry/"):
         return None
-    found = orjson.loads(unpacked(value))
-    return found if isinstance(found, dict) else None
+    decoded = orjson.loads(unpacked(value))
+    return decoded if isinstance(decoded, dict) else None

@@ -50,28 +50,28 @@ class RecoveryState:
 
 async def recover(client: Client, state: RecoveryState) -> None:
     """Wait until the cluster has converged, and report what has not in time."""
-    fresh = reached = 0
+    probes_done = target_revision = 0
 
     async def problems() -> list[tuple[str, str]]:
-        nonlocal fresh, reached
+        nonlocal probes_done, target_revision
         missing = []
-        if fresh < 2:
+        if probes_done < 2:
             try:
-                await client.apply(register(f"fresh-{fresh}", fresh))
-                found = await client.get("configmaps", f"fresh-{fresh}", "default")
-                assert found["data"]["value"] == str(fresh)
-                fresh += 1
+                await client.apply(register(f"fresh-{probes_done}", probes_done))
+                configmap = await client.get("configmaps", f"fresh-{probes_done}", "default")
+                assert configmap["data"]["value"] == str(probes_done)
+                probes_done += 1
             except (StatusError, ActorError) as error:
                 missing.append(("store-heals", f"a fresh write or read failed: {error}"))
         state.settle(False)
-        missing += _missing(state, reached)
-        reached = state.history.revision
-        return missing + await _unmet(state)
+        missing += _convergence_problems(state, target_revision)
+        target_revision = state.history.revision
+        return missing + await _unmet_expectations(state)
 
-    found = await settle(
+    unresolved = await settle(
         problems, timeout_s=state.timeout_s, stable_s=QUIET_POLLS * POLL_S, period_s=POLL_S
     )
-    for invariant, text in found or ():
+    for invariant, text in unresolved or ():
         text = f"after {state.timeout_s:g} s without faults: {text}"
         state.violations.report(invariant, text)
     state.settle(True)
@@ -79,34 +79,34 @@ async def recover(client: Client, state: RecoveryState) -> None:
     await _compare_members(state, client.actor)
 
 
-def _missing(state: RecoveryState, reached: int) -> list[tuple[str, str]]:
-    """Describe what has not converged, ignoring changes after revision ``reached``."""
+def _convergence_problems(state: RecoveryState, target_revision: int) -> list[tuple[str, str]]:
+    """Describe what has not converged, ignoring changes after revision ``target_revision``."""
     dead_nodes = tuple(name.removeprefix("node/") for name in state.dead)
-    found = unfinished(state.history, dead_nodes)
-    for number in state.living:
-        applied = state.history.applied.get(number, 0)
-        if applied < reached:
-            text = f"store/{number} is at revision {applied} of {reached}"
-            found.append(("store-heals", text))
+    problems = unfinished(state.history, dead_nodes)
+    for member in state.living:
+        applied = state.history.applied.get(member, 0)
+        if applied < target_revision:
+            text = f"store/{member} is at revision {applied} of {target_revision}"
+            problems.append(("store-heals", text))
     for watch in state.watches:
-        dead = f"master/{watch.name.rpartition('-')[2]}" in state.dead
-        change = None if dead else watch.missing()
-        if change is not None and change.revision <= reached:
+        is_master_dead = f"master/{watch.name.rpartition('-')[2]}" in state.dead
+        change = None if is_master_dead else watch.missing()
+        if change is not None and change.revision <= target_revision:
             text = f"{watch.name} never delivered {change.key} at revision {change.revision}"
-            found.append(("watch-complete", text))
-    return found
+            problems.append(("watch-complete", text))
+    return problems
 
 
-async def _unmet(state: RecoveryState) -> list[tuple[str, str]]:
-    found = []
+async def _unmet_expectations(state: RecoveryState) -> list[tuple[str, str]]:
+    problems = []
     for expectation in state.expectations:
         try:
             await expectation()
         except AssertionError as error:
-            found.append(("expectation", str(error) or "the expectation is not met"))
+            problems.append(("expectation", str(error) or "the expectation is not met"))
         except (StatusError, ActorError) as error:
-            found.append(("expectation", f"{type(error).__name__}: {error}"))
-    return found
+            problems.append(("expectation", f"{type(error).__name__}: {error}"))
+    return problems
 
 
 async def _check_steps(state: RecoveryState, actor: Actor) -> None:
@@ -115,7 +115,7 @@ async def _check_steps(state: RecoveryState, actor: Actor) -> None:
         try:
             status: MemberStatus = await actor.call(f"store/{member}", GetStatus(), timeout_s=5)
         except ActorError:
-            continue  # Who does not answer at all is found by others.
+            continue  # Other checks report an unresponsive member.
         if status.step_versions > STEP_VERSIONS_MAX:
             text = f"store/{member} went through {status.step_versions} versions without a pause"
             state.violations.report("steps-bounded", text, object=f"store/{member}")
@@ -127,8 +127,11 @@ async def _compare_members(state: RecoveryState, actor: Actor) -> None:
     for _ in range(HASH_POLLS):
         # A member may be one sync or one compaction behind.
         await anyio.sleep(POLL_S)
-        found = await hashes(actor, state.living, revision)
-        digests = {n: f"{a.hash:x}" if isinstance(a, Hashed) else a for n, a in found.items()}
+        responses = await hashes(actor, state.living, revision)
+        digests = {
+            member: f"{response.hash:x}" if isinstance(response, Hashed) else response
+            for member, response in responses.items()
+        }
         if len(set(digests.values())) <= 1:
             return
     text = f"at revision {revision} members have {digests}"

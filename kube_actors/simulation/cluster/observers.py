@@ -21,13 +21,14 @@ def observing(history: History, must_be_silent: Callable[[int], bool]) -> Iterat
     ``must_be_silent`` tests whether a master's member has detected damage on its disk, and so must
     not apply anything (``damage-refused``).
     """
-    member = inside("kube_actors.store.member.member").Member
-    begin = member.__init__
+    member_class = inside("kube_actors.store.member.member").Member
+    original_init = member_class.__init__
 
-    def begin_observed(self: Any, *args: Any) -> None:
-        begin(self, *args)
+    def init_observed(self: Any, *args: Any) -> None:
+        original_init(self, *args)
         master = int(self.replica.actor.address.rpartition("/")[2])
-        applied, watches = self.replica.applied, self.applier.watches
+        applied = self.replica.applied
+        watches = self.applier.watches
         history.begins(master, applied.state.keyspace.revision)
         publish = watches.publish
 
@@ -43,7 +44,7 @@ def observing(history: History, must_be_silent: Callable[[int], bool]) -> Iterat
         watches.publish = publish_observed
 
     patch = Patch()
-    patch.setattr(member, "__init__", begin_observed)
+    patch.setattr(member_class, "__init__", init_observed)
     try:
         yield
     finally:
@@ -56,17 +57,19 @@ def _record(history: History, master: int, keyspace: Any) -> None:
         history.forgot(master, keyspace.first_change)
     first, last = history.applied[master] + 1, keyspace.revision
     events = [
-        e for number in range(first, last + 1) for e in keyspace.changes(number, previous=False)
+        event
+        for revision in range(first, last + 1)
+        for event in keyspace.changes(revision, previous=False)
     ]
     history.record(master, last, tuple(events))
 
 
 async def hashes(actor: Actor, members: tuple[int, ...], revision: int) -> dict[int, Hashed | str]:
     """Return each member's hash at one revision, or the error of its request."""
-    found: dict[int, Hashed | str] = {}
+    responses: dict[int, Hashed | str] = {}
     for member in members:
         try:
-            found[member] = await actor.call(f"store/{member}", GetHash(revision), timeout_s=5)
+            responses[member] = await actor.call(f"store/{member}", GetHash(revision), timeout_s=5)
         except ActorError as error:
-            found[member] = f"{type(error).__name__}: {error}"
-    return found
+            responses[member] = f"{type(error).__name__}: {error}"
+    return responses

@@ -23,27 +23,28 @@ async def probe(
     client: Client, master: int, injector: ClusterInjector, violations: Violations
 ) -> None:
     """Keep reading and writing at one apiserver; check it while it has no majority."""
-    lost_since_s, written = -1.0, 0
+    quorum_lost_s = -1.0
+    write_count = 0
     while True:
         await anyio.sleep(POLL_S)
-        alone = not injector.has_majority(master)
-        if not injector.is_untouched(master) or not alone:
-            lost_since_s = -1.0
+        has_majority = injector.has_majority(master)
+        if not injector.is_untouched(master) or has_majority:
+            quorum_lost_s = -1.0
             continue
-        if lost_since_s < 0:
-            lost_since_s = anyio.current_time()
-        if anyio.current_time() - lost_since_s < TIMEOUT_S:
+        if quorum_lost_s < 0:
+            quorum_lost_s = anyio.current_time()
+        if anyio.current_time() - quorum_lost_s < TIMEOUT_S:
             continue
-        began_s = anyio.current_time()
-        written += 1
-        meta = {"name": f"probe-{master}-{written}", "namespace": "default"}
+        started_s = anyio.current_time()
+        write_count += 1
+        meta = {"name": f"probe-{master}-{write_count}", "namespace": "default"}
         body = Blob(orjson.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta}))
-        read = await _status(client, ApiRequest("GET", PATH))
-        wrote = await _status(client, ApiRequest("POST", PATH, body=body))
-        took_s = anyio.current_time() - began_s
+        read_status = await _status(client, ApiRequest("GET", PATH))
+        write_status = await _status(client, ApiRequest("POST", PATH, body=body))
+        elapsed_s = anyio.current_time() - started_s
         if injector.has_majority(master) or not injector.is_untouched(master):
             continue
-        check_responses(violations, master, read, wrote, took_s)
+        check_responses(violations, master, read_status, write_status, elapsed_s)
 
 
 def check_responses(

@@ -5,6 +5,7 @@ heals every fault but the permanent ones and waits for convergence. An unexpecte
 violation too. A seed gives the same bytes on one backend; asyncio and trio interleave differently.
 """
 
+import math
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from functools import partial
@@ -138,18 +139,18 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         )
         self.clocks = ClockHistory()
         self.history = History(self.violations)
-        keep = OwnersKeep(self.history, self.violations)
-        self.network.listeners += [keep.hear, WithinRights(self.violations).hear]
+        gc_checker = OwnersKeep(self.history, self.violations)
+        self.network.listeners += [gc_checker.hear, WithinRights(self.violations).hear]
         self.history.listeners += [
             *history_checkers(self.history, self.violations),
             LeaseExclusive(self.violations, self.plan.timings.renew_deadline_s, self.clocks.true_s),
-            keep,
+            gc_checker,
         ]
         self.acknowledged = Acknowledged(self.history, self.violations)
         self.registers = Registers(self.network)
         self.watches: list[WatchChecker] = []
         self.dead: tuple[str, ...] = ()
-        self._draw = Random(f"{seed}/world")
+        self._random = Random(f"{seed}/world")
         self._disks: dict[int, SimulatedDisk] = {}
         self._fork_point: ForkPoint | None = None
 
@@ -210,10 +211,10 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
     # The phases of a run.
 
     def _nodes(self) -> list[NodeSpec]:
-        draw = self._draw
+        random = self._random
         script = Script(
-            pull=Stage(delay_s=round(draw.uniform(0, 0.5), 3)),
-            start=Stage(delay_s=round(draw.uniform(0, 0.3), 3)),
+            pull=Stage(delay_s=round(random.uniform(0, 0.5), 3)),
+            start=Stage(delay_s=round(random.uniform(0, 0.3), 3)),
         )
         return [NodeSpec(runtime="simulated", script=script)] * self.plan.shape.nodes
 
@@ -234,7 +235,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         """Return a cluster on the logging network, with simulated disks."""
         masters = self.plan.shape.masters
         for number in range(1, masters + 1):
-            sync_s = self._draw.choice((0.0, 0.001, 0.01))
+            sync_s = self._random.choice((0.0, 0.001, 0.01))
             self._disks[number] = SimulatedDisk(f"{self.seed}/disk/{number}", sync_s=sync_s)
         return Cluster(
             masters,
@@ -272,7 +273,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
 
     def outcome(self) -> None:
         """Note the time of the end; the rest of the outcome is in ``violations``."""
-        self._moment()
+        self._step_and_time()
 
     def _evidence(self) -> Evidence:
         return evolve(super()._evidence(), affected=self.evidence().affected)
@@ -291,10 +292,11 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
 
     async def disturb(self) -> None:
         """Run the workload's clients until the schedule ends."""
-        masters, injector = self.plan.shape.masters, self.injector
+        masters = self.plan.shape.masters
+        injector = self.injector
         for number in range(REGISTERS if self.plan.registers else 0):
-            answer = await self.cluster.client.create(register(f"register-{number}", 0))
-            self.acknowledged.note("client/embedder", "core/configmaps", answer)
+            response = await self.cluster.client.create(register(f"register-{number}", 0))
+            self.acknowledged.note("client/embedder", "core/configmaps", response)
             self.registers.begin(f"register-{number}")
         async with anyio.create_task_group() as users:
             for number in range(1, masters + 1):
@@ -310,52 +312,54 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
                     )
                 if self.plan.registers:
                     client_name = f"client/register-{number}"
-                    use = partial(
+                    workload = partial(
                         self.registers.use,
                         client_name=client_name,
                         draw=Random(f"{self.seed}/{client_name}"),
                         acked=self.acknowledged,
                     )
-                    users.start_soon(self._run_client, client_name, number, use)
+                    users.start_soon(self._run_client, client_name, number, workload)
                 if self.plan.read_only_probe:
-                    ask = partial(
+                    run_probe = partial(
                         probe, master=number, injector=injector, violations=self.violations
                     )
-                    users.start_soon(self._run_client, f"client/probe-{number}", number, ask)
+                    users.start_soon(self._run_client, f"client/probe-{number}", number, run_probe)
             for number in range(1, self.plan.users + 1):
-                users.start_soon(self._work, number)
+                users.start_soon(self._run_workload, number)
             await injector.run()
             users.cancel_scope.cancel()
 
-    async def _work(self, number: int) -> None:
+    async def _run_workload(self, number: int) -> None:
         client_name = f"client/user-{number}"
-        draw = Random(f"{self.seed}/{client_name}")
+        random = Random(f"{self.seed}/{client_name}")
         async with self.client(client_name) as client:
-            plan, shape = self.plan, self.plan.shape
+            plan = self.plan
+            shape = self.plan.shape
             # One of several nodes may die, see the fault generator.
             nodes = shape.nodes - 1 if shape.nodes > 2 else shape.nodes
+            pods_per_node = math.ceil(plan.pods_fit / nodes)
             user = Workload(
                 client,
                 client_name,
-                draw,
+                random,
                 self.acknowledged,
                 only=plan.only,
-                cpu_m=NODE_CPU_M // -(-plan.pods_fit // nodes),
+                cpu_m=NODE_CPU_M // pods_per_node,
             )
             await user.run()
 
     async def _run_client(
-        self, client_name: str, apiserver: int, use: Callable[[Client], Awaitable[None]]
+        self, client_name: str, apiserver: int, workload: Callable[[Client], Awaitable[None]]
     ) -> None:
         async with self.client(client_name, apiserver) as client:
-            await use(client)
+            await workload(client)
 
     async def _await_fork(self, injector: ClusterInjector) -> None:
         """Wait for the fork point. Every run waits, so that a fork and its origin are alike."""
-        passed = anyio.Event()
+        fork_reached = anyio.Event()
         fork_point = self._fork_point
-        self.network.mark(fork_point.at_step if fork_point else -1, passed.set)
-        await passed.wait()
+        self.network.mark(fork_point.at_step if fork_point else -1, fork_reached.set)
+        await fork_reached.wait()
         assert fork_point is not None
         if fork_point.schedule is not None:
             injector.replace(fork_point.schedule)
@@ -367,12 +371,12 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
 
     async def _check_periodically(self) -> None:
         """Run the pending checks periodically, and collect garbage less often."""
-        turn = 0
+        check_count = 0
         while True:
             await anyio.sleep(CHECK_S)
-            turn += 1
+            check_count += 1
             self.settle()
-            if turn % COLLECT_TURNS == 0:
+            if check_count % COLLECT_TURNS == 0:
                 determinism.collect()
 
     def settle(self, *, final: bool = False) -> None:

@@ -31,15 +31,19 @@ _CACHES: Final = {"ring_max": (20, 200, 2_000)}
 @contextmanager
 def small_limits(seed: int) -> Iterator[None]:
     """Apply this seed's small limits to everything that starts inside the block."""
-    draw = Random(f"{seed}/limits")
-    store = {name: draw.choice(values) for name, values in _STORE.items()}
-    caches = {name: draw.choice(values) for name, values in _CACHES.items()}
-    master, server = inside("kube_actors.cluster.master"), inside("kube_actors.apiserver.actor")
-    patch, cache = Patch(), server.WatchCache
+    random = Random(f"{seed}/limits")
+    store_limits = {name: random.choice(values) for name, values in _STORE.items()}
+    cache_limits = {name: random.choice(values) for name, values in _CACHES.items()}
+    master = inside("kube_actors.cluster.master")
+    server = inside("kube_actors.apiserver.actor")
+    patch = Patch()
+    cache_class = server.WatchCache
     try:
-        patch.setattr(master, "MemberConfig", partial(master.MemberConfig, **store))
+        patch.setattr(master, "MemberConfig", partial(master.MemberConfig, **store_limits))
         patch.setattr(
-            server, "WatchCache", lambda *args, **given: cache(*args, **{**given, **caches})
+            server,
+            "WatchCache",
+            lambda *args, **options: cache_class(*args, **{**options, **cache_limits}),
         )
         yield
     finally:

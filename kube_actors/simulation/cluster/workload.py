@@ -17,7 +17,10 @@ from kube_actors.simulation.cluster.checkers import DEFINITIONS
 from kube_actors.simulation.cluster.clients import NAMESPACE, Acknowledged
 from kube_actors.simulation.cluster.history import Object
 
-DEPLOYMENTS, JOBS, SPACES, KINDS = 4, 3, 2, 2
+DEPLOYMENTS = 4
+JOBS = 3
+SPACES = 2
+KINDS = 2
 GROUP = "simulated.example.com"
 PODS_MAX = 38
 """The most pods at a time: six plus a surge of two per Deployment, and two per Job."""
@@ -43,59 +46,60 @@ class Workload:
         """``cpu_m`` is what each pod asks for, in thousandths of a core."""
         self._client = client
         self._client_name = client_name
-        self._draw = draw
+        self._random = draw
         self._acked = acked
         self._gap_s = gap_s
         self._only = only
         self._cpu_m = cpu_m
-        self._serial = 0
+        self._rollout_count = 0
 
     async def run(self) -> None:
         """Make random changes until cancelled, ignoring rejections."""
         while True:
-            await anyio.sleep(self._draw.uniform(0, self._gap_s))
-            step = self._choose()
+            await anyio.sleep(self._random.uniform(0, self._gap_s))
+            step = self._choose_step()
             try:
                 await step()
             except (StatusError, ActorError, UnknownKind):
                 continue
 
-    def _choose(self) -> Callable[[], Awaitable[None]]:
+    def _choose_step(self) -> Callable[[], Awaitable[None]]:
         if self._only == "rollouts":
-            return self._draw.choices((self._deploy, self._roll), (1, 6))[0]
+            return self._random.choices((self._create_deployment, self._start_rollout), (1, 6))[0]
         if self._only == "kinds":
-            chosen = (self._define, self._make_custom, self._delete_definition)
-            return self._draw.choices(chosen, (2, 6, 1))[0]
-        steps: dict[Callable[[], Awaitable[None]], int] = {
-            self._deploy: 5,
+            crd_steps = (self._create_crd, self._create_custom_object, self._delete_crd)
+            return self._random.choices(crd_steps, (2, 6, 1))[0]
+        weights: dict[Callable[[], Awaitable[None]], int] = {
+            self._create_deployment: 5,
             self._scale: 4,
-            self._roll: 4,
+            self._start_rollout: 4,
             self._delete_deployment: 2,
             self._delete_pod: 3,
             self._run_job: 2,
             self._delete_job: 1,
-            self._expose: 2,
-            self._hide: 1,
-            self._make_space: 1,
-            self._delete_space: 1,
+            self._create_service: 2,
+            self._delete_service: 1,
+            self._create_namespace: 1,
+            self._delete_namespace: 1,
             self._hold_lease: 2,
         }
-        return self._draw.choices(list(steps), list(steps.values()))[0]
+        return self._random.choices(list(weights), list(weights.values()))[0]
 
-    def _number(self, most: int) -> str:
-        return str(self._draw.randrange(most))
+    def _random_suffix(self, count: int) -> str:
+        return str(self._random.randrange(count))
 
     async def _create(self, resource: str, obj: Object) -> None:
         self._acked.note(self._client_name, resource, await self._client.create(obj))
 
     async def _patch(self, resource: str, name: str, patch: Object) -> None:
         kind = resource.partition("/")[2]
-        answer = await self._client.patch(kind, name, patch, NAMESPACE)
-        self._acked.note(self._client_name, resource, answer)
+        response = await self._client.patch(kind, name, patch, NAMESPACE)
+        self._acked.note(self._client_name, resource, response)
 
-    async def _deploy(self) -> None:
-        name, draw = "web-" + self._number(DEPLOYMENTS), self._draw
-        rolling = draw.choice(
+    async def _create_deployment(self) -> None:
+        name = "web-" + self._random_suffix(DEPLOYMENTS)
+        random = self._random
+        rolling = random.choice(
             (
                 {"maxSurge": 1, "maxUnavailable": 0},
                 {"maxSurge": 0, "maxUnavailable": 1},
@@ -103,82 +107,86 @@ class Workload:
                 {"maxSurge": 2, "maxUnavailable": 1},
             )
         )
-        obj = deployment(name, draw.randint(1, 6), rolling, ready_s=round(draw.uniform(0, 1), 2))
-        await self._create("apps/deployments", self._sized(obj))
+        obj = deployment(
+            name, random.randint(1, 6), rolling, ready_s=round(random.uniform(0, 1), 2)
+        )
+        await self._create("apps/deployments", self._with_cpu_requests(obj))
 
     async def _scale(self) -> None:
-        name = "web-" + self._number(DEPLOYMENTS)
+        name = "web-" + self._random_suffix(DEPLOYMENTS)
         await self._patch(
-            "apps/deployments", name, {"spec": {"replicas": self._draw.randint(0, 6)}}
+            "apps/deployments", name, {"spec": {"replicas": self._random.randint(0, 6)}}
         )
 
-    def _sized(self, obj: Object) -> Object:
+    def _with_cpu_requests(self, obj: Object) -> Object:
         for container in obj["spec"]["template"]["spec"]["containers"]:
             container["resources"] = {"requests": {"cpu": f"{self._cpu_m}m"}}
         return obj
 
-    async def _roll(self) -> None:
-        self._serial += 1
-        stamp = {"rolled": f"{self._client_name}.{self._serial}"}
-        patch = {"spec": {"template": {"metadata": {"annotations": stamp}}}}
-        await self._patch("apps/deployments", "web-" + self._number(DEPLOYMENTS), patch)
+    async def _start_rollout(self) -> None:
+        self._rollout_count += 1
+        annotations = {"rolled": f"{self._client_name}.{self._rollout_count}"}
+        patch = {"spec": {"template": {"metadata": {"annotations": annotations}}}}
+        await self._patch("apps/deployments", "web-" + self._random_suffix(DEPLOYMENTS), patch)
 
     async def _delete_deployment(self) -> None:
-        how: Propagation = self._draw.choice(("Background", "Foreground"))
-        name = "web-" + self._number(DEPLOYMENTS)
-        await self._client.delete("deployments", name, NAMESPACE, propagation=how)
+        propagation: Propagation = self._random.choice(("Background", "Foreground"))
+        name = "web-" + self._random_suffix(DEPLOYMENTS)
+        await self._client.delete("deployments", name, NAMESPACE, propagation=propagation)
 
     async def _delete_pod(self) -> None:
         pods = (await self._client.list("pods", NAMESPACE, resource_version="0"))["items"]
         if pods:
-            name = self._draw.choice(pods)["metadata"]["name"]
+            name = self._random.choice(pods)["metadata"]["name"]
             await self._client.delete("pods", name, NAMESPACE, grace_period_s=1)
 
     async def _run_job(self) -> None:
-        name, draw = "task-" + self._number(JOBS), self._draw
-        obj = job(name, draw.randint(1, 3), round(draw.uniform(0, 2), 2))
-        await self._create("batch/jobs", self._sized(obj))
+        name = "task-" + self._random_suffix(JOBS)
+        random = self._random
+        obj = job(name, random.randint(1, 3), round(random.uniform(0, 2), 2))
+        await self._create("batch/jobs", self._with_cpu_requests(obj))
 
     async def _delete_job(self) -> None:
-        name = "task-" + self._number(JOBS)
+        name = "task-" + self._random_suffix(JOBS)
         await self._client.delete("jobs", name, NAMESPACE, propagation="Background")
 
-    async def _expose(self) -> None:
-        name = "web-" + self._number(DEPLOYMENTS)
+    async def _create_service(self) -> None:
+        name = "web-" + self._random_suffix(DEPLOYMENTS)
         await self._create("core/services", service(name))
 
-    async def _hide(self) -> None:
-        await self._client.delete("services", "web-" + self._number(DEPLOYMENTS), NAMESPACE)
+    async def _delete_service(self) -> None:
+        await self._client.delete("services", "web-" + self._random_suffix(DEPLOYMENTS), NAMESPACE)
 
-    async def _make_space(self) -> None:
-        name = "space-" + self._number(SPACES)
-        space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
-        await self._create("core/namespaces", space)
+    async def _create_namespace(self) -> None:
+        name = "space-" + self._random_suffix(SPACES)
+        namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+        await self._create("core/namespaces", namespace)
         meta = {"name": "content", "namespace": name}
-        content = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": {"a": "b"}}
-        await self._create("core/configmaps", content)
+        configmap = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": {"a": "b"}}
+        await self._create("core/configmaps", configmap)
 
-    async def _delete_space(self) -> None:
-        await self._client.delete("namespaces", "space-" + self._number(SPACES))
+    async def _delete_namespace(self) -> None:
+        await self._client.delete("namespaces", "space-" + self._random_suffix(SPACES))
 
-    async def _define(self) -> None:
-        await self._create(DEFINITIONS, definition("Kind" + self._number(KINDS)))
+    async def _create_crd(self) -> None:
+        await self._create(DEFINITIONS, definition("Kind" + self._random_suffix(KINDS)))
 
-    async def _make_custom(self) -> None:
-        kind, name = "Kind" + self._number(KINDS), f"{self._client_name}-{self._number(5)}"
+    async def _create_custom_object(self) -> None:
+        kind = "Kind" + self._random_suffix(KINDS)
+        name = f"{self._client_name}-{self._random_suffix(5)}"
         meta = {"name": name.replace("/", "-"), "namespace": NAMESPACE}
         custom = {"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": meta, "spec": {"a": "b"}}
         await self._create(f"{GROUP}/{kind.lower()}s", custom)
 
-    async def _delete_definition(self) -> None:
-        name = f"kind{self._number(KINDS)}s.{GROUP}"
+    async def _delete_crd(self) -> None:
+        name = f"kind{self._random_suffix(KINDS)}s.{GROUP}"
         await self._client.delete("customresourcedefinitions", name)
 
     async def _hold_lease(self) -> None:
         meta = {"name": "held", "namespace": NAMESPACE}
         spec = {
             "holderIdentity": self._client_name,
-            "leaseDurationSeconds": self._draw.randint(1, 60),
+            "leaseDurationSeconds": self._random.randint(1, 60),
         }
         api = "coordination.k8s.io/v1"
         lease = {"apiVersion": api, "kind": "Lease", "metadata": meta, "spec": spec}
@@ -205,10 +213,10 @@ def definition(kind: str) -> Object:
 
 def pod_template(labels: dict[str, str], script: dict[str, str], **spec: Any) -> Object:
     """Return a pod template whose simulated container follows ``script``, e.g. {"ready-s": "2"}."""
-    notes = {f"{ANNOTATION_PREFIX}{key}": value for key, value in script.items()}
+    annotations = {f"{ANNOTATION_PREFIX}{key}": value for key, value in script.items()}
     container = {"name": "c", "image": "any"}
     return {
-        "metadata": {"labels": labels, "annotations": notes},
+        "metadata": {"labels": labels, "annotations": annotations},
         "spec": {"containers": [container], "terminationGracePeriodSeconds": 1, **spec},
     }
 

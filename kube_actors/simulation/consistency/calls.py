@@ -69,12 +69,21 @@ class _Untyped(Model):
 def pair_events(events: Sequence[Event]) -> list[Call]:
     """Pair invocations with their outcomes, in the order of invocation. Raises HistoryError."""
     calls = []
-    for done in operations(events, _Untyped()):
-        call = Call(done.process, done.function, done.argument, done.key, done.invoked, done.where)
-        call.final = events[done.invoked].final
-        if done.returned is not None:
-            completion = events[done.returned]
-            call.outcome, call.result, call.returned = completion.type, done.result, done.returned
+    for operation in operations(events, _Untyped()):
+        call = Call(
+            operation.process,
+            operation.function,
+            operation.argument,
+            operation.key,
+            operation.invoked,
+            operation.where,
+        )
+        call.final = events[operation.invoked].final
+        if operation.returned is not None:
+            completion = events[operation.returned]
+            call.outcome = completion.type
+            call.result = operation.result
+            call.returned = operation.returned
             call.final |= completion.final
         calls.append(call)
     return calls
@@ -126,5 +135,6 @@ def brief(value: object) -> str:
     if not isinstance(value, tuple | list):
         return "nil" if value is None else repr(value)[:60]
     if len(value) > _ITEMS_SHOWN:
-        return f"[{brief(value[0])} … {brief(value[-4:])[1:]}"
+        tail = " ".join(map(brief, value[-4:]))
+        return f"[{brief(value[0])} … {tail}]"
     return f"[{' '.join(map(brief, value))}]"

@@ -1,7 +1,6 @@
 """Checkers of sets, broadcast and counters, whose reads may be stale until the final ones."""
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 
 from attrs import evolve
 
@@ -24,16 +23,16 @@ def with_final_reads(history: Sequence[Call]) -> list[Call]:
     Raises:
         HistoryError: A key has no read after its last acknowledged write.
     """
-    last = set()
+    last_reads = set()
     for calls in by_key(history, "read", "add", "increment", "broadcast"):
-        done = [call for call in calls if call.outcome == "ok"]
-        if not done or any(call.final and call.function == "read" for call in done):
+        succeeded = [call for call in calls if call.outcome == "ok"]
+        if not succeeded or any(call.final and call.function == "read" for call in succeeded):
             continue
-        if done[-1].function != "read" or any(call.final for call in calls):
+        if succeeded[-1].function != "read" or any(call.final for call in calls):
             problem = "no final read completed after this operation, so convergence is unknown"
-            raise HistoryError(done[-1].where, problem)
-        last.add(done[-1])
-    return [evolve(call, final=True) if call in last else call for call in history]
+            raise HistoryError(succeeded[-1].where, problem)
+        last_reads.add(succeeded[-1])
+    return [evolve(call, final=True) if call in last_reads else call for call in history]
 
 
 def check_set(history: Sequence[Call], add: str = "add") -> Anomaly | None:
@@ -49,29 +48,33 @@ def check_broadcast(history: Sequence[Call]) -> Anomaly | None:
 
 def _set_anomalies(calls: list[Call], add: str) -> Iterator[Anomaly]:
     adds = [call for call in calls if call.function == add and call.outcome != "fail"][::-1]
-    possible, finals = set(), []
+    possibly_added = set()
+    final_reads = []
     for read in sorted(completed(calls, "read"), key=lambda call: call.returned):
         while adds and adds[-1].invoked < read.returned:
-            possible.add(hashable(adds.pop().value))
+            possibly_added.add(hashable(adds.pop().value))
         if not isinstance(read.result, tuple | frozenset | None):
             raise malformed(read, read.result, "a list or a set")
-        listed = hashable(read.result or ())
-        elements = frozenset(listed)
-        if extra := elements - possible:
+        returned_values = hashable(read.result or ())
+        elements = frozenset(returned_values)
+        if extra := elements - possibly_added:
             text = f"{read} has {brief(extra)}, whose {add} failed or had not been requested"
             yield Anomaly("validity", text)
-        if len(elements) < len(listed):
-            repeated = next(element for element in listed if listed.count(element) > 1)
+        if len(elements) < len(returned_values):
+            repeated = next(
+                element for element in returned_values if returned_values.count(element) > 1
+            )
             yield Anomaly("uniqueness", f"{read} has {brief(repeated)} more than once")
         if read.final:
-            finals.append((read, elements))
-    for read, elements in finals:
-        due = [call for call in completed(calls, add) if call.returned < read.invoked]
-        if lost := [call for call in due if hashable(call.value) not in elements]:
-            count = f"{len(lost):,} of {len(due):,} acknowledged values"
+            final_reads.append((read, elements))
+    for read, elements in final_reads:
+        acknowledged = [call for call in completed(calls, add) if call.returned < read.invoked]
+        if lost := [call for call in acknowledged if hashable(call.value) not in elements]:
+            count = f"{len(lost):,} of {len(acknowledged):,} acknowledged values"
             yield Anomaly("convergence", f"{read} lacks {count}; the first is {lost[0]}")
-        if differing := elements ^ finals[0][1]:
-            yield Anomaly("convergence", f"{finals[0][0]} and {read} differ in {brief(differing)}")
+        first_read, first_elements = final_reads[0]
+        if differing := elements ^ first_elements:
+            yield Anomaly("convergence", f"{first_read} and {read} differ in {brief(differing)}")
 
 
 def check_counter(history: Sequence[Call]) -> Anomaly | None:
@@ -79,11 +82,12 @@ def check_counter(history: Sequence[Call]) -> Anomaly | None:
     for calls in by_key(history, "add", "increment", "read"):
         if anomaly := _out_of_bounds(calls, may_be_stale=True):
             return anomaly
-        finals = [read for read in completed(calls, "read") if read.final]
-        for read in finals:
+        final_reads = [read for read in completed(calls, "read") if read.final]
+        for read in final_reads:
             if problem := _wrong_sum(calls, read):
                 return Anomaly("convergence", problem)
-            if _count(read) != _count(first := finals[0]):
+            first = final_reads[0]
+            if _count(read) != _count(first):
                 text = f"{first} returned {_count(first)}, but {read} returned {_count(read)}"
                 return Anomaly("convergence", text)
     return None
@@ -91,8 +95,10 @@ def check_counter(history: Sequence[Call]) -> Anomaly | None:
 
 def check_counter_bounds(history: Sequence[Call]) -> Anomaly | None:
     """Check that each read counts the adds acknowledged before it, and none that came after."""
-    groups = by_key(history, "add", "increment", "read")
-    return next(filter(None, (_out_of_bounds(calls, may_be_stale=False) for calls in groups)), None)
+    for calls in by_key(history, "add", "increment", "read"):
+        if anomaly := _out_of_bounds(calls, may_be_stale=False):
+            return anomaly
+    return None
 
 
 def _count(read: Call) -> int:
@@ -100,25 +106,35 @@ def _count(read: Call) -> int:
 
 
 def _out_of_bounds(calls: list[Call], *, may_be_stale: bool) -> Anomaly | None:
-    moments: dict[float, Call] = {call.invoked: call for call in calls if call.outcome != "fail"}
-    moments |= {call.returned: call for call in calls if call.outcome == "ok"}
-    begun, ended = [0, 0], [0, 0]  # The sums of the decrements and of the increments.
-    certain: dict[Call, Any] = {}
-    for position, call in sorted(moments.items()):
+    """Find a read outside the range of values that the adds up to its return allow."""
+    calls_by_position: dict[float, Call] = {
+        call.invoked: call for call in calls if call.outcome != "fail"
+    }
+    calls_by_position |= {call.returned: call for call in calls if call.outcome == "ok"}
+    invoked_sums = {"decrements": 0, "increments": 0}
+    acknowledged_sums = {"decrements": 0, "increments": 0}
+    visible_sums: dict[Call, dict[str, int]] = {}  # The adds that each read must observe.
+    for position, call in sorted(calls_by_position.items()):
         if call.function != "read":
-            sums = begun if position == call.invoked else ended
-            sums[integer(call, call.value) > 0] += call.value
+            sums = invoked_sums if position == call.invoked else acknowledged_sums
+            direction = "increments" if integer(call, call.value) > 0 else "decrements"
+            sums[direction] += call.value
         elif position == call.invoked:
-            certain[call] = (0, 0) if may_be_stale else tuple(ended)
+            if may_be_stale:
+                visible_sums[call] = {"decrements": 0, "increments": 0}
+            else:
+                visible_sums[call] = dict(acknowledged_sums)
         else:
-            least, most = begun[0] + certain[call][1], begun[1] + certain[call][0]
-            if not least <= _count(call) <= most:
-                text = f"{call} returned {_count(call)}, but the adds allow only {least} to {most}"
+            low = invoked_sums["decrements"] + visible_sums[call]["increments"]
+            high = invoked_sums["increments"] + visible_sums[call]["decrements"]
+            if not low <= _count(call) <= high:
+                text = f"{call} returned {_count(call)}, but the adds allow only {low} to {high}"
                 return Anomaly("validity", text)
     return None
 
 
 def _wrong_sum(calls: list[Call], read: Call) -> str | None:
+    """Describe a final read that no subset of the indeterminate adds explains."""
     adds = [call for call in calls if call.function != "read" and call.outcome != "fail"]
     total = sum(call.value for call in adds if call.returned < read.invoked)
     unanswered = [call.value for call in adds if call.returned > read.invoked]

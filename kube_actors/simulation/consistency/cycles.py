@@ -25,13 +25,13 @@ def worst_cycle(edges: Sequence[Edge]) -> tuple[str, list[Edge]] | None:
     """Return the class and the edges of a cycle that the weakest isolation level forbids."""
     if not (edges := _on_cycles(edges)):
         return None
-    flow = [edge for edge in edges if edge.kind != "rw"]
-    if cycle := _any_cycle([edge for edge in flow if edge.kind != "wr"]):
+    non_rw_edges = [edge for edge in edges if edge.kind != "rw"]
+    if cycle := _any_cycle([edge for edge in non_rw_edges if edge.kind != "wr"]):
         return "G0", cycle
-    if cycle := _any_cycle(flow):
+    if cycle := _any_cycle(non_rw_edges):
         return "G1c", cycle
     if nonadjacent := _nonadjacent_cycle(edges):
-        single = _shortest(_single_cycles(edges, flow))
+        single = _shortest(_single_cycles(edges, non_rw_edges))
         return ("G-single", single) if single else ("G-nonadjacent", nonadjacent)
     return "G2", _any_cycle(edges)
 
@@ -59,7 +59,10 @@ def _postorder(graph: _Graph, root: int, seen: set[int]) -> Iterator[int]:
 
 def _topological(graph: _Graph) -> list[int]:
     seen: set[int] = set()
-    return [node for root in sorted(graph)[::-1] for node in _postorder(graph, root, seen)][::-1]
+    postorder: list[int] = []
+    for root in sorted(graph, reverse=True):
+        postorder.extend(_postorder(graph, root, seen))
+    return postorder[::-1]
 
 
 def _on_cycles(edges: Sequence[Edge]) -> list[Edge]:
@@ -71,20 +74,21 @@ def _on_cycles(edges: Sequence[Edge]) -> list[Edge]:
     return [edge for edge in edges if component[edge.source] == component[edge.target]]
 
 
-def _close(
-    graph: _Graph, last: Edge, admits: Callable[[int, int], bool] = lambda node, goal: True
+def _close_cycle(
+    graph: _Graph, last_edge: Edge, admits: Callable[[int, int], bool] = lambda node, goal: True
 ) -> list[Edge]:
     """Return the shortest cycle that ends with an edge, or nothing."""
-    reached_by, queue = {last.target: last}, deque([last.target])
-    while queue and last.source not in reached_by:
+    reached_by = {last_edge.target: last_edge}
+    queue = deque([last_edge.target])
+    while queue and last_edge.source not in reached_by:
         for edge in graph[queue.popleft()]:
-            if edge.target not in reached_by and admits(edge.target, last.source):
+            if edge.target not in reached_by and admits(edge.target, last_edge.source):
                 reached_by[edge.target] = edge
                 queue.append(edge.target)
-    if last.source not in reached_by:
+    if last_edge.source not in reached_by:
         return []
-    cycle = [last]
-    while cycle[-1].source != last.target:
+    cycle = [last_edge]
+    while cycle[-1].source != last_edge.target:
         cycle.append(reached_by[cycle[-1].source])
     return cycle[::-1]
 
@@ -96,24 +100,28 @@ def _shortest(cycles: Iterable[list[Edge]]) -> list[Edge]:
 def _any_cycle(edges: Sequence[Edge]) -> list[Edge]:
     cyclic = _on_cycles(edges)
     graph = _graph(cyclic)
-    return _shortest(_close(graph, edge) for edge in cyclic if edge.source > edge.target)
+    return _shortest(_close_cycle(graph, edge) for edge in cyclic if edge.source > edge.target)
 
 
-def _single_cycles(edges: Sequence[Edge], flow: list[Edge]) -> Iterator[list[Edge]]:
-    """Close each rw edge through ``flow``, which has no cycle of its own."""
-    graph = _graph(flow)
+def _single_cycles(edges: Sequence[Edge], non_rw_edges: list[Edge]) -> Iterator[list[Edge]]:
+    """Close each rw edge through ``non_rw_edges``, which has no cycle of its own."""
+    graph = _graph(non_rw_edges)
     rank = {node: index for index, node in enumerate(_topological(graph))}
     for edge in edges:
         if edge.kind == "rw" and edge.source in rank and edge.target in rank:
-            yield _close(graph, edge, lambda node, goal: rank[node] <= rank[goal])
+            yield _close_cycle(graph, edge, lambda node, goal: rank[node] <= rank[goal])
 
 
 def _nonadjacent_cycle(edges: Sequence[Edge]) -> list[Edge]:
     """Find a cycle without two rw edges in a row, which snapshot isolation forbids."""
-    # Each transaction gets an odd twin, at which rw edges arrive and from which none leaves.
-    doubled = [
-        Edge(2 * edge.source + twin, 2 * edge.target + (edge.kind == "rw"), edge.kind, edge)
-        for edge in edges
-        for twin in ((0,) if edge.kind == "rw" else (0, 1))
-    ]
+    # Transaction n becomes the nodes 2n and 2n + 1. An rw edge leads from an even node to an odd
+    # one, so it cannot follow another.
+    doubled = []
+    for edge in edges:
+        source, target = 2 * edge.source, 2 * edge.target
+        if edge.kind == "rw":
+            doubled.append(Edge(source, target + 1, edge.kind, edge))
+        else:
+            doubled.append(Edge(source, target, edge.kind, edge))
+            doubled.append(Edge(source + 1, target, edge.kind, edge))
     return [edge.evidence for edge in _any_cycle(doubled)]

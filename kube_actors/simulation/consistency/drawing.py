@@ -9,14 +9,17 @@ from kube_actors.simulation.consistency.cycles import Edge
 def draw_cycle(history: Sequence[Call], cycle: Sequence[Edge]) -> str:
     """Return a headline and the drawing. The edges name transactions by their index."""
     # Real time is transitive, so a transaction between two such edges adds nothing.
-    edges = [edge for i, edge in enumerate(cycle) if not edge.kind == cycle[i - 1].kind == "rt"]
+    edges = [
+        edge for index, edge in enumerate(cycle) if not edge.kind == cycle[index - 1].kind == "rt"
+    ]
     first = min(range(len(edges)), key=lambda index: edges[index].source)
     edges = edges[first:] + edges[:first]
     lines = [f"each of these {len(edges)} transactions must precede the next, in a cycle"]
     for number, edge in enumerate(edges, 1):
         reason = _reason(edge, f"T{number}", f"T{number % len(edges) + 1}")
+        margin = "┌─▶" if number == 1 else "│  "
         lines += [
-            f"{'┌─▶' if number == 1 else '│  '} T{number} {_describe(history[edge.source])}",
+            f"{margin} T{number} {_describe(history[edge.source])}",
             f"│   │  {edge.kind}: {reason}",
             "│   ▼" if number < len(edges) else "└───┘",
         ]
@@ -25,8 +28,9 @@ def draw_cycle(history: Sequence[Call], cycle: Sequence[Edge]) -> str:
 
 def _describe(call: Call) -> str:
     steps = call.result if call.outcome == "ok" else call.value
-    text = ", ".join(" ".join([name, *map(brief, rest)]) for name, *rest in steps)
-    return f"({call.where}{'' if call.outcome == 'ok' else ', unanswered'}): {text}"
+    text = ", ".join(" ".join([name, *map(brief, arguments)]) for name, *arguments in steps)
+    suffix = "" if call.outcome == "ok" else ", unanswered"
+    return f"({call.where}{suffix}): {text}"
 
 
 def _reason(edge: Edge, source: str, target: str) -> str:

@@ -34,40 +34,54 @@ LEVELS: Final = tuple(_FORBIDDEN)
 class _Read(NamedTuple):
     reader: int
     elements: tuple[Any, ...]
-    own: tuple[Any, ...]
+    own_appends: tuple[Any, ...]
     """The elements that the reader had appended to the key before."""
 
 
 def check_list_append(history: Sequence[Call], level: str = LEVELS[-1]) -> Anomaly | None:
     """Return the worst anomaly that an isolation level forbids."""
-    by_key(history, "txn")
-    lists = _lists(history)
-    found: dict[str, str] = {}
-    for name, text in chain.from_iterable(observed.anomalies() for observed in lists):
-        found.setdefault(name, text)
+    by_key(history, "txn")  # Rejects calls of any other function.
+    key_histories = _key_histories(history)
+    anomalies: dict[str, str] = {}
+    for name, text in chain.from_iterable(key_history.anomalies() for key_history in key_histories):
+        anomalies.setdefault(name, text)
     committed = {index for index, call in enumerate(history) if call.outcome == "ok"}
     if level != "read-uncommitted":  # An unanswered transaction has committed if it was read.
-        visible = {item.writers.get(element) for item in lists for element in item.order}
-        committed |= {i for i in visible if i is not None and history[i].outcome == "info"}
+        visible = {
+            key_history.writers.get(element)
+            for key_history in key_histories
+            for element in key_history.order
+        }
+        committed |= {
+            index for index in visible if index is not None and history[index].outcome == "info"
+        }
     edges = [
         edge
-        for observed in lists
-        for edge in observed.dependencies(committed)
+        for key_history in key_histories
+        for edge in key_history.dependencies(committed)
         if edge.source != edge.target
     ]
-    timed = [*edges, *_real_time(history, committed)] if level == LEVELS[-1] else edges
-    cycle = worst_cycle(timed)
-    if untimed := cycle and (cycle if timed is edges else worst_cycle(edges)):
-        found[untimed[0]] = draw_cycle(history, untimed[1])
-    for name in chain.from_iterable(_FORBIDDEN[n] for n in LEVELS[: LEVELS.index(level) + 1]):
-        if name in found:
-            return Anomaly(name, found[name])
-    if cycle and not untimed:
-        return Anomaly(f"{cycle[0]}-realtime", draw_cycle(history, cycle[1]))
+    if level == "strict-serializable":
+        real_time_cycle = worst_cycle([*edges, *_real_time_edges(history, committed)])
+        # If there is no cycle with the real-time edges, there is none without them.
+        cycle = worst_cycle(edges) if real_time_cycle else None
+    else:
+        real_time_cycle = None
+        cycle = worst_cycle(edges)
+    if cycle:
+        name, cycle_edges = cycle
+        anomalies[name] = draw_cycle(history, cycle_edges)
+    for implied_level in LEVELS[: LEVELS.index(level) + 1]:
+        for name in _FORBIDDEN[implied_level]:
+            if name in anomalies:
+                return Anomaly(name, anomalies[name])
+    if real_time_cycle and not cycle:
+        name, cycle_edges = real_time_cycle
+        return Anomaly(f"{name}-realtime", draw_cycle(history, cycle_edges))
     return None
 
 
-def _steps(call: Call, value: Any) -> list[tuple[str, Any, Any]]:
+def _parse_steps(call: Call, value: Any) -> list[tuple[str, Any, Any]]:
     if not isinstance(value, tuple):
         raise malformed(call, value, "a list of [append key element] and [r key list]")
     steps = []
@@ -84,33 +98,34 @@ def _steps(call: Call, value: Any) -> list[tuple[str, Any, Any]]:
     return steps
 
 
-def _requested(steps: list[tuple[str, Any, Any]]) -> list[tuple[Any, ...]]:
+def _without_read_results(steps: list[tuple[str, Any, Any]]) -> list[tuple[Any, ...]]:
     return [step[:2] if step[0] == "r" else step for step in steps]
 
 
-def _lists(history: Sequence[Call]) -> list["_List"]:
-    lists: dict[Hashable, _List] = {}
+def _key_histories(history: Sequence[Call]) -> list["_KeyHistory"]:
+    key_histories: dict[Hashable, _KeyHistory] = {}
     for index, call in enumerate(history):
-        steps = asked = _steps(call, call.value)
+        steps = request_steps = _parse_steps(call, call.value)
         if call.outcome == "ok":
-            steps = _steps(call, call.result)
-            if _requested(steps) != _requested(asked):
+            steps = _parse_steps(call, call.result)
+            if _without_read_results(steps) != _without_read_results(request_steps):
                 raise malformed(call, call.result, f"the steps of its request, {brief(call.value)}")
         for function, key, value in steps:
-            if key not in lists:
-                lists[key] = _List(history, key)
+            if key not in key_histories:
+                key_histories[key] = _KeyHistory(history, key)
             if function == "append":
-                lists[key].add_append(index, value)
+                key_histories[key].add_append(index, value)
             elif call.outcome == "ok":
-                lists[key].add_read(index, value)
-    return list(lists.values())
+                key_histories[key].add_read(index, value)
+    return list(key_histories.values())
 
 
-class _List:
+class _KeyHistory:
     """The appends and reads of one key. A transaction is its index in the history."""
 
     def __init__(self, history: Sequence[Call], key: Hashable) -> None:
-        self._history, self._key = history, key
+        self._history = history
+        self._key = key
         self._appends: dict[int, tuple[Any, ...]] = {}
         self._reads: list[_Read] = []
         self._longest = _Read(0, (), ())
@@ -128,7 +143,8 @@ class _List:
         self._appends[writer] = (*self._appends.get(writer, ()), element)
 
     def add_read(self, reader: int, elements: tuple[Any, ...]) -> None:
-        self._reads.append(read := _Read(reader, elements, self._appends.get(reader, ())))
+        read = _Read(reader, elements, self._appends.get(reader, ()))
+        self._reads.append(read)
         if len(elements) > len(self.order):
             self._longest = read
 
@@ -138,40 +154,52 @@ class _List:
         snapshots: dict[int, _Read] = {}
         updaters: dict[tuple[Any, ...], _Read] = {}
         for read in self._reads:
-            reader, elements, own = read
+            reader, elements, own_appends = read
             if not self._is_prefix(read):
                 yield from self._bad_elements(read)
                 yield "incompatible-order", self._divergence(read)
-            if tuple(item for item in self._appends.get(reader, ()) if item in elements) != own:
-                yield "internal", f"{self._saw(read)}, when it had itself appended {brief(own)}"
+            all_appends = self._appends.get(reader, ())
+            visible_appends = tuple(element for element in all_appends if element in elements)
+            if visible_appends != own_appends:
+                detail = f"when it had itself appended {brief(own_appends)}"
+                yield "internal", f"{self._describe_read(read)}, {detail}"
             writer = self.writers.get(elements[-1], reader) if elements else reader
             if writer != reader and self._appends[writer][-1] != elements[-1]:
-                yield "G1b", f"{self._saw(read)}, an intermediate state of {self._name(writer)}"
+                detail = f"an intermediate state of {self._txn_name(writer)}"
+                yield "G1b", f"{self._describe_read(read)}, {detail}"
             first = snapshots.setdefault(reader, read)
-            if elements != first.elements + own[len(first.own) :]:
-                yield "non-repeatable-read", f"{self._saw(first)}, and then {brief(elements)}"
-            if not own and reader in self._appends:
+            if elements != first.elements + own_appends[len(first.own_appends) :]:
+                yield (
+                    "non-repeatable-read",
+                    f"{self._describe_read(first)}, and then {brief(elements)}",
+                )
+            if not own_appends and reader in self._appends:
                 other = updaters.setdefault(elements, read)
                 if other.reader != reader:
-                    text = f"{self._saw(other)}, so did {self._name(reader)}, and both appended"
-                    yield "lost-update", text
+                    detail = f"so did {self._txn_name(reader)}, and both appended"
+                    yield "lost-update", f"{self._describe_read(other)}, {detail}"
 
     def dependencies(self, committed: set[int]) -> Iterator[Edge]:
         """Yield the edges between committed transactions, unless the reads contradict."""
         if not all(map(self._is_prefix, self._reads)):
             return
-        key, order, seen = self._key, self.order, set(self.order)
-        writers = {item: writer for item, writer in self.writers.items() if writer in committed}
+        key = self._key
+        order = self.order
+        seen = set(self.order)
+        writers = {
+            element: writer for element, writer in self.writers.items() if writer in committed
+        }
         installed = [element for element in order if element in writers]
         # An append that no read shows comes after all that some read shows.
         unseen = [element for element in writers if element not in seen]
-        last = [(earlier, later) for earlier in installed[-1:] for later in unseen]
-        for earlier, later in chain(pairwise(installed), last):
+        trailing_pairs = [(earlier, later) for earlier in installed[-1:] for later in unseen]
+        for earlier, later in chain(pairwise(installed), trailing_pairs):
             yield Edge(writers[earlier], writers[later], "ww", (key, earlier, later))
         for reader, elements, _ in self._reads:
             if elements and elements[-1] in writers:
                 yield Edge(writers[elements[-1]], reader, "wr", (key, elements[-1], None))
-            for later in order[len(elements) : len(elements) + 1] or unseen:
+            next_element = order[len(elements) : len(elements) + 1]
+            for later in next_element or unseen:
                 if later in writers:
                     yield Edge(reader, writers[later], "rw", (key, None, later))
 
@@ -180,41 +208,53 @@ class _List:
         for element in read.elements:
             writer = self.writers.get(element)
             if writer is None:
-                yield "validity", f"{self._saw(read)}, but nobody appended {brief(element)}"
+                yield (
+                    "validity",
+                    f"{self._describe_read(read)}, but nobody appended {brief(element)}",
+                )
             elif element in seen:
-                yield "uniqueness", f"{self._saw(read)}, which has {brief(element)} twice"
+                yield "uniqueness", f"{self._describe_read(read)}, which has {brief(element)} twice"
             elif self._history[writer].outcome == "fail":
-                culprit = f"{brief(element)} is from {self._name(writer)}"
-                yield "G1a", f"{self._saw(read)}, but {culprit}, which aborted"
-            elif not seen.issuperset((own := self._appends[writer])[: own.index(element)]):
-                text = f"{self._saw(read)}, but {self._name(writer)} appended {brief(own)}"
-                yield "internal", text
+                culprit = f"{brief(element)} is from {self._txn_name(writer)}"
+                yield "G1a", f"{self._describe_read(read)}, but {culprit}, which aborted"
+            else:
+                appended = self._appends[writer]
+                predecessors = appended[: appended.index(element)]
+                if not seen.issuperset(predecessors):
+                    culprit = f"{self._txn_name(writer)} appended {brief(appended)}"
+                    yield "internal", f"{self._describe_read(read)}, but {culprit}"
             seen.add(element)
 
     def _is_prefix(self, read: _Read) -> bool:
         return read.elements == self.order[: len(read.elements)]
 
     def _divergence(self, read: _Read) -> str:
-        index = next(i for i, element in enumerate(read.elements) if element != self.order[i])
+        index = next(
+            index for index, element in enumerate(read.elements) if element != self.order[index]
+        )
         return (
             f"element {index + 1} of key {brief(self._key)} is {brief(read.elements[index])} for "
-            f"{self._name(read.reader)}, but {brief(self.order[index])} for "
-            f"{self._name(self._longest.reader)}"
+            f"{self._txn_name(read.reader)}, but {brief(self.order[index])} for "
+            f"{self._txn_name(self._longest.reader)}"
         )
 
-    def _name(self, index: int) -> str:
+    def _txn_name(self, index: int) -> str:
         return f"txn ({self._history[index].where})"
 
-    def _saw(self, read: _Read) -> str:
-        return f"{self._name(read.reader)} read {brief(read.elements)} from key {brief(self._key)}"
+    def _describe_read(self, read: _Read) -> str:
+        return (
+            f"{self._txn_name(read.reader)} read {brief(read.elements)} from key {brief(self._key)}"
+        )
 
 
-def _real_time(history: Sequence[Call], committed: set[int]) -> Iterator[Edge]:
+def _real_time_edges(history: Sequence[Call], committed: set[int]) -> Iterator[Edge]:
     """Yield the transitive reduction of "ended before the other began"."""
-    moments: dict[float, int] = {history[index].invoked: index for index in committed}
-    moments |= {history[i].returned: i for i in committed if history[i].outcome == "ok"}
+    txns_by_position: dict[float, int] = {history[index].invoked: index for index in committed}
+    txns_by_position |= {
+        history[index].returned: index for index in committed if history[index].outcome == "ok"
+    }
     frontier: list[int] = []
-    for position, index in sorted(moments.items()):
+    for position, index in sorted(txns_by_position.items()):
         invoked = history[index].invoked
         if position == invoked:
             yield from (Edge(earlier, index, "rt") for earlier in frontier)

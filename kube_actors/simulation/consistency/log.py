@@ -28,9 +28,14 @@ _Records = dict[Call, list[tuple[int, Any]]]
 def check_log(history: Sequence[Call]) -> Anomaly | None:
     """Check that clients agree on each offset's message, and that polls skip none."""
     for calls in by_key(history, "send", "poll", "commit", "committed"):
-        seen = {call: _records(call) for call in calls if call.outcome == "ok"}
-        found = chain(_conflicts(calls, seen), _disorder(seen), _skips(seen), _uncommitted(calls))
-        if anomaly := next(found, None):
+        records_by_call = {call: _records(call) for call in calls if call.outcome == "ok"}
+        anomalies = chain(
+            _conflicts(calls, records_by_call),
+            _out_of_order_offsets(records_by_call),
+            _skipped_offsets(records_by_call),
+            _uncommitted(calls),
+        )
+        if anomaly := next(anomalies, None):
             return anomaly
     return None
 
@@ -46,54 +51,66 @@ def _records(call: Call) -> list[tuple[int, Any]]:
     return [(integer(call, offset), hashable(message)) for offset, message in pairs]
 
 
-def _conflicts(calls: list[Call], seen: _Records) -> Iterator[Anomaly]:
+def _conflicts(calls: list[Call], records_by_call: _Records) -> Iterator[Anomaly]:
     sends: dict[Hashable, Call] = {}
     for call in calls:
-        is_send = call.function == "send" and call.outcome != "fail"
-        if is_send and (first := sends.setdefault(hashable(call.value), call)) is not call:
+        if call.function != "send" or call.outcome == "fail":
+            continue
+        first = sends.setdefault(hashable(call.value), call)
+        if first is not call:
             raise HistoryError(call.where, f"this repeats {first}; messages must be unique")
     messages: dict[int, tuple[Any, Call]] = {}
     offsets: dict[Any, tuple[int, Call]] = {}
-    for call, records in seen.items():
+    for call, records in records_by_call.items():
         for offset, message in records:
             if message not in sends or sends[message].invoked > call.returned:
                 text = f"{call} has {brief(message)}, whose send failed or had not been requested"
                 yield Anomaly("validity", text)
-            known, other = messages.setdefault(offset, (message, call))
-            if known != message:
-                text = f"offset {offset} is {brief(known)} for {other}, but {brief(message)}"
+            expected, other = messages.setdefault(offset, (message, call))
+            if expected != message:
+                text = f"offset {offset} is {brief(expected)} for {other}, but {brief(message)}"
                 yield Anomaly("agreement", f"{text} for {call}")
-            known, other = offsets.setdefault(message, (offset, call))
-            if known != offset:
-                text = f"{brief(message)} has offset {known} for {other}, and {offset} for {call}"
+            expected, other = offsets.setdefault(message, (offset, call))
+            if expected != offset:
+                text = (
+                    f"{brief(message)} has offset {expected} for {other}, and {offset} for {call}"
+                )
                 yield Anomaly("uniqueness", text)
 
 
-def _disorder(seen: _Records) -> Iterator[Anomaly]:
-    previous: dict[Hashable, Call] = {}
-    for call, records in seen.items():
+def _out_of_order_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
+    last_sends: dict[Hashable, Call] = {}
+    for call, records in records_by_call.items():
         if call.function == "send":
-            before, previous[call.client] = previous.get(call.client, call), call
-            if before.result > call.result:
-                text = f"a client got offset {before.result} for {before}, and then {call.result}"
-                yield Anomaly("order", f"{text} for {call}")
+            last_send = last_sends.get(call.client, call)
+            last_sends[call.client] = call
+            if last_send.result > call.result:
+                text = f"a client got offset {last_send.result} for {last_send}"
+                yield Anomaly("order", f"{text}, and then {call.result} for {call}")
         elif call.function == "poll":
             offsets = [offset for offset, _ in records]
-            if any(a >= b for a, b in pairwise([integer(call, call.value) - 1, *offsets])):
+            if any(
+                earlier >= later
+                for earlier, later in pairwise([integer(call, call.value) - 1, *offsets])
+            ):
                 yield Anomaly("order", f"{call} returned the offsets {brief(offsets)}")
 
 
-def _skips(seen: _Records) -> Iterator[Anomaly]:
-    witnesses = {offset: call for call in reversed(seen) for offset, _ in seen[call]}
-    known = sorted(witnesses)
-    for poll in completed(seen, "poll"):
-        start = bisect_left(known, poll.value)
-        for index, (offset, _) in enumerate(seen[poll], start):
-            if offset != (due := known[index]):
-                text = f"{poll} skips offset {due}, which {witnesses[due]} returned"
+def _skipped_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
+    witnesses = {
+        offset: call for call in reversed(records_by_call) for offset, _ in records_by_call[call]
+    }
+    known_offsets = sorted(witnesses)
+    for poll in completed(records_by_call, "poll"):
+        start = bisect_left(known_offsets, poll.value)
+        for index, (offset, _) in enumerate(records_by_call[poll], start):
+            expected = known_offsets[index]
+            if offset != expected:
+                text = f"{poll} skips offset {expected}, which {witnesses[expected]} returned"
                 yield Anomaly("completeness", text)
-        if poll.final and not seen[poll] and start < len(known):
-            text = f"{poll} lacks offset {known[start]}, which {witnesses[known[start]]} returned"
+        if poll.final and not records_by_call[poll] and start < len(known_offsets):
+            missing = known_offsets[start]
+            text = f"{poll} lacks offset {missing}, which {witnesses[missing]} returned"
             yield Anomaly("convergence", text)
 
 

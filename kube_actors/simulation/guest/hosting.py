@@ -11,7 +11,8 @@ from kube_actors.simulation.determinism import Nondeterminism
 
 def epoch_of(seed: int) -> float:
     """Return a run's start as Unix time. It varies by seed, so no timestamp looks constant."""
-    return 1_767_225_600.0 + seed % 100 * 90_061
+    step_s = 90_061  # One day, hour, minute and second, so that each field varies.
+    return 1_767_225_600.0 + seed % 100 * step_s
 
 
 def host_guests(main: Callable[[], Awaitable[None]], seed: int) -> None:
@@ -21,12 +22,12 @@ def host_guests(main: Callable[[], Awaitable[None]], seed: int) -> None:
     """
     ambient = Ambient(seed, epoch_of(seed), hosting=True)
     with (
-        # What is killed closes nothing, and would say so when it is collected.
+        # A killed guest closes nothing, which causes ResourceWarnings when it is collected.
         warnings.catch_warnings(action="ignore"),
-        mock.patch("sys.unraisablehook", _nothing),
-        # Nothing here speaks TLS, and to read the machine's authorities would be a sixth of a run.
+        mock.patch("sys.unraisablehook", _no_op),
+        # Guests do not use TLS, and loading the CA certificates would take a sixth of a run.
         mock.patch.multiple(
-            ssl.SSLContext, load_default_certs=_nothing, load_verify_locations=_nothing
+            ssl.SSLContext, load_default_certs=_no_op, load_verify_locations=_no_op
         ),
     ):
         ambient.run(main, tidy=True)
@@ -34,5 +35,5 @@ def host_guests(main: Callable[[], Awaitable[None]], seed: int) -> None:
         raise Nondeterminism(ambient.state.refusal)
 
 
-def _nothing(*_: object, **__: object) -> None:
+def _no_op(*_: object, **__: object) -> None:
     pass

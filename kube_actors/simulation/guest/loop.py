@@ -12,7 +12,7 @@ import anyio
 from kube_actors.machine.network import CURRENT_PROGRAM, Host, LocalProgram, Socket
 from kube_actors.simulation.ambient import Numbered, SocketLoop, Task, current_run
 
-_LAST_TURNS = 200
+_SHUTDOWN_ITERATIONS_MAX = 200
 
 
 class _Future(Numbered, asyncio.Future[Any]):
@@ -26,16 +26,19 @@ class GuestLoop(SocketLoop):
     with each way in which this loop differs from a real one.
     """
 
-    _over = True
+    _has_ended = True
     _ready: Any
     _asyncgen_firstiter_hook: Any
 
     def __init__(self, machine: Host, note: Callable[[str], None]) -> None:
         super().__init__(selectors.SelectSelector())
         self._host = asyncio.get_running_loop()
-        self._machine, self._note = machine, note
+        self._machine = machine
+        self._note = note
         self._sockets: list[Socket] = []
-        self._due = self.cut_off = self._over = self._threaded = False
+        self._iteration_scheduled = self.cut_off = self._has_ended = self._noted_inline_threads = (
+            False
+        )
         self.set_task_factory(lambda _, coro, **options: Task(coro, loop=self, **options))
 
     def _make_self_pipe(self) -> None:
@@ -50,7 +53,7 @@ class GuestLoop(SocketLoop):
         return self.create_task(main, context=context)
 
     def _add_socket(self, socket: Socket) -> None:
-        self._sockets = [*(known for known in self._sockets if not known.is_closed), socket]
+        self._sockets = [*(other for other in self._sockets if not other.is_closed), socket]
 
     def cut(self) -> None:
         """Close the guest's connections and allow no new ones, as if its process were killed."""
@@ -63,15 +66,15 @@ class GuestLoop(SocketLoop):
         """Disconnect the guest and cancel its tasks, so none runs during garbage collection."""
         self.cut()
         with anyio.CancelScope(shield=True):
-            for turn in range(_LAST_TURNS):
-                if not self._ready or turn % 10 == 0:
+            for iteration in range(_SHUTDOWN_ITERATIONS_MAX):
+                if not self._ready or iteration % 10 == 0:
                     for task in sorted(asyncio.all_tasks(self), key=hash):
                         task.cancel()
                 if self._ready:
                     await asyncio.sleep(0)
                 else:
                     break
-        self._over = True
+        self._has_ended = True
         self.close()
 
     def time(self) -> float:
@@ -80,7 +83,7 @@ class GuestLoop(SocketLoop):
 
     def is_running(self) -> bool:
         """Return True until ``end`` has finished."""
-        return not self._over
+        return not self._has_ended
 
     def create_future(self) -> asyncio.Future[Any]:
         """Return a future whose hash is its creation number instead of its address."""
@@ -88,14 +91,14 @@ class GuestLoop(SocketLoop):
 
     def call_soon(self, callback: Any, *args: Any, context: Any = None) -> Any:  # type: ignore[override]
         """Schedule a callback for the next iteration of this loop."""
-        return self._queue(asyncio.Handle(callback, args, self, context))
+        return self._enqueue(asyncio.Handle(callback, args, self, context))
 
     call_soon_threadsafe = call_soon  # type: ignore[assignment]
 
     def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> Any:  # type: ignore[override]
         """Schedule a callback for the time ``when`` on the host loop's clock."""
         timer = asyncio.TimerHandle(when, callback, args, self, context)
-        self._host.call_at(when, self._queue, timer)
+        self._host.call_at(when, self._enqueue, timer)
         return timer
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
@@ -103,21 +106,23 @@ class GuestLoop(SocketLoop):
         if not self.cut_off:
             super().call_exception_handler(context)
 
-    def _queue(self, handle: asyncio.Handle) -> asyncio.Handle:
-        if not self._over and not handle.cancelled():
+    def _enqueue(self, handle: asyncio.Handle) -> asyncio.Handle:
+        if not self._has_ended and not handle.cancelled():
             self._ready.append(handle)
-            if not self._due:
-                self._due = True
-                self._host.call_soon(self._turn)
+            if not self._iteration_scheduled:
+                self._iteration_scheduled = True
+                self._host.call_soon(self._run_iteration)
         return handle
 
-    def _turn(self) -> None:
-        self._due, hooks = False, sys.get_asyncgen_hooks()
+    def _run_iteration(self) -> None:
+        self._iteration_scheduled = False
+        hooks = sys.get_asyncgen_hooks()
         asyncio._set_running_loop(self)
         sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._finalize)
         try:
             for _ in range(len(self._ready)):
-                if not (handle := self._ready.popleft()).cancelled():
+                handle = self._ready.popleft()
+                if not handle.cancelled():
                     self._call(handle)
         finally:
             sys.set_asyncgen_hooks(*hooks)
@@ -136,15 +141,15 @@ class GuestLoop(SocketLoop):
 
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:  # type: ignore[override]
         """Call ``func`` synchronously instead of in a thread, and return a finished future."""
-        if not self._threaded:
-            self._threaded = True
+        if not self._noted_inline_threads:
+            self._noted_inline_threads = True
             self._note("what it gives to threads is done at once: races between them are not tried")
-        done = self.create_future()
+        future = self.create_future()
         try:
-            done.set_result(func(*args))
+            future.set_result(func(*args))
         except Exception as error:
-            done.set_exception(error)
-        return done
+            future.set_exception(error)
+        return future
 
     def add_signal_handler(self, *_: Any) -> None:  # type: ignore[override]
         """Do nothing: the only signal here is SIGKILL."""

@@ -38,7 +38,7 @@ class SimulatedDisk(MemoryDisk):
         self.misdirect_next = False
         self.reused_identity = False
         self.operations: list[DiskOperation] | None = None
-        self._lost = self._exchanged = False
+        self._lost = self._was_replaced = False
         self._silent_from_s = math.inf
         self._random = Random(seed)
         self._in_flight: list[tuple[HardState | None, Sequence[Entry]]] = []
@@ -53,9 +53,9 @@ class SimulatedDisk(MemoryDisk):
         try:
             recovered = await super().open()
         except CorruptLog:
-            self._silence()
+            self._expect_silence()
             raise
-        self._note(recovered)
+        self._record_operation(recovered)
         return recovered
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
@@ -69,7 +69,7 @@ class SimulatedDisk(MemoryDisk):
             self.reused_identity = True
         self._in_flight.append((hard_state, entries))
         await super().save(hard_state, entries)
-        self._note((hard_state, entries))
+        self._record_operation((hard_state, entries))
         self._in_flight.clear()
         if self.misdirect_next:
             self.misdirect_next = False
@@ -78,7 +78,7 @@ class SimulatedDisk(MemoryDisk):
     async def save_snapshot(self, snapshot: StateSnapshot) -> None:
         """Keep a snapshot. Raises DiskFailed."""
         await super().save_snapshot(snapshot)
-        self._note(snapshot)
+        self._record_operation(snapshot)
 
     def wipe(self) -> None:
         """Erase the disk and its recorded operations."""
@@ -92,40 +92,40 @@ class SimulatedDisk(MemoryDisk):
         If its member had not started yet, nothing depends on the old content, though the group may
         reject its ID.
         """
-        promised = self._identity.begun or self.is_damaged or not self.is_intact
+        had_durable_state = self._identity.begun or self.is_damaged or not self.is_intact
         self.renew()
-        self._exchanged = True
-        if promised:
+        self._was_replaced = True
+        if had_durable_state:
             self._lost = True
-            self._silence()
+            self._expect_silence()
 
     def renew(self) -> None:
         """Reset the disk for another member, clearing all damage."""
         self._in_flight.clear()
         self.wipe()
-        self._lost = self._exchanged = self.misdirect_next = False
+        self._lost = self._was_replaced = self.misdirect_next = False
         self._silent_from_s = math.inf
 
     def set_aside(self) -> None:
         """Start again empty; the disk no longer counts as damaged or lost."""
         super().set_aside()
         self._in_flight.clear()
-        self._lost = self._exchanged = self.misdirect_next = False
+        self._lost = self._was_replaced = self.misdirect_next = False
         self._silent_from_s = math.inf
 
     def configurations(self, founding: ConfigState) -> list[ConfigState]:
         """List the configurations that a member would start with or fall back to, oldest first."""
-        found = [(0, founding)]
+        configs = [(0, founding)]
         if self._snapshot is not None:
             metadata = self._snapshot.metadata
-            found = [(metadata.index, metadata.config)]
+            configs = [(metadata.index, metadata.config)]
         for entry in self._entries:
             if entry.type is EntryType.CONFIG:
                 config = decode_config(entry.data)[0]
                 if entry.index <= self._hard_state.commit:
-                    found.clear()
-                found.append((entry.index, config))
-        return [config for _, config in found]
+                    configs.clear()
+                configs.append((entry.index, config))
+        return [config for _, config in configs]
 
     @property
     def held(self) -> Recovered:
@@ -143,35 +143,35 @@ class SimulatedDisk(MemoryDisk):
         identity = self._identity
         if self.is_damaged or identity.replacing or identity.promote:
             return False
-        return identity.begun or not self._exchanged
+        return identity.begun or not self._was_replaced
 
     @property
     def may_be_rejected(self) -> bool:
         """True if the group may know another disk for this member, and so reject this one."""
-        return self._exchanged and not self._identity.begun
+        return self._was_replaced and not self._identity.begun
 
     @property
     def must_be_silent(self) -> bool:
         """True if the disk's member has detected the damage and must send nothing."""
         return anyio.current_time() > self._silent_from_s
 
-    def _silence(self) -> None:
+    def _expect_silence(self) -> None:
         self._silent_from_s = min(self._silent_from_s, anyio.current_time() + IN_FLIGHT_S)
 
-    def _note(self, operation: DiskOperation) -> None:
+    def _record_operation(self, operation: DiskOperation) -> None:
         if self.operations is not None:
             self.operations.append(operation)
 
     def _tear(self) -> None:
         """Keep a prefix of the writes that were in flight at the power cut."""
         for hard_state, entries in self._in_flight:
-            kept = self._random.randint(0, len(entries))
-            self._append(entries[:kept])
+            kept_count = self._random.randint(0, len(entries))
+            self._append(entries[:kept_count])
             self.torn += 1
             # The log has the hard state after the entries, so a torn write loses it too.
-            is_cut = kept < len(entries) or self._random.random() < 0.5
-            self._note((None if is_cut else hard_state, entries[:kept]))
-            if is_cut:
+            is_torn = kept_count < len(entries) or self._random.random() < 0.5
+            self._record_operation((None if is_torn else hard_state, entries[:kept_count]))
+            if is_torn:
                 break
             if hard_state is not None:
                 self._hard_state = hard_state

@@ -66,15 +66,22 @@ class ScheduleInjector(ABC):
         self._began_s = anyio.current_time()
         self._plan(catalogue_faults(self._schedule, self.simulation))
         while self._steps:
-            at_s, begins, each = self._steps[0]
+            at_s, is_start, active = self._steps[0]
             if await self._wait_until(self._began_s + at_s):
                 del self._steps[0]
-                await (self._begin(each) if begins else self._end(each))
+                if is_start:
+                    await self._begin(active)
+                else:
+                    await self._end(active)
 
     def replace(self, schedule: FaultSchedule) -> None:
         """Replace the faults that have not begun by the future ones of ``schedule``."""
         now_s = anyio.current_time() - self._began_s
-        self._steps = [step for step in self._steps if step[2] in self.active]
+        self._steps = [
+            (at_s, is_start, active)
+            for at_s, is_start, active in self._steps
+            if active in self.active
+        ]
         scheduled = catalogue_faults(schedule, self.simulation)
         self._plan(fault for fault in scheduled if fault.at_s > now_s)
         self._changed.set()
@@ -82,17 +89,17 @@ class ScheduleInjector(ABC):
 
     async def heal(self) -> None:
         """End every fault but the permanent ones; damaged disks are rebuilt."""
-        for each in list(self.active):
-            if each.fault.spec.lasting:
-                await self._end(each)
+        for active in list(self.active):
+            if active.fault.spec.lasting:
+                await self._end(active)
         self._network.heal()
 
     @abstractmethod
-    async def _inject(self, each: ActiveFault) -> None:
+    async def _inject(self, active: ActiveFault) -> None:
         """Resolve a fault's targets and inject it. Raises UnknownTarget or UnsupportedFault."""
 
     @abstractmethod
-    async def _heal(self, each: ActiveFault) -> None:
+    async def _heal(self, active: ActiveFault) -> None:
         """Heal a fault that has just left the active ones."""
 
     @abstractmethod
@@ -107,48 +114,50 @@ class ScheduleInjector(ABC):
         return not changed.is_set()
 
     def _plan(self, scheduled: Iterable[CatalogueFault]) -> None:
-        for one in scheduled:
-            each = ActiveFault(one, one.fault)
-            self._steps.append((one.at_s, True, each))
-            if each.fault.spec.lasting:
-                self._steps.append((self._until_s(one), False, each))
+        for planned in scheduled:
+            active = ActiveFault(planned, planned.fault)
+            self._steps.append((planned.at_s, True, active))
+            if active.fault.spec.lasting:
+                self._steps.append((self._until_s(planned), False, active))
         self._steps.sort(key=lambda step: step[0])
 
     def _until_s(self, scheduled: Fault) -> float:
         return self._end_s if scheduled.until_s is None else scheduled.until_s
 
-    async def _begin(self, each: ActiveFault) -> None:
-        scheduled, network, now_s = each.scheduled, self._network, anyio.current_time()
+    async def _begin(self, active: ActiveFault) -> None:
+        scheduled = active.scheduled
+        network = self._network
+        now_s = anyio.current_time()
         network.note(f"{scheduled.to_json()} True\n".encode())
-        self.active.append(each)
+        self.active.append(active)
         try:
-            await self._inject(each)
+            await self._inject(active)
         except (faults.UnknownTarget, faults.UnsupportedFault) as error:
-            self.active.remove(each)
-            self.withheld.append(f"{scheduled.at_s:.3f} s: {each.fault}: {error}")
+            self.active.remove(active)
+            self.withheld.append(f"{scheduled.at_s:.3f} s: {active.fault}: {error}")
             if network.recording is not None:
-                text = f"withheld: {each.fault}: {error}"
+                text = f"withheld: {active.fault}: {error}"
                 network.recording.event(network.steps, now_s, "faults", "note", text)
             return
-        self.evidence.count(each.fault.name, (*each.targets, *each.peers))
+        self.evidence.count(active.fault.name, (*active.targets, *active.peers))
         end_s: float | None = now_s
-        if each.fault.spec.lasting:
+        if active.fault.spec.lasting:
             end_s = now_s + self._until_s(scheduled) - scheduled.at_s
-        elif isinstance(each.fault, faults.Destroy):
+        elif isinstance(active.fault, faults.Destroy):
             end_s = None
         else:
-            self.active.remove(each)
+            self.active.remove(active)
         if network.recording is not None:
-            names = (*each.targets, *each.peers)
+            names = (*active.targets, *active.peers)
             lanes = tuple(dict.fromkeys(lane for name in names for lane in self._lanes(name)))
-            label = str(each.fault).partition(" ")[2]
+            label = str(active.fault).partition(" ")[2]
             network.recording.window(lanes or ("faults",), now_s, end_s, scheduled.verb, label)
 
-    async def _end(self, each: ActiveFault) -> None:
-        if each in self.active:
-            self.active.remove(each)
-            self._network.note(f"{each.scheduled.to_json()} False\n".encode())
-            await self._heal(each)
+    async def _end(self, active: ActiveFault) -> None:
+        if active in self.active:
+            self.active.remove(active)
+            self._network.note(f"{active.scheduled.to_json()} False\n".encode())
+            await self._heal(active)
 
 
 async def damage_disk(disk: SimulatedDisk, fault: faults.Fault) -> None:

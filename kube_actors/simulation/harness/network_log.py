@@ -33,13 +33,13 @@ class LoggedNetwork(MemoryNetwork):
         self._now: Callable[[], float] = anyio.current_time
         self.recording = recording
         self.listeners: list[Callable[[Envelope], None]] = []
-        self._heard = None if recording is None else RoleTracker(recording)
+        self._role_tracker = None if recording is None else RoleTracker(recording)
         self._hash = hashlib.blake2b(digest_size=16)
         self.digests: list[str] = []
         self.digest_at_mark = ""
-        self._mark = -1
-        self._marked: Callable[[], None] = lambda: None
-        self._met: dict[str, None] = {}
+        self._mark_step = -1
+        self._on_mark: Callable[[], None] = lambda: None
+        self._seen_lanes: dict[str, None] = {}
         self._in_flight: dict[int, tuple[Envelope, float, int]] = {}
 
     @property
@@ -53,17 +53,17 @@ class LoggedNetwork(MemoryNetwork):
         self._now = timers.now
         lane = lane_of(address)
         if self.recording is not None and address.startswith(_COMPONENTS):
-            if lane in self._met:
+            if lane in self._seen_lanes:
                 self.recording.event(self.steps, anyio.current_time(), lane, "restart")
-            self._met[lane] = None
+            self._seen_lanes[lane] = None
 
     def detach(self, address: Address) -> None:
         """Detach an actor; a component is recorded as crashed, and its role is forgotten."""
         super().detach(address)
         if self.recording is not None and address.startswith(_COMPONENTS):
-            assert self._heard is not None
+            assert self._role_tracker is not None
             lane = lane_of(address)
-            self._heard.forget(lane)
+            self._role_tracker.forget(lane)
             self.recording.event(self.steps, anyio.current_time(), lane, "crash")
 
     def stop_recording(self) -> None:
@@ -76,7 +76,8 @@ class LoggedNetwork(MemoryNetwork):
 
     def mark(self, step: int, marked: Callable[[], None]) -> None:
         """Call ``marked`` at envelope number ``step``, and save the hash in ``digest_at_mark``."""
-        self._mark, self._marked = step, marked
+        self._mark_step = step
+        self._on_mark = marked
 
     def send(self, envelope: Envelope) -> None:
         """Count and hash an envelope, call the listeners, and send it.
@@ -86,33 +87,34 @@ class LoggedNetwork(MemoryNetwork):
         self.steps += 1
         if self.steps % DIGEST_STEPS == 0:
             self.digests.append(self.digest)
-        if self.steps == self._mark:
+        if self.steps == self._mark_step:
             self.digest_at_mark = self.digest
-            self._marked()
+            self._on_mark()
         now_s = self._now()
         kind, source, target, number, frame, amount = envelope
-        head = f"{now_s!r} {kind} {source} {target} {number} {amount!r}\n".encode()
-        self._hash.update(b"".join((head, frame.header, *frame.blobs)))
+        header = f"{now_s!r} {kind} {source} {target} {number} {amount!r}\n".encode()
+        self._hash.update(b"".join((header, frame.header, *frame.blobs)))
         for listener in self.listeners:
             listener(envelope)
         if self.recording is None:
             super().send(envelope)
         else:
-            self._record(envelope, now_s)
+            self._send_and_record(envelope, now_s)
 
-    def _record(self, envelope: Envelope, now_s: float) -> None:
-        before, step = self.statistics(), self.steps
-        calm = self._has_fast_path
-        if not calm:
+    def _send_and_record(self, envelope: Envelope, now_s: float) -> None:
+        before = self.statistics()
+        step = self.steps
+        is_fault_free = self._has_fast_path
+        if not is_fault_free:
             self._in_flight[id(envelope)] = (envelope, now_s, step)
         super().send(envelope)
         after = self.statistics()
-        if calm:
-            self._write(envelope, step, now_s, now_s, "delivered")
+        if is_fault_free:
+            self._record_message(envelope, step, now_s, now_s, "delivered")
         elif after.cut > before.cut:
-            self._write(envelope, step, now_s, None, "cut")
+            self._record_message(envelope, step, now_s, None, "cut")
         elif after.dropped > before.dropped or after.corrupted > before.corrupted:
-            self._write(envelope, step, now_s, None, "lost")
+            self._record_message(envelope, step, now_s, None, "lost")
         else:
             return
         self._in_flight.pop(id(envelope), None)
@@ -122,25 +124,26 @@ class LoggedNetwork(MemoryNetwork):
             sent = self._in_flight.pop(id(envelope), None)
             now_s = anyio.current_time()
             if sent is not None:
-                self._write(envelope, sent[2], sent[1], now_s, "delivered")
+                _, sent_s, step = sent
+                self._record_message(envelope, step, sent_s, now_s, "delivered")
             else:
-                self._write(envelope, self.steps, now_s, now_s, "duplicate")
+                self._record_message(envelope, self.steps, now_s, now_s, "duplicate")
         super()._arrive(envelope)
 
-    def _write(
+    def _record_message(
         self, envelope: Envelope, step: int, sent_s: float, received_s: float | None, fate: str
     ) -> None:
         assert self.recording is not None
-        assert self._heard is not None
+        assert self._role_tracker is not None
         source, target = lane_of(envelope.source), lane_of(envelope.target)
-        kind = self._heard.hear(envelope, source, step, sent_s)
+        kind = self._role_tracker.hear(envelope, source, step, sent_s)
         if source != target:
             self.recording.message(step, sent_s, source, target, received_s, kind, fate=fate)
 
 
 def lane_of(address: str) -> str:
     """Return an actor's row (lane) in the report's timeline: its component, or its node."""
-    head, _, rest = address.partition("/")
-    if head == "controller":
-        return f"controllers/{rest.rpartition('/')[2]}"
-    return rest if head in ("kubelet", "proxy") else address
+    component, _, instance = address.partition("/")
+    if component == "controller":
+        return f"controllers/{instance.rpartition('/')[2]}"
+    return instance if component in ("kubelet", "proxy") else address

@@ -29,14 +29,16 @@ class Pattern:
 
 
 def _on_link(kind: type[faults.RandomLinkFault]) -> Pattern:
-    return Pattern(lambda ends, amount: kind(ends[:1], amount, peers=ends[1:]), 2)
+    return Pattern(lambda endpoints, amount: kind(endpoints[:1], amount, peers=endpoints[1:]), 2)
 
 
 NETWORK_PATTERNS: Final = {
     "partition": Pattern.of(faults.Partition, 2),
     "isolate": Pattern.of(faults.Partition),
-    "cut": Pattern.of(lambda ends: faults.Partition(ends, one_way=True), 2),
-    "delay": Pattern(lambda ends, amount: faults.Delay(ends[:1], 0.0, amount, peers=ends[1:]), 2),
+    "cut": Pattern.of(lambda endpoints: faults.Partition(endpoints, one_way=True), 2),
+    "delay": Pattern(
+        lambda endpoints, amount: faults.Delay(endpoints[:1], 0.0, amount, peers=endpoints[1:]), 2
+    ),
     "drop": _on_link(faults.Loss),
     "duplicate": _on_link(faults.Duplicate),
     "reorder": _on_link(faults.Reorder),

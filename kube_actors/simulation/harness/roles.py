@@ -18,7 +18,7 @@ ROLES: Final = {
     "AppendReply": "follower",
     "HeartbeatReply": "follower",
 }
-SPOKEN: Final = {"CarriedAppend": "Append"}
+LABELS: Final = {"CarriedAppend": "Append"}
 
 
 class RoleTracker:
@@ -40,12 +40,12 @@ class RoleTracker:
             return kind
         name = type(message).__name__
         if name in ROLES:
-            self._hear_role(lane, ROLES[name], message.term, step, now_s)
+            self._update_role(lane, ROLES[name], message.term, step, now_s)
             commit = getattr(message, "commit", 0)
             if ROLES[name] == "leader" and commit > self._commits.get(lane, 0):
                 self._commits[lane] = commit
                 self._recording.event(step, now_s, lane, "commit", index=commit)
-        label = SPOKEN.get(name, name)
+        label = LABELS.get(name, name)
         return label if kind == "tell" else f"{kind} {label}"
 
     def forget(self, lane: str) -> None:
@@ -53,9 +53,11 @@ class RoleTracker:
         term, _ = self._roles.get(lane, (-1, ""))
         self._roles[lane] = (term, "")
 
-    def _hear_role(self, lane: str, role: str, term: int, step: int, now_s: float) -> None:
-        before_term, before = self._roles.get(lane, (-1, ""))
-        if term < before_term or (term == before_term and (role == before or before == "leader")):
+    def _update_role(self, lane: str, role: str, term: int, step: int, now_s: float) -> None:
+        known_term, known_role = self._roles.get(lane, (-1, ""))
+        if term < known_term:
+            return
+        if term == known_term and known_role in (role, "leader"):
             return
         self._roles[lane] = (term, role)
         self._recording.event(step, now_s, lane, "role", role, term=term)

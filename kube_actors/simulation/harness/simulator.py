@@ -48,7 +48,9 @@ class ActorSimulation(ABC):
         self.schedule = schedule
         self.backend = backend
         self.network = LoggedNetwork(seed, recording)
-        self.violations = Violations(invariants, self._moment, self._active_faults, self._violated)
+        self.violations = Violations(
+            invariants, self._step_and_time, self._active_faults, self._on_violation
+        )
         self.coverage = Coverage(points)
         self.simulated_s = 0.0
         self._recording = recording
@@ -70,11 +72,11 @@ class ActorSimulation(ABC):
 
         def run() -> Run:
             self.run()
-            found = self.violations.first.values()
+            violations = self.violations.first.values()
             return Run(
                 scenario,
                 self.seed,
-                tuple(Finding.of(scenario, self.seed, each) for each in found),
+                tuple(Finding.of(scenario, self.seed, violation) for violation in violations),
                 self.network.steps,
                 self.simulated_s,
                 self.network.digest,
@@ -118,18 +120,22 @@ class ActorSimulation(ABC):
         self.simulated_s = anyio.current_time()
         return self.simulated_s
 
-    def _moment(self) -> tuple[int, float]:
+    def _step_and_time(self) -> tuple[int, float]:
         with suppress(anyio.NoEventLoopError):  # After the run, the time of its end stands.
             self._now_s()
         return self.network.steps, self.simulated_s
 
     def _active_faults(self) -> list[str]:
-        return [str(each.scheduled) for each in self._injector.active] if self._injector else []
+        return [str(active.scheduled) for active in self._injector.active] if self._injector else []
 
-    def _violated(self, found: Violation) -> None:
+    def _on_violation(self, violation: Violation) -> None:
         if self._recording is not None:
             self._recording.violation(
-                found.step, found.time_s, found.object, found.invariant, found.text
+                violation.step,
+                violation.time_s,
+                violation.object,
+                violation.invariant,
+                violation.text,
             )
-        if found.invariant in self._until and self._scope is not None:
+        if violation.invariant in self._until and self._scope is not None:
             self._scope.cancel()

@@ -17,10 +17,10 @@ def assert_linearizable(history: str, model: Model, *, steps_max: int = 5_000_00
     """
     if isinstance(model, str | type):
         raise TypeError(f"expected a model such as Register() or MODELS['set'], got {model!r}")
-    done = operations(read_history(history), model)
-    if not any(operation.known for operation in done):
+    paired = operations(read_history(history), model)
+    if not any(operation.known for operation in paired):
         raise HistoryError("line 1", "no operation completed with ok, so there is nothing to check")
-    judgement = check_operations(done, model, steps_max=steps_max)
+    judgement = check_operations(paired, model, steps_max=steps_max)
     if judgement.verdict is not Verdict.LINEARIZABLE:
         raise AssertionError(explain(judgement, model))
     return judgement

@@ -79,36 +79,38 @@ def check_operations(
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in done:
         by_key.setdefault(operation.key, []).append(operation)
-    waiting = sorted(
-        ((key, Search(model, part)) for key, part in by_key.items()),
+    searches = sorted(
+        ((key, Search(model, key_operations)) for key, key_operations in by_key.items()),
         key=lambda pair: len(pair[1].operations),
     )
-    keys, steps, turn = len(waiting), 0, TURN_STEPS
-    while waiting and not expired():
-        still = []
-        for key, search in waiting:
-            allowed = turn if steps_max is None else min(turn, steps_max - steps)
-            before = search.steps
-            verdict = _advance(search, allowed, expired)
-            steps += search.steps - before
+    key_count = len(searches)
+    steps = 0
+    round_steps = TURN_STEPS
+    while searches and not expired():
+        unfinished = []
+        for key, search in searches:
+            step_budget = round_steps if steps_max is None else min(round_steps, steps_max - steps)
+            steps_before = search.steps
+            verdict = _advance(search, step_budget, expired)
+            steps += search.steps - steps_before
             if verdict is False:
-                on_violation(Judgement(Verdict.NOT, len(done), keys, steps))
-                bad = smallest_bad_part(model, search, expired) if explain else None
-                return Judgement(Verdict.NOT, len(done), keys, steps, bad)
+                on_violation(Judgement(Verdict.NOT, len(done), key_count, steps))
+                bad_part = smallest_bad_part(model, search, expired) if explain else None
+                return Judgement(Verdict.NOT, len(done), key_count, steps, bad_part)
             if verdict is None:
-                still.append((key, search))
-        waiting = still
-        turn *= 2
+                unfinished.append((key, search))
+        searches = unfinished
+        round_steps *= 2
         if steps_max is not None and steps >= steps_max:
             break
-    if waiting:
-        undecided = tuple(key for key, _ in waiting)
-        return Judgement(Verdict.UNDECIDED, len(done), keys, steps, undecided=undecided)
-    return Judgement(Verdict.LINEARIZABLE, len(done), keys, steps)
+    if searches:
+        undecided = tuple(key for key, _ in searches)
+        return Judgement(Verdict.UNDECIDED, len(done), key_count, steps, undecided=undecided)
+    return Judgement(Verdict.LINEARIZABLE, len(done), key_count, steps)
 
 
 def _advance(search: Search, steps: int, expired: Callable[[], bool]) -> bool | None:
-    """Search on in slices, however long the turn: what expires must be asked all along."""
+    """Advance a search in short slices, and poll ``expired`` between them."""
     verdict: bool | None = None
     while steps > 0 and verdict is None and not expired():
         verdict = search.advance(min(steps, TURN_STEPS))

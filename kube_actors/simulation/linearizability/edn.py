@@ -103,28 +103,28 @@ DIGITS_MAX = 1000
 def read_edn(text: str) -> Iterator[Placed]:
     """Parse every top-level value. Raises EdnError at the first syntax error."""
     reader = _Reader(text)
-    while (placed := reader.value(0)) is not None:
-        yield placed
+    while (item := reader.value(0)) is not None:
+        yield item
 
 
 def read_value(text: str) -> Any:
     """Parse exactly one EDN value; empty input gives the empty string. Raises EdnError."""
     if not text:
         return ""
-    found = list(read_edn(text))
-    if len(found) != 1:
-        raise EdnError(1, 1, f"{len(found)} values, expected one")
-    return found[0].value
+    values = list(read_edn(text))
+    if len(values) != 1:
+        raise EdnError(1, 1, f"{len(values)} values, expected one")
+    return values[0].value
 
 
 def read_items(text: str) -> Iterator[Placed]:
     """Yield the top-level values with their positions; a list or vector yields its items."""
     reader = _Reader(text, outermost=True)
-    while (placed := reader.value(0)) is not None:
-        if isinstance(placed.value, tuple):
+    while (item := reader.value(0)) is not None:
+        if isinstance(item.value, tuple):
             yield from reader.items
         else:
-            yield placed
+            yield item
 
 
 class _Reader:
@@ -137,7 +137,7 @@ class _Reader:
         self.position = 0
         self._line = 1
         self._line_start = 0
-        self._counted = 0
+        self._counted_until = 0
 
     def value(self, depth: int, opened: tuple[str, int] | None = None) -> Placed | None:
         """Read one value; None at the end, or at the bracket that closes ``opened``."""
@@ -150,7 +150,8 @@ class _Reader:
                 if discards:
                     raise self._error(discards[-1], "#_ with nothing behind it")
                 return None
-            start, kind = match.start(), match.lastgroup
+            start = match.start()
+            kind = match.lastgroup
             if kind == "close":
                 if opened is None or CLOSES[opened[0][-1]] != match.group():
                     raise self._error(start, f"{match.group()} closes nothing")
@@ -161,7 +162,7 @@ class _Reader:
             if kind == "discard":
                 discards.append(start)
             elif kind != "tag":
-                line, column = self._position(start)
+                line, column = self._line_and_column(start)
                 value = self._read(match, depth)
                 if not discards:
                     return Placed(value, line, column)
@@ -171,15 +172,16 @@ class _Reader:
         while self.position < len(self.text):
             match = TOKEN.match(self.text, self.position)
             if match is None:
-                what = "a text that never ends" if self.text[self.position] == '"' else "no EDN"
-                raise self._error(self.position, f"{what}: {self.text[self.position :][:20]!r}")
+                problem = "a text that never ends" if self.text[self.position] == '"' else "no EDN"
+                raise self._error(self.position, f"{problem}: {self.text[self.position :][:20]!r}")
             self.position = match.end()
             if match.lastgroup is not None:
                 return match
         return None
 
     def _read(self, match: re.Match[str], depth: int) -> Any:
-        token, kind = match.group(), match.lastgroup
+        token = match.group()
+        kind = match.lastgroup
         if kind == "open":
             if depth >= DEPTH_MAX:
                 raise self._error(match.start(), f"brackets more than {DEPTH_MAX} deep")
@@ -230,10 +232,10 @@ class _Reader:
         outermost = self._outermost and depth == 1
         if outermost:
             self.items = []
-        while (placed := self.value(depth, (opening, start))) is not None:
-            items.append(placed.value)
+        while (item := self.value(depth, (opening, start))) is not None:
+            items.append(item.value)
             if outermost:
-                self.items.append(placed)
+                self.items.append(item)
         self.position += 1
         if opening in "([":
             return tuple(items)
@@ -244,24 +246,24 @@ class _Reader:
         keys = items[::2]
         if opening != "{":
             keys = [_qualified(opening[2:-1].strip(), key) for key in keys]
-        found = _Map(zip(keys, items[1::2], strict=True))
+        mapping = _Map(zip(keys, items[1::2], strict=True))
         # To Python, :a and "a" are one key, and so are 1, 1.0 and true.
-        if len(found) < len(keys) and len({(type(key), key) for key in keys}) < len(keys):
+        if len(mapping) < len(keys) and len({(type(key), key) for key in keys}) < len(keys):
             raise self._error(start, "the map has a key twice")
-        return found
+        return mapping
 
-    def _position(self, position: int) -> tuple[int, int]:
-        if position < self._counted:
-            before = self.text.count("\n", 0, position)
-            return before + 1, position - (self.text.rfind("\n", 0, position) + 1) + 1
-        if passed := self.text.count("\n", self._counted, position):
-            self._line += passed
+    def _line_and_column(self, position: int) -> tuple[int, int]:
+        if position < self._counted_until:
+            lines_before = self.text.count("\n", 0, position)
+            return lines_before + 1, position - (self.text.rfind("\n", 0, position) + 1) + 1
+        if newlines := self.text.count("\n", self._counted_until, position):
+            self._line += newlines
             self._line_start = self.text.rfind("\n", 0, position) + 1
-        self._counted = position
+        self._counted_until = position
         return self._line, position - self._line_start + 1
 
     def _error(self, position: int, text: str) -> EdnError:
-        line, column = self._position(position)
+        line, column = self._line_and_column(position)
         return EdnError(line, column, text)
 
 

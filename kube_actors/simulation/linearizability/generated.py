@@ -18,11 +18,11 @@ __all__ = ["falsified", "right_history"]
 Draw = Callable[[Random, int], tuple[str, Any]]
 
 
-def _register(random: Random, number: int) -> tuple[str, Any]:
+def _draw_register(random: Random, number: int) -> tuple[str, Any]:
     return ("read", None) if random.random() < 0.5 else ("write", random.randrange(5))
 
 
-def _cas_register(random: Random, number: int) -> tuple[str, Any]:
+def _draw_cas_register(random: Random, number: int) -> tuple[str, Any]:
     chance = random.random()
     if chance < 0.4:
         return "read", None
@@ -31,7 +31,7 @@ def _cas_register(random: Random, number: int) -> tuple[str, Any]:
     return "cas", (random.randrange(5), random.randrange(5))
 
 
-def _key_value(random: Random, number: int) -> tuple[str, Any]:
+def _draw_key_value(random: Random, number: int) -> tuple[str, Any]:
     chance = random.random()
     if chance < 0.5:
         return "get", None
@@ -40,29 +40,29 @@ def _key_value(random: Random, number: int) -> tuple[str, Any]:
     return ("append", f"{number};") if chance < 0.95 else ("delete", None)
 
 
-def _set(random: Random, number: int) -> tuple[str, Any]:
+def _draw_set(random: Random, number: int) -> tuple[str, Any]:
     return ("read", None) if random.random() < 0.4 else ("add", number)
 
 
-def _append(random: Random, number: int) -> tuple[str, Any]:
+def _draw_append(random: Random, number: int) -> tuple[str, Any]:
     chance = random.random()
     if chance < 0.15:
-        both = [("append", number), ("r", None), ("append", -number - 1)]
-        return "txn", tuple(random.sample(both, 2))
+        micro_operations = [("append", number), ("r", None), ("append", -number - 1)]
+        return "txn", tuple(random.sample(micro_operations, 2))
     return ("read", None) if chance < 0.5 else ("append", number)
 
 
-def _lock(random: Random, number: int) -> tuple[str, Any]:
+def _draw_lock(random: Random, number: int) -> tuple[str, Any]:
     return random.choice(("acquire", "release")), random.choice((None, 1, 2))
 
 
 DRAWS: dict[str, Draw] = {
-    "register": _register,
-    "cas-register": _cas_register,
-    "key-value": _key_value,
-    "set": _set,
-    "append": _append,
-    "lock": _lock,
+    "register": _draw_register,
+    "cas-register": _draw_cas_register,
+    "key-value": _draw_key_value,
+    "set": _draw_set,
+    "append": _draw_append,
+    "lock": _draw_lock,
 }
 
 
@@ -70,8 +70,8 @@ DRAWS: dict[str, Draw] = {
 class _Client:
     process: int
     running: Operation | None = None
-    effective: bool = False
-    answer: Any = None
+    took_effect: bool = False
+    result_value: Any = None
     failed: bool = False
 
 
@@ -83,50 +83,54 @@ class _Generator:
     unknown: float
     states: dict[Hashable, Any] = field(factory=dict)
     events: list[Event] = field(factory=list)
-    names: int = 0
+    next_process: int = 0
 
     def invoke(self, client: _Client, number: int) -> None:
         function, value = DRAWS[self.model.name](self.random, number)
         key = self.random.randrange(self.keys) if self.keys > 1 else None
         client.running = Operation(client.process, function, value, None, 0, 1, key)
-        client.effective = client.failed = False
-        self._write_down(client, "invoke", value)
+        client.took_effect = client.failed = False
+        self._record_event(client, "invoke", value)
 
     def apply(self, client: _Client) -> None:
         operation = client.running
         assert operation is not None
         state = self.states.get(operation.key, self.model.initial())
-        client.effective = True
+        client.took_effect = True
         if self.model.is_read(operation.function):
-            client.answer = state
+            client.result_value = state
             return
         if operation.function == "txn":
-            seen = []
+            results = []
             for name, value in operation.argument:
-                state = (*state, value) if name == "append" else state
-                seen.append((name, value if name == "append" else state))
-            client.answer, self.states[operation.key] = tuple(seen), state
+                if name == "append":
+                    state = (*state, value)
+                    results.append((name, value))
+                else:
+                    results.append((name, state))
+            client.result_value = tuple(results)
+            self.states[operation.key] = state
             return
-        client.answer = operation.argument
-        after = self.model.step(state, evolve(operation, result=True))
-        if after is REFUSED:
+        client.result_value = operation.argument
+        next_state = self.model.step(state, evolve(operation, result=True))
+        if next_state is REFUSED:
             client.failed = True
         else:
-            self.states[operation.key] = after
+            self.states[operation.key] = next_state
 
     def finish(self, client: _Client) -> None:
         unknown = self.random.random() < self.unknown
-        if not unknown and not client.effective:
+        if not unknown and not client.took_effect:
             self.apply(client)
         if unknown:
-            self._write_down(client, "info", None)
-            client.process = self.names
-            self.names += 1
+            self._record_event(client, "info", None)
+            client.process = self.next_process
+            self.next_process += 1
         else:
-            self._write_down(client, "fail" if client.failed else "ok", client.answer)
+            self._record_event(client, "fail" if client.failed else "ok", client.result_value)
         client.running = None
 
-    def _write_down(self, client: _Client, kind: str, value: Any) -> None:
+    def _record_event(self, client: _Client, kind: str, value: Any) -> None:
         operation = client.running
         assert operation is not None
         where = f"line {len(self.events) + 1}"
@@ -145,16 +149,16 @@ def right_history(
     unknown: float = 0.0,
 ) -> list[Event]:
     """Draw a linearizable history; ``unknown`` is the share of operations that time out."""
-    generator = _Generator(model, random, keys, unknown, names=clients)
-    everyone = [_Client(process) for process in range(clients)]
+    generator = _Generator(model, random, keys, unknown, next_process=clients)
+    all_clients = [_Client(process) for process in range(clients)]
     invoked = 0
-    while invoked < operations or any(client.running for client in everyone):
-        client = random.choice(everyone)
+    while invoked < operations or any(client.running for client in all_clients):
+        client = random.choice(all_clients)
         if client.running is None:
             if invoked < operations:
                 generator.invoke(client, invoked)
                 invoked += 1
-        elif not client.effective and random.random() < 0.7:
+        elif not client.took_effect and random.random() < 0.7:
             generator.apply(client)
         else:
             generator.finish(client)
@@ -167,11 +171,15 @@ def falsified(model: Model, random: Random, events: list[Event]) -> list[Event]:
         failed = [event for event in events if event.type == "fail"]
         chosen = random.choice(failed) if failed else None
         return [evolve(event, type="ok") if event is chosen else event for event in events]
-    reads = [i for i, e in enumerate(events) if e.type == "ok" and model.is_read(e.function)]
+    reads = [
+        index
+        for index, event in enumerate(events)
+        if event.type == "ok" and model.is_read(event.function)
+    ]
     if len(reads) < 2:
         return events
-    changed, other = random.sample(reads, 2)
+    falsified_index, source_index = random.sample(reads, 2)
     return [
-        evolve(event, value=events[other].value) if i == changed else event
-        for i, event in enumerate(events)
+        evolve(event, value=events[source_index].value) if index == falsified_index else event
+        for index, event in enumerate(events)
     ]

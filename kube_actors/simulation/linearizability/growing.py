@@ -12,8 +12,8 @@ from kube_actors.simulation.linearizability.models import (
     Model,
     Refused,
     brief,
+    format_value,
     scalar,
-    spoken,
 )
 
 __all__ = ["AppendList", "GrowingSet"]
@@ -41,8 +41,8 @@ class GrowingSet(Model):
         """An ``add`` puts its value in; a read must have answered the whole set."""
         if act.function == "read":
             return state if state == act.result else REFUSED
-        grown: Hashable = state | {act.argument}
-        return grown
+        next_state: Hashable = state | {act.argument}
+        return next_state
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
         """Return True if any read saw the added value."""
@@ -113,37 +113,44 @@ class AppendList(Model):
         if act.function == "read":
             return state if state == act.result else REFUSED
         if act.function == "append":
-            grown: Hashable = (*state, act.argument)
-            return grown
-        seen = iter(act.result if act.known else ())
+            next_state: Hashable = (*state, act.argument)
+            return next_state
+        read_results = iter(act.result if act.known else ())
         for name, value in act.argument:
             if name == "append":
                 state = (*state, value)
-            elif act.known and next(seen) != state:
+            elif act.known and next(read_results) != state:
                 return REFUSED
         result: Hashable = state
         return result
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
         """Return True if any read, also in a transaction, saw a value of this append."""
-        ours = _appended(act)
-        return any(value in answer for other in others for answer in _read(other) for value in ours)
+        appended = _appended(act)
+        for other in others:
+            for read_result in _read_results(other):
+                for value in appended:
+                    if value in read_result:
+                        return True
+        return False
 
     def hopeless(self, state: Any, act: Act) -> bool:
         """Return True if the list, which only grows, is not a prefix of what a read saw."""
-        return any(answer[: len(state)] != state for answer in _read(act))
+        return any(read_result[: len(state)] != state for read_result in _read_results(act))
 
     def describe(self, act: Act) -> str:
         """Describe an operation, or each part of a transaction."""
         if act.function != "txn":
             return super().describe(act)
-        seen = iter(act.result if act.known else ())
-        texts = [
-            f"append {spoken(value)}"
-            if name == "append"
-            else f"read → {spoken(next(seen)) if act.known else '?'}"
-            for name, value in act.argument
-        ]
+        read_results = iter(act.result if act.known else ())
+        texts = []
+        for name, value in act.argument:
+            if name == "append":
+                texts.append(f"append {format_value(value)}")
+            elif act.known:
+                texts.append(f"read → {format_value(next(read_results))}")
+            else:
+                texts.append("read → ?")
         return "txn " + ", ".join(texts) + ("" if act.known else " → ?")
 
 
@@ -155,7 +162,7 @@ def _appended(act: Act) -> tuple[Any, ...]:
     return ()
 
 
-def _read(act: Act) -> tuple[Any, ...]:
+def _read_results(act: Act) -> tuple[Any, ...]:
     """Return the values seen by the reads of a completed operation."""
     if not act.known:
         return ()

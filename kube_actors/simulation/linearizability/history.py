@@ -69,19 +69,19 @@ class Operation:
 def operations(events: Iterable[Event], model: Model) -> list[Operation]:
     """Pair invocations with completions, ordered by invocation. Raises HistoryError."""
     open_by_process: dict[Hashable, tuple[int, Event]] = {}
-    done: list[Operation] = []
+    paired: list[Operation] = []
     for position, event in enumerate(events):
         if event.type not in TYPES:
             raise HistoryError(
                 event.where, f"type is {event.type!r}, expected one of {', '.join(TYPES)}"
             )
         if event.type == "invoke":
-            before = open_by_process.get(event.process)
-            if before is not None:
+            pending = open_by_process.get(event.process)
+            if pending is not None:
                 raise HistoryError(
                     event.where,
                     f"process {event.process} invokes {event.function} while its "
-                    f"{before[1].function} of {before[1].where} is still open",
+                    f"{pending[1].function} of {pending[1].where} is still open",
                 )
             _check_typed(model, event, None)
             open_by_process[event.process] = (position, event)
@@ -91,7 +91,7 @@ def operations(events: Iterable[Event], model: Model) -> list[Operation]:
                 event.where,
                 f"process {event.process} completes {event.function}, which it never invoked",
             )
-        place, invocation = open_by_process.pop(event.process)
+        invoked, invocation = open_by_process.pop(event.process)
         if event.function != invocation.function or event.key != invocation.key:
             raise HistoryError(
                 event.where,
@@ -99,19 +99,19 @@ def operations(events: Iterable[Event], model: Model) -> list[Operation]:
                 f"{_name(invocation)} at {invocation.where}",
             )
         returned = None if event.type == "info" else position
-        operation = _operation(model, invocation, place, event, returned)
+        operation = _operation(model, invocation, invoked, event, returned)
         if operation is not None:
-            done.append(operation)
-    for place, invocation in open_by_process.values():
-        operation = _operation(model, invocation, place, None, None)
+            paired.append(operation)
+    for invoked, invocation in open_by_process.values():
+        operation = _operation(model, invocation, invoked, None, None)
         if operation is not None:
-            done.append(operation)
-    done.sort(key=lambda operation: operation.invoked)
-    return done
+            paired.append(operation)
+    paired.sort(key=lambda operation: operation.invoked)
+    return paired
 
 
 def _operation(
-    model: Model, invocation: Event, place: int, completion: Event | None, returned: int | None
+    model: Model, invocation: Event, invoked: int, completion: Event | None, returned: int | None
 ) -> Operation | None:
     failed = completion is not None and completion.type == "fail"
     if failed and not model.observes_failure(invocation.function):
@@ -124,7 +124,7 @@ def _operation(
         function=invocation.function,
         argument=argument,
         result=result,
-        invoked=place,
+        invoked=invoked,
         returned=returned,
         key=invocation.key,
         where=invocation.where,
@@ -137,13 +137,13 @@ def _check_typed(model: Model, invocation: Event, completion: Event | None) -> t
         if completion is None or completion.type == "info":
             return model.typed(invocation.function, invocation.value), None
         argument = model.typed(invocation.function, invocation.value)
-        answer = model.answer(
+        result = model.answer(
             invocation.function, argument, completion.value, failed=completion.type == "fail"
         )
     except IllTyped as error:
         where = invocation.where if completion is None else completion.where
         raise HistoryError(where, str(error)) from None
-    return argument, answer
+    return argument, result
 
 
 def _name(event: Event) -> str:

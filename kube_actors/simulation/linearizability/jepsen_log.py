@@ -15,7 +15,7 @@ from kube_actors.simulation.linearizability.history import HistoryError
 
 __all__ = ["is_log", "read_log"]
 
-_LOGGED = re.compile(
+_LOG_LINE = re.compile(
     r"\s*(?:[A-Z]{4,5}\s+(?:[\w.$-]+\s+-\s|\[\d)|\d{4}-\d\d-\d\d |(?:\d+|:nemesis)[ \t]+:\w)"
 )
 _OPERATION = re.compile(
@@ -27,32 +27,33 @@ TIMED_OUT: Final = "timed-out"
 
 def is_log(text: str) -> bool:
     """Return True if the first non-empty line has the format of a Jepsen log."""
-    return _LOGGED.match(text) is not None
+    return _LOG_LINE.match(text) is not None
 
 
 def read_log(text: str) -> Iterator[tuple[str, Any]]:
     """Yield each operation as (location, map). Raises HistoryError for a malformed one."""
-    for number, line in enumerate(text.split("\n"), start=1):
-        found = _OPERATION.match(line.strip())
-        if found is None:
+    for line_number, line in enumerate(text.split("\n"), start=1):
+        match = _OPERATION.match(line.strip())
+        if match is None:
             continue
-        where = f"line {number}"
-        column = line.index(found["rest"]) + 1
-        operation = "\t".join(found["rest"].split("\t")[:3])
+        where = f"line {line_number}"
+        column = line.index(match["rest"]) + 1
+        operation = "\t".join(match["rest"].split("\t")[:3])
         try:
-            words = [placed.value for placed in read_edn(operation)]
+            fields = [item.value for item in read_edn(operation)]
         except EdnError as error:
             raise HistoryError(f"{where}:{column + error.column - 1}", error.text) from None
-        if len(words) != 3:
-            text = f"{len(words)} words, expected :type :function value"
+        if len(fields) != 3:
+            text = f"{len(fields)} words, expected :type :function value"
             raise HistoryError(f"{where}:{column}", text)
-        kind, function, value = words
+        kind, function, value = fields
         if value == TIMED_OUT and kind != "invoke":
-            kind, value = "info", None
+            kind = "info"
+            value = None
         yield (
             where,
             {
-                "process": int(found["process"]),
+                "process": int(match["process"]),
                 "type": kind,
                 "f": function,
                 "value": value,

@@ -5,7 +5,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.simulation.linearizability.models import REFUSED, Act, Model, Refused, spoken
+from kube_actors.simulation.linearizability.models import REFUSED, Act, Model, Refused, format_value
 
 
 @frozen
@@ -45,4 +45,4 @@ class Lock(Model):
         """Say whether the lock is held, and with which token."""
         if not state:
             return "free"
-        return "held" if state[0] is None else f"held by {spoken(state[0])}"
+        return "held" if state[0] is None else f"held by {format_value(state[0])}"

@@ -119,16 +119,18 @@ class Model:
 
     def describe(self, act: Act) -> str:
         """Describe an operation for a report."""
-        texts = act.function if act.argument is None else f"{act.function} {spoken(act.argument)}"
+        text = (
+            act.function if act.argument is None else f"{act.function} {format_value(act.argument)}"
+        )
         if not act.known:
-            return f"{texts} → ?"
+            return f"{text} → ?"
         if act.function in self.reads:
-            return f"{texts} → {spoken(act.result)}"
-        return texts if act.result else f"{texts} → refused"
+            return f"{text} → {format_value(act.result)}"
+        return text if act.result else f"{text} → refused"
 
     def describe_state(self, state: Any) -> str:
         """Describe a state for a report."""
-        return spoken(state)
+        return format_value(state)
 
 
 def scalar(model: Model, function: str, value: Any) -> Any:
@@ -140,8 +142,8 @@ def scalar(model: Model, function: str, value: Any) -> Any:
 
 def brief(value: Any) -> str:
     """Format a value for an error message, shortened if it is long."""
-    texts = spoken(value)
-    return texts if len(texts) <= BRIEF else f"{texts[: BRIEF - 1]}…"
+    text = format_value(value)
+    return text if len(text) <= BRIEF else f"{text[: BRIEF - 1]}…"
 
 
 def exact(value: Any) -> Any:
@@ -156,14 +158,14 @@ def same(state: Any, answer: Any) -> bool:
     return type(state) is type(answer) and bool(state == answer)
 
 
-def spoken(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Format a value as history files do."""
     if value is None:
         return "nil"
     if isinstance(value, tuple):
-        return "[" + " ".join(spoken(item) for item in value) + "]"
+        return "[" + " ".join(format_value(item) for item in value) + "]"
     if isinstance(value, frozenset):
-        return "#{" + " ".join(sorted(spoken(item) for item in value)) + "}"
+        return "#{" + " ".join(sorted(format_value(item) for item in value)) + "}"
     if isinstance(value, bool):
         return "true" if value else "false"
     return f'"{value}"' if isinstance(value, str) else str(value)

@@ -30,7 +30,7 @@ from kube_actors.simulation.linearizability.transactions import TRANSACTION, spl
 __all__ = ["read_history"]
 
 FORMATS = ("edn", "json", "log")
-_FILLED = re.compile(r"\S")
+_NON_SPACE = re.compile(r"\S")
 
 
 def read_history(
@@ -51,24 +51,26 @@ def read_history(
     except InputError as error:
         raise HistoryError(f"line {error.line}", error.problem) from None
     if format == "auto":
-        format = _guess(text)
+        format = _guess_format(text)
     assert format in FORMATS, f"format is {format!r}"
-    placed = _READERS[format](text)
-    if transactions:
-        placed = (
-            (at, {"f": TRANSACTION} | item if isinstance(item, dict) else item)
-            for at, item in placed
-        )
-    events = [event for where, value in placed if (event := _event(where, value)) is not None]
+    located_items = _READERS[format](text)
+    events = []
+    for where, item in located_items:
+        if transactions and isinstance(item, dict):
+            item = {"f": TRANSACTION} | item
+        event = _parse_event(where, item)
+        if event is not None:
+            events.append(event)
     if not events:
         raise HistoryError("line 1", "no operation in the whole file")
     if keyed is None:
         keyed = _is_keyed(events)
-    events = list(map(_split, events)) if keyed else events
+    if keyed:
+        events = list(map(_split_key, events))
     return events if transactions else list(split_transactions(events))
 
 
-def _guess(text: str) -> str:
+def _guess_format(text: str) -> str:
     if is_log(text):
         return "log"
     return "json" if re.match(r'[\s,\[(]*\{\s*"', text) else "edn"
@@ -76,8 +78,8 @@ def _guess(text: str) -> str:
 
 def _read_edn(text: str) -> Iterator[tuple[str, Any]]:
     try:
-        for placed in read_items(text):
-            yield f"line {placed.line}:{placed.column}", placed.value
+        for item in read_items(text):
+            yield f"line {item.line}:{item.column}", item.value
     except EdnError as error:
         raise HistoryError(f"line {error.line}:{error.column}", error.text) from None
 
@@ -85,17 +87,23 @@ def _read_edn(text: str) -> Iterator[tuple[str, Any]]:
 def _read_json(text: str) -> Iterator[tuple[str, Any]]:
     """Yield values that follow each other, or the items of one array, however they are laid out."""
     decoder = json.JSONDecoder(
-        object_pairs_hook=_object, parse_int=_integer, parse_constant=_constant
+        object_pairs_hook=_reject_duplicate_keys, parse_int=_integer, parse_constant=_constant
     )
-    start, line, position = 0, 1, _skip(text, 0)
+    start = 0
+    line = 1
+    position = _skip_whitespace(text, 0)
     in_array = text.startswith("[", position)
-    position = _skip(text, position + in_array)
-    while not text.startswith("]", position) if in_array else position < len(text):
+    if in_array:
+        position = _skip_whitespace(text, position + 1)
+    while True:
+        is_at_end = text.startswith("]", position) if in_array else position >= len(text)
+        if is_at_end:
+            break
         line += text.count("\n", start, position)
         start = position
         try:
             value, end = decoder.raw_decode(text, start)
-            value = _plain(value)
+            value = _normalize(value)
         except json.JSONDecodeError as error:
             where = f"line {error.lineno}:{error.colno}"
             raise HistoryError(where, f"not JSON: {error.msg}") from None
@@ -103,28 +111,28 @@ def _read_json(text: str) -> Iterator[tuple[str, Any]]:
             column = start - text.rfind("\n", 0, start)
             raise HistoryError(f"line {line}:{column}", f"not JSON: {error}") from None
         yield f"line {line}", value
-        position = _skip(text, end)
+        position = _skip_whitespace(text, end)
         if in_array and text.startswith(",", position):
-            position = _skip(text, position + 1)
-    if in_array and (end := _skip(text, position + 1)) < len(text):
+            position = _skip_whitespace(text, position + 1)
+    if in_array and (end := _skip_whitespace(text, position + 1)) < len(text):
         line += text.count("\n", start, end)
         raise HistoryError(f"line {line}", "not JSON: there is more after the array")
 
 
-def _skip(text: str, position: int) -> int:
-    found = _FILLED.search(text, position)
-    return found.start() if found else len(text)
+def _skip_whitespace(text: str, position: int) -> int:
+    match = _NON_SPACE.search(text, position)
+    return match.start() if match else len(text)
 
 
 def _constant(word: str) -> float:
     return NAN if word == "NaN" else float(word)
 
 
-def _object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    found = dict(pairs)
-    if len(found) < len(pairs):
+def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    mapping = dict(pairs)
+    if len(mapping) < len(pairs):
         raise ValueError("a name stands twice in one object")
-    return found
+    return mapping
 
 
 def _integer(digits: str) -> int:
@@ -133,16 +141,16 @@ def _integer(digits: str) -> int:
     return int(digits)
 
 
-def _plain(value: Any, depth: int = 0) -> Any:
+def _normalize(value: Any, depth: int = 0) -> Any:
     """Make lists tuples and keywords strings, so that equal values have equal types."""
     if depth > DEPTH_MAX:
         raise ValueError(f"brackets more than {DEPTH_MAX} deep")
     if isinstance(value, list | tuple):
-        return tuple(_plain(item, depth + 1) for item in value)
+        return tuple(_normalize(item, depth + 1) for item in value)
     if isinstance(value, frozenset):
-        return frozenset(_plain(item, depth + 1) for item in value)
+        return frozenset(_normalize(item, depth + 1) for item in value)
     if type(value) is dict:
-        return {name: _plain(item, depth + 1) for name, item in value.items()}
+        return {name: _normalize(item, depth + 1) for name, item in value.items()}
     return str(value) if isinstance(value, Keyword) else value
 
 
@@ -158,21 +166,23 @@ class _Operation:
 
 
 _FIELDS: Final = tuple(fields_dict(_Operation))
-_OPERATIONS: Final = StrictConverter(foreign=True)
+_CONVERTER: Final = StrictConverter(foreign=True)
 
 
-def _event(where: str, value: Any) -> Event | None:
+def _parse_event(where: str, value: Any) -> Event | None:
     """Read one event; None for what is not a client's."""
     final = isinstance(value, dict) and value.get("final?", value.get("final")) is True
     if isinstance(value, dict):
         if value.get("process") == "nemesis":
             return None
-        value = {name: _plain(value[name]) for name in _FIELDS if name in value}
+        value = {name: _normalize(value[name]) for name in _FIELDS if name in value}
     try:
-        texts = _OPERATIONS.read(_Operation, value)
+        operation = _CONVERTER.read(_Operation, value)
     except Malformed as error:
         raise HistoryError(where, str(error)) from None
-    return Event(texts.process, texts.type, texts.f, texts.value, texts.key, where, final)
+    return Event(
+        operation.process, operation.type, operation.f, operation.value, operation.key, where, final
+    )
 
 
 def _is_keyed(events: list[Event]) -> bool:
@@ -189,7 +199,7 @@ def _holds_key(event: Event) -> bool:
     return event.function != "cas" or (isinstance(value[1], tuple) and len(value[1]) == 2)
 
 
-def _split(event: Event) -> Event:
+def _split_key(event: Event) -> Event:
     value = event.value
     if not isinstance(value, tuple) or len(value) != 2:
         raise HistoryError(event.where, f"value is {_short(value)}, expected [key value]")

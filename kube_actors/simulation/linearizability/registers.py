@@ -100,10 +100,10 @@ class CasRegister(Model):
 
     def observed(self, act: Act, others: Sequence[Act]) -> bool:
         """Return True if a read or ``cas`` may have seen the written value; any failed one may."""
-        after = act.argument if act.function == "write" else act.argument[1]
+        written = act.argument if act.function == "write" else act.argument[1]
         return any(
-            (other.function == "read" and other.result == after)
-            or (other.function == "cas" and (other.argument[0] == after or other.result is False))
+            (other.function == "read" and other.result == written)
+            or (other.function == "cas" and (other.argument[0] == written or other.result is False))
             for other in others
             if other is not act
         )
@@ -152,9 +152,11 @@ class KeyValue(Model):
 
         What a deletion or a put left may be hidden in what was appended to it: any append counts.
         """
-        answers = [other.result for other in others if other.function in self.reads]
+        read_results = [other.result for other in others if other.function in self.reads]
         if act.function == "append":
-            return any(isinstance(answer, str) and act.argument in answer for answer in answers)
+            return any(
+                isinstance(result, str) and act.argument in result for result in read_results
+            )
         if act.function == "delete":
-            return self.first in answers or any(other.function == "append" for other in others)
-        return act.argument in answers or any(other.function == "append" for other in others)
+            return self.first in read_results or any(other.function == "append" for other in others)
+        return act.argument in read_results or any(other.function == "append" for other in others)

@@ -23,7 +23,7 @@ from kube_actors.simulation.linearizability.models import REFUSED, Model, exact
 __all__ = ["Search"]
 
 HOPELESS = -2
-NO = -1
+REJECTED = -1
 
 
 @define
@@ -32,7 +32,7 @@ class Frame:
 
     state: int
     options: list[tuple[int, int]]
-    asked_unknown: bool
+    tried_unknown: bool
     taken: int = 0
 
 
@@ -54,24 +54,26 @@ class Search:
         self._states: list[Any] = []
         self._state_ids: dict[Any, int] = {}
         self._class_ids: dict[tuple[Any, ...], int] = {}
-        self._moves: dict[tuple[int, int], int] = {}
+        self._transitions: dict[tuple[int, int], int] = {}
         self._class = [self._class_of(operation) for operation in operations]
-        self._pure = [o.known and self._is_pure(o) for o in operations]
+        self._pure = [operation.known and self._is_pure(operation) for operation in operations]
         self._link()
         self._group_unknown()
         self._order_reads()
         self._seen: dict[tuple[int, int, int], int | list[int]] = {}
-        self._all_below = 0  # Known operations with a lower rank are all taken,
-        self._taken_above = 0  # and of the others those that have a bit here.
+        # The linearized known operations: all ranks below the prefix length, then a bit per rank.
+        self._prefix_length = 0
+        self._linearized_bits = 0
         self._unknown_bits = 0
-        self._placed = 0
-        self._best = -1
-        self._kept = 0  # How many frames were taken down in ``_order`` and have not changed since.
-        self._frames = [self._frame(self._intern(model.initial()))]
+        self._linearized_count = 0
+        self._best_count = -1
+        self._saved_frames = 0  # The number of frames that ``order`` still matches.
+        self._frames = [self._new_frame(self._intern(model.initial()))]
 
     # -- setting up ----------------------------------------------------------------------
 
     def _class_of(self, operation: Operation) -> int:
+        """Return an ID that is equal for operations that the model cannot tell apart."""
         result = (type(operation.result), operation.result)
         known = (operation.known, operation.repeats)
         key = (operation.function, exact(operation.argument), result, known)
@@ -84,71 +86,72 @@ class Search:
     def _link(self) -> None:
         """Chain the known operations' invocations and returns by place in the history.
 
-        Entry 0 is the head; operation i is invoked at entry ``_call[i]``, with ``_owner`` i, and
-        returns at ``_return[i]``, with ``_owner`` -1.
+        Entry 0 is the head. ``_call_entry`` and ``_return_entry`` map an operation to its two
+        entries. ``_operation_at`` maps an invocation back to its operation, and a return to -1.
         """
-        known = [i for i, operation in enumerate(self.operations) if operation.known]
-        self._known = len(known)
+        known = [index for index, operation in enumerate(self.operations) if operation.known]
+        self._known_count = len(known)
         positions: list[tuple[int, int, int]] = []
-        for i in known:
-            operation = self.operations[i]
+        for index in known:
+            operation = self.operations[index]
             assert operation.returned is not None
-            positions += [(operation.invoked, 0, i), (operation.returned, 1, i)]
+            positions += [(operation.invoked, 0, index), (operation.returned, 1, index)]
         positions.sort()
         count = len(positions) + 1
         self._next = [*range(1, count), 0]
-        self._before = [count - 1, *range(count - 1)]
-        self._owner = [-1] * count
+        self._previous = [count - 1, *range(count - 1)]
+        self._operation_at = [-1] * count
         self._position = [0] * count
         self._rank_known = [-1] * len(self.operations)
-        for rank, i in enumerate(known):
-            self._rank_known[i] = rank
-        self._call = [0] * len(self.operations)
-        self._return = [0] * len(self.operations)
-        for entry, (position, returns, i) in enumerate(positions, start=1):
+        for rank, index in enumerate(known):
+            self._rank_known[index] = rank
+        self._call_entry = [0] * len(self.operations)
+        self._return_entry = [0] * len(self.operations)
+        for entry, (position, is_return, index) in enumerate(positions, start=1):
             self._position[entry] = position
-            if returns:
-                self._return[i] = entry
+            if is_return:
+                self._return_entry[index] = entry
             else:
-                self._call[i] = entry
-                self._owner[entry] = i
+                self._call_entry[index] = entry
+                self._operation_at[entry] = index
 
     def _group_unknown(self) -> None:
         """Gather the unknown operations that are alike, each group in order of invocation."""
         groups: dict[int, list[int]] = {}
-        for i, operation in enumerate(self.operations):
+        for index, operation in enumerate(self.operations):
             if not operation.known:
-                groups.setdefault(self._class[i], []).append(i)
+                groups.setdefault(self._class[index], []).append(index)
         self._groups = [
             members
             for members in groups.values()
             if self.model.observed(self.operations[members[0]], self.operations)
         ]
-        self._used = [0] * len(self._groups)
-        self._rank_unknown = {
-            i: rank for rank, i in enumerate(i for members in self._groups for i in members)
+        self._used_per_group = [0] * len(self._groups)
+        unknown = [index for members in self._groups for index in members]
+        self._rank_unknown = {index: rank for rank, index in enumerate(unknown)}
+        self._group_of = {
+            index: group for group, members in enumerate(self._groups) for index in members
         }
-        self._group_of = {i: g for g, members in enumerate(self._groups) for i in members}
 
     def _order_reads(self) -> None:
-        """Note the reads by return: when the first one left is hopeless, so is everything."""
+        """Sort the reads by return: if the first pending one is hopeless, the search backtracks."""
         reads = [
-            (operation.returned, i)
-            for i, operation in enumerate(self.operations)
+            (operation.returned, index)
+            for index, operation in enumerate(self.operations)
             if operation.returned is not None and self.model.is_read(operation.function)
         ]
-        self._reads = [i for _, i in sorted(reads)]
-        self._rank = {i: rank for rank, i in enumerate(self._reads)}
+        self._reads = [index for _, index in sorted(reads)]
+        self._read_rank = {index: rank for rank, index in enumerate(self._reads)}
         self._first_read = 0
-        self._commute = bool(self._reads) and (
+        self._writes_commute = bool(self._reads) and (
             self.model.missing(self.model.initial(), self.operations[self._reads[0]]) is not None
         )
 
     def _intern(self, state: Hashable) -> int:
-        number = self._state_ids.setdefault((type(state), state), len(self._states))
-        if number == len(self._states):
+        state_id = self._state_ids.setdefault((type(state), state), len(self._states))
+        if state_id == len(self._states):
             self._states.append(state)
-        return number
+        return state_id
 
     # -- searching -----------------------------------------------------------------------
 
@@ -158,38 +161,40 @@ class Search:
         end = self.steps + steps
         while self.verdict is None and self.steps < end:
             self.steps += 1
-            if self._placed == self._known:
+            if self._linearized_count == self._known_count:
                 self._keep_best(True)
                 self.verdict = True
                 break
             frame = frames[-1]
-            taken = self._take_one(frame)
-            if taken is not None:
-                frames.append(self._frame(taken))
+            next_state = self._linearize_next(frame)
+            if next_state is not None:
+                frames.append(self._new_frame(next_state))
                 continue
             self._keep_best(False)
             frames.pop()
-            self._kept = min(self._kept, len(frames) - 1)
+            self._saved_frames = min(self._saved_frames, len(frames) - 1)
             if not frames:
                 self.verdict = False
                 break
-            self._put_back(frames[-1].taken)
+            self._unlift(frames[-1].taken)
         return self.verdict
 
-    def _frame(self, state: int) -> Frame:
+    def _new_frame(self, state: int) -> Frame:
         """List what may come next: every known operation invoked before the first return."""
-        owner, following, pure = self._owner, self._next, self._pure
+        operation_at = self._operation_at
+        next_entry = self._next
+        pure = self._pure
         options: list[tuple[int, int]] = []
-        entry = following[0]
-        while (i := owner[entry]) >= 0:
-            after = self._move(state, i)
-            if after == HOPELESS:
+        entry = next_entry[0]
+        while (index := operation_at[entry]) >= 0:
+            next_state = self._transition(state, index)
+            if next_state == HOPELESS:
                 return Frame(state, [], True)
-            if after >= 0:
-                if pure[i]:
-                    return Frame(state, [(i, after)], True)
-                options.append((i, after))
-            entry = following[entry]
+            if next_state >= 0:
+                if pure[index]:
+                    return Frame(state, [(index, next_state)], True)
+                options.append((index, next_state))
+            entry = next_entry[entry]
         if self._next_read_is_hopeless(state):
             return Frame(state, [], True)
         options.reverse()
@@ -197,58 +202,60 @@ class Search:
 
     def _next_read_is_hopeless(self, state: int) -> bool:
         while self._first_read < len(self._reads):
-            i = self._reads[self._first_read]
-            rank = self._rank_known[i] - self._all_below
-            if rank >= 0 and not self._taken_above >> rank & 1:
-                return self._move(state, i) == HOPELESS
+            index = self._reads[self._first_read]
+            rank = self._rank_known[index] - self._prefix_length
+            if rank >= 0 and not self._linearized_bits >> rank & 1:
+                return self._transition(state, index) == HOPELESS
             self._first_read += 1
         return False
 
-    def _move(self, state: int, i: int) -> int:
-        key = (state, self._class[i])
-        after = self._moves.get(key)
-        if after is None:
-            operation = self.operations[i]
+    def _transition(self, state: int, index: int) -> int:
+        """Return the ID of the state after an operation, or REJECTED or HOPELESS. Cached."""
+        key = (state, self._class[index])
+        next_state = self._transitions.get(key)
+        if next_state is None:
+            operation = self.operations[index]
             value = self.model.step(self._states[state], operation)
             if value is not REFUSED:
-                after = self._intern(value)
+                next_state = self._intern(value)
             elif operation.known and self.model.hopeless(self._states[state], operation):
-                after = HOPELESS
+                next_state = HOPELESS
             else:
-                after = NO
-            self._moves[key] = after
-        return after
+                next_state = REJECTED
+            self._transitions[key] = next_state
+        return next_state
 
-    def _take_one(self, frame: Frame) -> int | None:
-        """Take the next option that leads somewhere new; return the state behind it."""
+    def _linearize_next(self, frame: Frame) -> int | None:
+        """Linearize the next option that gives an unvisited configuration; return its state."""
         while True:
             while frame.options:
-                i, after = frame.options.pop()
-                self._lift(i)
-                if self._is_new(after):
-                    frame.taken = i
-                    return after
-                self._put_back(i)
-            if frame.asked_unknown:
+                index, next_state = frame.options.pop()
+                self._lift(index)
+                if self._is_new(next_state):
+                    frame.taken = index
+                    return next_state
+                self._unlift(index)
+            if frame.tried_unknown:
                 return None
-            frame.asked_unknown = True
+            frame.tried_unknown = True
             frame.options = self._unknown_options(frame.state)
 
     def _unknown_options(self, state: int) -> list[tuple[int, int]]:
+        """List the indeterminate operations that can come next and change the state."""
         entry = self._next[0]
         reads = []
-        while (i := self._owner[entry]) >= 0:
-            if i in self._rank:
-                reads.append(i)
+        while (index := self._operation_at[entry]) >= 0:
+            if index in self._read_rank:
+                reads.append(index)
             entry = self._next[entry]
         deadline = self._position[entry]
         options = []
         for group, members in enumerate(self._groups):
-            used = self._used[group]
+            used = self._used_per_group[group]
             if used < len(members) and self.operations[members[used]].invoked < deadline:
-                after = self._move(state, members[used])
-                if after >= 0 and after != state:
-                    options.append((members[used], after))
+                next_state = self._transition(state, members[used])
+                if next_state >= 0 and next_state != state:
+                    options.append((members[used], next_state))
         options.reverse()
         return self._only_missing(state, reads, options)
 
@@ -256,75 +263,87 @@ class Search:
         self, state: int, reads: list[int], options: list[tuple[int, int]]
     ) -> list[tuple[int, int]]:
         """Where writes commute, keep for each read one of the writes it waits for."""
-        if not options or not self._commute:
+        if not options or not self._writes_commute:
             return options
-        offered = {self.operations[i].argument: (i, after) for i, after in options}
-        kept = {}
+        options_by_argument = {
+            self.operations[index].argument: (index, next_state) for index, next_state in options
+        }
+        needed = {}
         for read in reads:
             missing = self.model.missing(self._states[state], self.operations[read])
-            if missing and all(argument in offered for argument in missing):
-                first = min(offered[argument] for argument in missing)
-                kept[first[0]] = first
-        return list(kept.values())
+            if missing and all(argument in options_by_argument for argument in missing):
+                index, next_state = min(options_by_argument[argument] for argument in missing)
+                needed[index] = (index, next_state)
+        return list(needed.values())
 
     def _is_new(self, state: int) -> bool:
         """Remember the configuration unless one with no more unknown operations used is known."""
-        key, used = (self._all_below, self._taken_above, state), self._unknown_bits
-        before = self._seen.get(key)
-        if before is None:
+        key = (self._prefix_length, self._linearized_bits, state)
+        used = self._unknown_bits
+        seen_masks = self._seen.get(key)
+        if seen_masks is None:
             self._seen[key] = used
             return True
-        if isinstance(before, int):
-            if before & used == before:
+        if isinstance(seen_masks, int):
+            if seen_masks & used == seen_masks:
                 return False
-            self._seen[key] = used if before & used == used else [before, used]
+            self._seen[key] = used if seen_masks & used == used else [seen_masks, used]
             return True
-        if any(mask & used == mask for mask in before):
+        if any(mask & used == mask for mask in seen_masks):
             return False
-        self._seen[key] = [mask for mask in before if mask & used != used] + [used]
+        self._seen[key] = [mask for mask in seen_masks if mask & used != used] + [used]
         return True
 
-    def _lift(self, i: int) -> None:
-        if not self.operations[i].known:
-            if not self.operations[i].repeats:
-                self._used[self._group_of[i]] += 1
-                self._unknown_bits |= 1 << self._rank_unknown[i]
+    def _lift(self, index: int) -> None:
+        """Mark an operation as linearized, and unlink it (Lowe's ``lift``)."""
+        if not self.operations[index].known:
+            if not self.operations[index].repeats:
+                self._used_per_group[self._group_of[index]] += 1
+                self._unknown_bits |= 1 << self._rank_unknown[index]
             return
-        following, before = self._next, self._before
-        for entry in (self._call[i], self._return[i]):
-            following[before[entry]] = following[entry]
-            before[following[entry]] = before[entry]
-        above = self._taken_above | 1 << (self._rank_known[i] - self._all_below)
-        if above & 1:
-            ones = (~above & (above + 1)).bit_length() - 1
-            self._all_below += ones
-            above >>= ones
-        self._taken_above = above
-        self._placed += 1
+        next_entry = self._next
+        previous_entry = self._previous
+        for entry in (self._call_entry[index], self._return_entry[index]):
+            next_entry[previous_entry[entry]] = next_entry[entry]
+            previous_entry[next_entry[entry]] = previous_entry[entry]
+        bits = self._linearized_bits | 1 << (self._rank_known[index] - self._prefix_length)
+        if bits & 1:
+            # Move the run of set bits at the low end into the prefix.
+            trailing_ones = (~bits & (bits + 1)).bit_length() - 1
+            self._prefix_length += trailing_ones
+            bits >>= trailing_ones
+        self._linearized_bits = bits
+        self._linearized_count += 1
 
-    def _put_back(self, i: int) -> None:
-        if not self.operations[i].known:
-            if not self.operations[i].repeats:
-                self._used[self._group_of[i]] -= 1
-                self._unknown_bits ^= 1 << self._rank_unknown[i]
+    def _unlift(self, index: int) -> None:
+        """Undo ``_lift``."""
+        if not self.operations[index].known:
+            if not self.operations[index].repeats:
+                self._used_per_group[self._group_of[index]] -= 1
+                self._unknown_bits ^= 1 << self._rank_unknown[index]
             return
-        self._first_read = min(self._first_read, self._rank.get(i, self._first_read))
-        following, before = self._next, self._before
-        for entry in (self._return[i], self._call[i]):
-            following[before[entry]] = entry
-            before[following[entry]] = entry
-        rank = self._rank_known[i] - self._all_below
+        self._first_read = min(self._first_read, self._read_rank.get(index, self._first_read))
+        next_entry = self._next
+        previous_entry = self._previous
+        for entry in (self._return_entry[index], self._call_entry[index]):
+            next_entry[previous_entry[entry]] = entry
+            previous_entry[next_entry[entry]] = entry
+        rank = self._rank_known[index] - self._prefix_length
         if rank < 0:
-            self._all_below += rank
-            self._taken_above = (self._taken_above << -rank) | ((1 << -rank) - 2)
+            # Shorten the prefix to end before this operation; the later ranks become set bits.
+            self._prefix_length += rank
+            self._linearized_bits = (self._linearized_bits << -rank) | ((1 << -rank) - 2)
         else:
-            self._taken_above ^= 1 << rank
-        self._placed -= 1
+            self._linearized_bits ^= 1 << rank
+        self._linearized_count -= 1
 
     def _keep_best(self, finished: bool) -> None:
-        if self._placed > self._best or finished:
-            self._best = self._placed
+        """Save the current linearization in ``order`` if it is the longest so far."""
+        if self._linearized_count > self._best_count or finished:
+            self._best_count = self._linearized_count
             frames = self._frames
-            self.order[self._kept :] = [frame.taken for frame in frames[self._kept : -1]]
-            self._kept = len(frames) - 1
+            self.order[self._saved_frames :] = [
+                frame.taken for frame in frames[self._saved_frames : -1]
+            ]
+            self._saved_frames = len(frames) - 1
             self.state_after = self._states[frames[-1].state]

@@ -43,20 +43,20 @@ class Replay:
         self.last_revision = 0
         self._values: dict[Hashable, list[tuple[int, Any]]] = {}
         for write in sorted(writes, key=lambda write: write.revision):
-            before = self._values.setdefault(write.key, [])
-            if before and before[-1][0] == write.revision and before[-1][1] != write.value:
+            versions = self._values.setdefault(write.key, [])
+            if versions and versions[-1][0] == write.revision and versions[-1][1] != write.value:
                 raise ValueError(
                     f"revision {write.revision} writes key {write.key!r} twice: "
-                    f"{before[-1][1]!r} and {write.value!r}"
+                    f"{versions[-1][1]!r} and {write.value!r}"
                 )
-            before.append((write.revision, write.value))
+            versions.append((write.revision, write.value))
             self.last_revision = write.revision
 
     def at(self, revision: int, key: Hashable) -> Any:
         """The value of a key as of a revision; None when absent."""
         values = self._values.get(key, [])
-        before = bisect_right(values, revision, key=itemgetter(0))
-        return values[before - 1][1] if before else None
+        version_count = bisect_right(values, revision, key=itemgetter(0))
+        return values[version_count - 1][1] if version_count else None
 
     def wrong(self, reads: Iterable[RevisionRead]) -> list[str]:
         """Describe, one per line, the reads that returned a state that never existed."""

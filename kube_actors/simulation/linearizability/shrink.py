@@ -52,125 +52,140 @@ def smallest_bad_part(
     shrinker = _Shrinker(model, expired)
     shrinker.relax(shrinker.prefix(list(search.operations)))
     # Only a finished search knows which operation cannot be placed.
-    final = shrinker.last_wrong or search
-    part = list(final.operations)
-    taken = set(final.order)
+    last_search = shrinker.last_failed_search or search
+    history = list(last_search.operations)
+    linearized = set(last_search.order)
     return BadPart(
-        operations=tuple(part),
-        placed=tuple(part[i] for i in final.order),
-        culprits=_next_in_line(part, taken),
-        state=final.state_after,
+        operations=tuple(history),
+        placed=tuple(history[index] for index in last_search.order),
+        culprits=_due_operations(history, linearized),
+        state=last_search.state_after,
         total=sum(1 for operation in search.operations if operation.known),
-        placed_of_all=sum(1 for i in search.order if search.operations[i].known),
-        smallest=shrinker.sure,
+        placed_of_all=sum(1 for index in search.order if search.operations[index].known),
+        smallest=shrinker.is_minimal,
     )
 
 
-def _next_in_line(part: Sequence[Operation], taken: set[int]) -> tuple[Operation, ...]:
+def _due_operations(history: Sequence[Operation], linearized: set[int]) -> tuple[Operation, ...]:
     """The known operations that were due: invoked before the first return of one not taken."""
-    left = [operation for i, operation in enumerate(part) if operation.known and i not in taken]
-    first = min((o.returned for o in left if o.returned is not None), default=0)
-    return tuple(operation for operation in left if operation.invoked < first)
+    pending = [
+        operation
+        for index, operation in enumerate(history)
+        if operation.known and index not in linearized
+    ]
+    first_return = min(
+        (operation.returned for operation in pending if operation.returned is not None), default=0
+    )
+    return tuple(operation for operation in pending if operation.invoked < first_return)
 
 
 class _Shrinker:
     def __init__(self, model: Model, expired: Callable[[], bool]) -> None:
         self.model = model
         self.expired = expired
-        self.sure = True
-        self.last_wrong: Search | None = None
+        self.is_minimal = True
+        self.last_failed_search: Search | None = None
 
-    def gives_up(self) -> bool:
+    def is_out_of_time(self) -> bool:
         if expired := self.expired():
-            self.sure = False
+            self.is_minimal = False
         return expired
 
-    def is_wrong(self, part: Sequence[Operation]) -> bool:
-        search = Search(self.model, part)
+    def is_non_linearizable(self, history: Sequence[Operation]) -> bool:
+        search = Search(self.model, history)
         # A long history needs a few steps for each operation even where there is no choice.
         while search.advance(TRY_STEPS) is None:
-            if search.steps >= STEPS_PER_OPERATION * len(part) or self.expired():
-                self.sure = False
+            if search.steps >= STEPS_PER_OPERATION * len(history) or self.expired():
+                self.is_minimal = False
                 return False
         if search.verdict is False:
-            self.last_wrong = search
+            self.last_failed_search = search
         return search.verdict is False
 
-    def prefix(self, part: list[Operation]) -> list[Operation]:
-        """Cut the history after the first return with which it is wrong."""
-        returns = sorted(o.returned for o in part if o.returned is not None)
+    def prefix(self, history: list[Operation]) -> list[Operation]:
+        """Bisect for the shortest prefix of the history that is not linearizable."""
+        returns = sorted(
+            operation.returned for operation in history if operation.returned is not None
+        )
         low, high = 0, len(returns) - 1
-        while low < high and not self.gives_up():
+        while low < high and not self.is_out_of_time():
             middle = (low + high) // 2
-            if self.is_wrong(_until(self.model, part, returns[middle])):
+            if self.is_non_linearizable(_truncate(self.model, history, returns[middle])):
                 high = middle
             else:
                 low = middle + 1
-        if self.last_wrong is None and not self.gives_up():
-            self.is_wrong(_until(self.model, part, returns[high]))
-        return list(self.last_wrong.operations) if self.last_wrong else part
+        if self.last_failed_search is None and not self.is_out_of_time():
+            self.is_non_linearizable(_truncate(self.model, history, returns[high]))
+        return list(self.last_failed_search.operations) if self.last_failed_search else history
 
-    def relax(self, part: list[Operation]) -> None:
-        """Take demands away, many at a time and then one by one, while the rest is wrong."""
-        size = max(1, len(part) // 2)
+    def relax(self, history: list[Operation]) -> None:
+        """Relax constraints, in chunks and then singly, while the history still fails."""
+        chunk_size = max(1, len(history) // 2)
         while True:
             removed = False
             start = 0
-            while start < len(part):
-                if self.gives_up():
+            while start < len(history):
+                if self.is_out_of_time():
                     return
-                tried = self._without(part, range(start, min(start + size, len(part))))
-                if tried != part and self.is_wrong(tried):
-                    part, removed = tried, True
+                candidate = self._relax_range(
+                    history, range(start, min(start + chunk_size, len(history)))
+                )
+                if candidate != history and self.is_non_linearizable(candidate):
+                    history = candidate
+                    removed = True
                 else:
-                    start += size
-            if size > 1:
-                size //= 2
+                    start += chunk_size
+            if chunk_size > 1:
+                chunk_size //= 2
             elif not removed:
                 return
 
-    def _without(self, part: list[Operation], which: range) -> list[Operation]:
+    def _relax_range(self, history: list[Operation], indexes: range) -> list[Operation]:
         relaxed = []
-        for i, operation in enumerate(part):
-            if i not in which or operation.repeats:
+        for index, operation in enumerate(history):
+            if index not in indexes or operation.repeats:
                 relaxed.append(operation)
-            elif _may_be_open(self.model, operation):
+            elif _may_change_state(self.model, operation):
                 repeats = operation.function not in self.model.grows
                 relaxed.append(evolve(operation, returned=None, result=None, repeats=repeats))
-        return _observed(self.model, relaxed)
+        return _drop_unobserved(self.model, relaxed)
 
 
-def _until(model: Model, part: Sequence[Operation], end: int) -> list[Operation]:
+def _truncate(model: Model, history: Sequence[Operation], end: int) -> list[Operation]:
     """Truncate the history: running operations become unknown, and later ones are dropped."""
-    kept = []
-    for operation in part:
+    remaining = []
+    for operation in history:
         if operation.invoked > end:
             continue
         if operation.returned is None or operation.returned <= end:
-            kept.append(operation)
-        elif _may_be_open(model, operation):
-            kept.append(evolve(operation, returned=None, result=None))
-    return _observed(model, kept)
+            remaining.append(operation)
+        elif _may_change_state(model, operation):
+            remaining.append(evolve(operation, returned=None, result=None))
+    return _drop_unobserved(model, remaining)
 
 
-def _may_be_open(model: Model, operation: Operation) -> bool:
+def _may_change_state(model: Model, operation: Operation) -> bool:
     """Return True if the operation may change the state when its outcome is unknown."""
     return not model.is_read(operation.function) and operation.result is not False
 
 
-def _observed(model: Model, part: list[Operation]) -> list[Operation]:
+def _drop_unobserved(model: Model, history: list[Operation]) -> list[Operation]:
     """Leave out unknown operations that nobody can have observed or that repeat one before."""
     repeating: set[tuple[str, Any]] = set()
-    once = []
-    for operation in part:
-        what = (operation.function, exact(operation.argument))
-        if not operation.repeats or what not in repeating:
-            once.append(operation)
+    deduplicated = []
+    for operation in history:
+        signature = (operation.function, exact(operation.argument))
+        if not operation.repeats or signature not in repeating:
+            deduplicated.append(operation)
         if operation.repeats:
-            repeating.add(what)
-    part = once
+            repeating.add(signature)
+    history = deduplicated
     while True:
-        kept = [o for o in part if o.known or model.observed(o, part)]
-        if len(kept) == len(part):
-            return kept
-        part = kept
+        remaining = [
+            operation
+            for operation in history
+            if operation.known or model.observed(operation, history)
+        ]
+        if len(remaining) == len(history):
+            return remaining
+        history = remaining

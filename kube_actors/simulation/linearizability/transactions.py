@@ -12,7 +12,7 @@ from typing import Any, Final
 from attrs import evolve
 
 from kube_actors.simulation.linearizability.history import Event, HistoryError
-from kube_actors.simulation.linearizability.models import exact, spoken
+from kube_actors.simulation.linearizability.models import exact, format_value
 
 __all__ = ["TRANSACTION", "split_transactions"]
 
@@ -25,53 +25,55 @@ def split_transactions(events: Iterable[Event]) -> Iterator[Event]:
 
     Raises HistoryError for a transaction that is malformed or uses several keys.
     """
-    invoked: dict[Hashable, Event] = {}
+    open_invocations: dict[Hashable, Event] = {}
     for event in events:
         if event.function != TRANSACTION:
             yield event
             continue
         if event.type == "invoke":
-            event = invoked[event.process] = _on_one_key(event)
+            event = open_invocations[event.process] = _on_one_key(event)
         else:
-            before = invoked.pop(event.process, None)
-            if event.value is None and event.type != "ok" and before is not None:
-                event = evolve(event, function=before.function, key=before.key)
+            invocation = open_invocations.pop(event.process, None)
+            if event.value is None and event.type != "ok" and invocation is not None:
+                event = evolve(event, function=invocation.function, key=invocation.key)
             else:
                 event = _on_one_key(event)
         yield event
 
 
 def _on_one_key(event: Event) -> Event:
-    found = event.value
+    steps = event.value
     if event.key is not None:
         raise HistoryError(event.where, "a transaction has its keys inside, and no key beside them")
-    if not isinstance(found, tuple) or not found:
+    if not isinstance(steps, tuple) or not steps:
         raise HistoryError(
-            event.where, f"txn of {spoken(found)[:60]}, expected a vector of [f key value]"
+            event.where, f"txn of {format_value(steps)[:60]}, expected a vector of [f key value]"
         )
-    parts = [_part(event, part) for part in found]
-    keys = {exact(key): key for _, key, _ in parts}
+    micro_operations = [_parse_micro_operation(event, part) for part in steps]
+    keys = {exact(key): key for _, key, _ in micro_operations}
     if len(keys) > 1:
-        listed = ", ".join(map(spoken, keys.values()))[:60]
+        key_names = ", ".join(map(format_value, keys.values()))[:60]
         raise HistoryError(
             event.where,
-            f"a transaction over {len(keys)} keys ({listed}): keys are checked one by one here, "
+            f"a transaction over {len(keys)} keys ({key_names}): keys are checked one by one here, "
             "so only transactions on a single key can be; the model list-append takes any",
         )
-    function, key, value = parts[0]
-    if len(parts) == 1:
+    function, key, value = micro_operations[0]
+    if len(micro_operations) == 1:
         return evolve(event, function=NAMES[function], key=key, value=value)
-    return evolve(event, key=key, value=tuple((name, part) for name, _, part in parts))
+    return evolve(event, key=key, value=tuple((name, part) for name, _, part in micro_operations))
 
 
-def _part(event: Event, part: Any) -> tuple[str, Any, Any]:
+def _parse_micro_operation(event: Event, part: Any) -> tuple[str, Any, Any]:
     if not isinstance(part, tuple) or not 2 <= len(part) <= 3:
-        raise HistoryError(event.where, f"{spoken(part)[:60]} in a txn, expected [f key value]")
+        raise HistoryError(
+            event.where, f"{format_value(part)[:60]} in a txn, expected [f key value]"
+        )
     function, key = part[:2]
     if not isinstance(function, str) or function not in NAMES:
         raise HistoryError(
-            event.where, f"{spoken(function)[:60]} in a txn, it knows {', '.join(NAMES)}"
+            event.where, f"{format_value(function)[:60]} in a txn, it knows {', '.join(NAMES)}"
         )
     if key is None or not isinstance(key, str | int | float | bool):
-        raise HistoryError(event.where, f"the key is {spoken(key)[:60]}, expected a scalar")
+        raise HistoryError(event.where, f"the key is {format_value(key)[:60]}, expected a scalar")
     return str(function), key, part[2] if len(part) == 3 else None

@@ -34,7 +34,8 @@ class Injector(ABC):
     """
 
     def __init__(self, simulator: Simulator, prefix: str) -> None:
-        self.simulator, self._prefix = simulator, prefix
+        self.simulator = simulator
+        self._prefix = prefix
         self.evidence = Evidence()
 
     @abstractmethod
@@ -61,7 +62,8 @@ class Injector(ABC):
 
     def shorten(self, entry: faults.Entry, for_s: float) -> faults.Entry:
         """End an active fault early, and return the entry that would have done the same."""
-        simulator, shorter = self.simulator, faults.Entry(entry.at_s, entry.fault, for_s)
+        simulator = self.simulator
+        shorter = faults.Entry(entry.at_s, entry.fault, for_s)
         active = next(active for active in simulator.active if active.entry is entry)
         end_s = entry.at_s + (shorter.end_s - entry.at_s)  # Rounded exactly as in ``begin``.
         heappush(simulator.heap, (end_s, next(simulator.serial), self._heal, (active,)))
@@ -82,19 +84,22 @@ class Injector(ABC):
 
     def begin(self, active: ActiveFault) -> None:
         """Put a resolved fault into effect."""
-        simulator, entry, fault = self.simulator, active.entry, active.fault
+        simulator = self.simulator
+        entry = active.entry
+        fault = active.fault
         restarts = isinstance(fault, faults.Crash | faults.DiskLoss)
-        lasts = restarts or fault.name in ("destroy", *RESIDUAL) or fault.spec.lasting
-        lasts = lasts and not isinstance(fault, faults.MisdirectedWrite)
-        if lasts:
+        stays_active = restarts or fault.name in ("destroy", *RESIDUAL) or fault.spec.lasting
+        stays_active = stays_active and not isinstance(fault, faults.MisdirectedWrite)
+        if stays_active:
             simulator.active.append(active)
         if isinstance(fault, faults.ResidualLatency):
             delay_s = fault.delay_s
             simulator.network.latency_s = lambda random, *_: random.uniform(delay_s / 2, delay_s)
             simulator.disk_s = lambda random, _: random.uniform(0, delay_s)
-        for node in () if active.links else active.nodes:
-            self.strike(active, simulator.hosts[node])
-        if lasts:
+        if not active.links:
+            for node in active.nodes:
+                self.strike(active, simulator.hosts[node])
+        if stays_active:
             self._update(active)
             if restarts:
                 simulator.after(RESTART_S, self._heal, active)
@@ -103,8 +108,10 @@ class Injector(ABC):
 
     def strike(self, active: ActiveFault, host: Host) -> None:
         """Do to one host what happens once, when a fault begins."""
-        simulator, disk = self.simulator, host.disk
-        match fault := active.fault:
+        simulator = self.simulator
+        disk = host.disk
+        fault = active.fault
+        match fault:
             case _ if fault.name in MEMBERSHIP:
                 suffix = "-learner" if getattr(fault, "learner", False) else ""
                 self.change_membership(fault.name.replace("-member", suffix), host.id)
@@ -138,7 +145,8 @@ class Injector(ABC):
     def change_membership(self, change: str, node: int) -> None:
         """Ask the leader for a membership change; without one, ask any node."""
         simulator = self.simulator
-        host = simulator.hosts[simulator.leader() or simulator.random.choice([*simulator.hosts])]
+        receiver = simulator.leader() or simulator.random.choice([*simulator.hosts])
+        host = simulator.hosts[receiver]
         if host.node and not host.state.paused:
             simulator.handle(host, host.node.on_membership, (change, node), change, node)
 

@@ -4,12 +4,11 @@ from collections.abc import Hashable, Sequence
 from random import Random
 from typing import Any, Protocol
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define
 
-from kube_actors.raft import with_fast_init
+from kube_actors._base.frozen import frozen
 
 
-@with_fast_init
 @frozen
 class Status:
     """The role, term and log that a protocol node shows to checkers and reports.

@@ -52,8 +52,12 @@ class Network:
         latency_s: Callable[[Random, int, int], float],
         arrive: Callable[[Packet], None],
     ) -> None:
-        self._events, self._random, self._arrive = events, random, arrive
-        self.latency_s, self.ordered, self.keeps_history = latency_s, False, True
+        self._events = events
+        self._random = random
+        self._arrive = arrive
+        self.latency_s = latency_s
+        self.ordered = False
+        self.keeps_history = True
         self.baseline = LinkState()
         self.links: dict[Link, LinkState] = {}
         self.watcher: Watcher | None = None
@@ -65,7 +69,10 @@ class Network:
 
     def send(self, packet: Packet, late_s: float = 0.0) -> None:
         """Send a message. Faults do not affect one that a node sends to itself."""
-        source, target, random, events = packet.source, packet.target, self._random, self._events
+        source = packet.source
+        target = packet.target
+        random = self._random
+        events = self._events
         if self.watcher:
             self.watcher.on_sent(packet)
         if source == target:
@@ -102,7 +109,9 @@ class Network:
     def redeliver(self, target: int, count: int, kind: str = "") -> None:
         """Send the latest messages to a node once more, or the latest of one kind."""
         packets = (packet for packet in reversed(self._history) if packet.target == target)
-        matching = (p for p in packets if not kind or message_kind(p.message) == kind)
+        matching = (
+            packet for packet in packets if not kind or message_kind(packet.message) == kind
+        )
         for packet in reversed([*islice(matching, count)]):
             self._duplicate(packet)
 
@@ -112,18 +121,23 @@ class Network:
 
     def set_links(self, links: dict[Link, LinkState]) -> None:
         """Replace the state of all links, and release the messages that are no longer held."""
-        earlier, self.links = self.links, links
-        for pair in self._arrivals_s.keys() & earlier.keys():
-            old, new = earlier[pair], links.get(pair, self.baseline)
-            if (saved_s := old.delay_s + old.jitter_s - new.delay_s - new.jitter_s) > 0:
+        old_links = self.links
+        self.links = links
+        for pair in self._arrivals_s.keys() & old_links.keys():
+            old, new = old_links[pair], links.get(pair, self.baseline)
+            saved_s = old.delay_s + old.jitter_s - new.delay_s - new.jitter_s
+            if saved_s > 0:
                 self._expedite(pair, saved_s)
         for pair in list(self._held):
-            if not (link := links.get(pair, self.baseline)).held:
+            link = links.get(pair, self.baseline)
+            if not link.held:
                 for packet in self._held.pop(pair):
                     self._post(packet, link, 0.0)
 
     def _post(self, packet: Packet, link: LinkState, late_s: float) -> None:
-        events, random = self._events, self._random
+        """Schedule a packet's arrival, with the link's delay, reordering and duplication."""
+        events = self._events
+        random = self._random
         arrival_s = events.now_s + self.latency_s(random, packet.source, packet.target) + late_s
         if link.delay_s or link.jitter_s:
             arrival_s += link.delay_s + link.jitter_s * random.random()
@@ -142,7 +156,8 @@ class Network:
 
     def _straggle(self, packet: Packet, link: LinkState) -> float:
         """Send any late duplicates of a message, and return its own extra delay."""
-        random, delay_s = self._random.random, 0.0
+        random = self._random.random
+        delay_s = 0.0
         for fault in link.stragglers:
             matches = not fault.message or fault.message == message_kind(packet.message)
             if matches and random() < fault.probability:
@@ -160,7 +175,8 @@ class Network:
     def _expedite(self, pair: Link, saved_s: float) -> None:
         """Take a healed delay off an ordered link's packets, which later ones cannot overtake."""
         self._arrivals_s[pair] -= saved_s
-        heap, now_s = self._events.heap, self._events.now_s
+        heap = self._events.heap
+        now_s = self._events.now_s
         for index, (at_s, serial, action, arguments) in enumerate(heap):
             if action is self._arrive and (arguments[0].source, arguments[0].target) == pair:
                 heap[index] = max(now_s, at_s - saved_s), serial, action, arguments

@@ -75,8 +75,9 @@ class Simulator(EventQueue, ABC):
     ) -> None:
         super().__init__()
         self.random = self.node_random = random
-        self.disk_s, self.cpu_s = disk_s, 0.0
-        self.hosts = {number: Host(number, disk) for number, disk in disks.items()}
+        self.disk_s = disk_s
+        self.cpu_s = 0.0
+        self.hosts = {node: Host(node, disk) for node, disk in disks.items()}
         self.network = Network(self, random, link_s, self._arrive)
         self.active: list[ActiveFault] = []
         self.watcher: Watcher | None = None
@@ -138,7 +139,8 @@ class Simulator(EventQueue, ABC):
             self._begin_sync(host)
         if out.replies or out.rejections:
             self.answer(host, out)
-            out.replies, out.rejections = [], []
+            out.replies = []
+            out.rejections = []
 
     # Messages and requests.
 
@@ -160,7 +162,8 @@ class Simulator(EventQueue, ABC):
             self.handle(host, host.node.on_request, request, request)
 
     def _arrive(self, packet: Packet) -> None:
-        host, network = self.hosts[packet.target], self.network
+        host = self.hosts[packet.target]
+        network = self.network
         link = network.links.get((packet.source, packet.target)) if network.links else None
         if link is not None and link.cut:
             network.drop(packet, "cut")
@@ -174,11 +177,14 @@ class Simulator(EventQueue, ABC):
             self.handle(host, host.node.on_message, packet, packet.source, packet.message)
 
     def _overflows(self, host: Host, packet: Packet) -> bool:
+        """Count an arrival, and return True if it exceeds the inbox limit of this tick."""
         if packet.source == packet.target:
             return False
         tick = int(self.now_s / TICK_S)
-        host.inbox = (tick, host.inbox[1] + 1 if host.inbox[0] == tick else 1)
-        return host.inbox[1] > (host.state.inbox_limit or 0)
+        last_tick, arrivals = host.inbox
+        arrivals = arrivals + 1 if last_tick == tick else 1
+        host.inbox = (tick, arrivals)
+        return arrivals > (host.state.inbox_limit or 0)
 
     def _deliver(self, host: Host, packet: Packet) -> None:
         if host.node is not None and not host.state.paused:
@@ -287,9 +293,13 @@ class Simulator(EventQueue, ABC):
 
     def stop(self, host: Host, share: float = 0.0, *, torn: bool = False) -> None:
         """Crash a running node; ``share`` of its unfinished writes survive."""
-        host.node, host.timers, host.sync = None, {}, None
-        self.on_crash(host, *host.disk.power_off(share, torn, self.random))
-        backlog, host.backlog = host.backlog, []
+        host.node = None
+        host.timers = {}
+        host.sync = None
+        kept, lost = host.disk.power_off(share, torn, self.random)
+        self.on_crash(host, kept, lost)
+        backlog = host.backlog
+        host.backlog = []
         for _, action, arguments in backlog:
             action(*arguments)  # Each finds the node down, and drops its input.
 
@@ -301,8 +311,9 @@ class Simulator(EventQueue, ABC):
             self.watcher.on_stopped(host.id)
 
     def resume(self, host: Host) -> None:
-        """Release what a paused node missed: its connections in any order, each in its own."""
-        backlog, host.backlog = host.backlog, []
+        """Release a paused node's backlog: sources in random order, each source's inputs FIFO."""
+        backlog = host.backlog
+        host.backlog = []
         ranks = {source: self.random.random() for source, _, _ in backlog}
         for _, action, arguments in sorted(backlog, key=lambda item: ranks[item[0]]):
             self.after(0, action, *arguments)
@@ -315,15 +326,17 @@ class Simulator(EventQueue, ABC):
 
     def update_nodes(self, nodes: Iterable[int]) -> None:
         """Derive the state of some nodes from the active faults, and stop or start them."""
-        for host in map(self.hosts.__getitem__, sorted(nodes)):
-            before, host.state = host.state, node_state(self.active, host.id)
-            if host.state.rate != before.rate:
+        for node in sorted(nodes):
+            host = self.hosts[node]
+            old_state = host.state
+            host.state = node_state(self.active, host.id)
+            if host.state.rate != old_state.rate:
                 for name, (due_s, _, _) in list(host.timers.items()):
-                    left_s = max(due_s - self.now_s, 0) * before.rate / host.state.rate
-                    self.set_timer(host, name, left_s)
+                    remaining_s = max(due_s - self.now_s, 0) * old_state.rate / host.state.rate
+                    self.set_timer(host, name, remaining_s)
             if host.node and host.state.down:
                 self.stop(host)
-            if before.paused and not host.state.paused:
+            if old_state.paused and not host.state.paused:
                 self.resume(host)
             if not (host.node or host.state.down):
                 self.after(0, self.start, host)

@@ -85,9 +85,14 @@ def resolve(
 
 
 def _links_between(groups: list[list[int]], direction: str) -> list[Link]:
-    pairs = [(a, b) for one, other in combinations(groups, 2) for a in one for b in other if a != b]
-    back = [(b, a) for a, b in pairs]
-    return list(dict.fromkeys({"out": pairs, "in": back, "both": pairs + back}[direction]))
+    forward: list[Link] = []
+    for sources, targets in combinations(groups, 2):
+        forward += [
+            (source, target) for source in sources for target in targets if source != target
+        ]
+    backward = [(target, source) for source, target in forward]
+    by_direction = {"out": forward, "in": backward, "both": forward + backward}
+    return list(dict.fromkeys(by_direction[direction]))
 
 
 def link_states(active_faults: Iterable[ActiveFault], baseline: LinkState) -> dict[Link, LinkState]:

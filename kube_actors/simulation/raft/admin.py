@@ -29,7 +29,9 @@ class Administrator:
     def __init__(
         self, simulator: Simulator, members: Mapping[int, SimulatedMember], budget: Budget
     ) -> None:
-        self.simulator, self.members, self.budget = simulator, members, budget
+        self.simulator = simulator
+        self.members = members
+        self.budget = budget
         self.replacing: dict[int, int] = {}
         self.leaves_joint = False
 
@@ -60,7 +62,8 @@ class Administrator:
 
     def change_member(self, change: str, node: int) -> None:
         """Ask the leader to change one member, if the budget allows it."""
-        if (leader := self.leader()) and self._prepare(leader, config_change(change, node)):
+        leader = self.leader()
+        if leader and self._prepare(leader, config_change(change, node)):
             host = self.simulator.hosts[leader.id]
             self.simulator.handle(host, leader.on_membership, None, change, node)
 
@@ -72,8 +75,10 @@ class Administrator:
         if isinstance(fault, faults.JointChange):
             voters = leader.state.config_state.voters
             changes = tuple(
-                MemberChange(ChangeType.REMOVE if m in voters else ChangeType.ADD_VOTER, m)
-                for m in targets
+                MemberChange(
+                    ChangeType.REMOVE if member_id in voters else ChangeType.ADD_VOTER, member_id
+                )
+                for member_id in targets
             )
             change = ConfigChange(changes, Transition(fault.transition))
         if self._prepare(leader, change):
@@ -81,33 +86,42 @@ class Administrator:
 
     def _prepare(self, leader: SimulatedMember, change: ConfigChange) -> bool:
         """Start the spares that a change adds; return False if it must not be proposed."""
-        if not self.budget.lost and not any(self._is_spare(c.member) for c in change.changes):
+        if not self.budget.lost and not any(
+            self._is_spare(member_change.member) for member_change in change.changes
+        ):
             return True  # Raft itself rejects an invalid change.
         try:
             membership = changed(leader.state.config_state, change)
         except InvalidChange:
             return False
-        if not agree(membership, [m for m in self.members if m not in self.budget.lost]):
+        if not agree(
+            membership,
+            [member_id for member_id in self.members if member_id not in self.budget.lost],
+        ):
             voters = membership.voters
             self.budget.withhold(f"voters do not become {voters}: too few of them are intact")
             return False
-        for item in change.changes:
-            if item.type is not ChangeType.REMOVE and self._is_spare(item.member):
-                host = self.simulator.hosts[item.member]
+        for member_change in change.changes:
+            if member_change.type is not ChangeType.REMOVE and self._is_spare(member_change.member):
+                host = self.simulator.hosts[member_change.member]
                 host.enabled = True
                 self.simulator.start(host)
         return True
 
-    def _is_spare(self, number: int) -> bool:
-        return not (self.simulator.hosts[number].enabled or self.members[number].retired)
+    def _is_spare(self, member_id: int) -> bool:
+        return not (self.simulator.hosts[member_id].enabled or self.members[member_id].retired)
 
     # -- replacing -----------------------------------------------------------------------
 
     def replace(self, lost: int) -> None:
         """Begin to replace a member that will never come back."""
-        used = self.replacing.values()
-        spare = [m for m in self.members if self._is_spare(m) and m not in used]
-        self.replacing.setdefault(lost, spare[0] if spare else 0)
+        assigned_spares = self.replacing.values()
+        spares = [
+            member_id
+            for member_id in self.members
+            if self._is_spare(member_id) and member_id not in assigned_spares
+        ]
+        self.replacing.setdefault(lost, spares[0] if spares else 0)
 
     def reconcile(self) -> bool:
         """Take the next step of the pending replacements; return True if none is left."""
@@ -119,12 +133,12 @@ class Administrator:
             if self.leaves_joint and not membership.auto_leave:
                 self.change_jointly(faults.LeaveJoint())
             return False
-        for lost, spare in self.replacing.items():
+        for lost, spares in self.replacing.items():
             if lost in (*membership.voters, *membership.learners):
                 self.change_member("remove", lost)
                 return False
-            if spare and spare not in self.budget.lost and spare not in membership.voters:
-                is_learner = spare in membership.learners
-                self.change_member("promote" if is_learner else "add-learner", spare)
+            if spares and spares not in self.budget.lost and spares not in membership.voters:
+                is_learner = spares in membership.learners
+                self.change_member("promote" if is_learner else "add-learner", spares)
                 return False
         return True

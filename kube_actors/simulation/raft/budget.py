@@ -35,36 +35,38 @@ class Budget:
 
     def describe(self) -> tuple[str, ...]:
         """Describe the withheld faults, one per line."""
-        return tuple(
-            f"{first_s:.3f} s: {what}" + (f" ({count} times)" if count > 1 else "")
-            for what, (count, first_s) in self.withheld.items()
-        )
+        lines = []
+        for description, (count, first_s) in self.withheld.items():
+            repeats = f" ({count} times)" if count > 1 else ""
+            lines.append(f"{first_s:.3f} s: {description}{repeats}")
+        return tuple(lines)
 
     def configurations(self) -> list[ConfigState]:
         """List every configuration that some member follows or would recover."""
-        found: dict[ConfigState, None] = {}
+        configs: dict[ConfigState, None] = {}
         for member in self.members.values():
             if member.state is not None:
                 for _, membership in member.state.configs:
-                    found[membership] = None
+                    configs[membership] = None
             metadata = member.disk.view.snapshot.metadata
             for entry in member.disk.view.entries:
                 if entry.type is EntryType.CONFIG:
-                    found[decode_config(entry.data)[0]] = None
-            founding = ConfigState(member.founders)
-            found[metadata.config if metadata.index else founding] = None
-        return [membership for membership in found if membership.voters]
+                    config, _ = decode_config(entry.data)
+                    configs[config] = None
+            initial_config = ConfigState(member.founders)
+            configs[metadata.config if metadata.index else initial_config] = None
+        return [membership for membership in configs if membership.voters]
 
     def refresh(self) -> None:
         """Stop counting a member as lost once a compaction has removed the damage on its disk."""
-        for number in list(self.lost):
-            member = self.members[number]
+        for member_id in list(self.lost):
+            member = self.members[member_id]
             disk = member.disk
             is_damaged = (
                 disk.damage or disk.corrupt_next_write or disk.misdirect_next or member.retired
             )
-            if self.lost[number] == "damaged" and not is_damaged:
-                del self.lost[number]
+            if self.lost[member_id] == "damaged" and not is_damaged:
+                del self.lost[member_id]
 
     def spend(self, number: int, reason: str) -> bool:
         """Mark member ``number`` as lost and return True, unless the fault must be withheld."""
@@ -81,14 +83,21 @@ class Budget:
 
     def allows(self, number: int) -> bool:
         """Return True if every committed entry would survive, on enough members to continue."""
-        rest = [m for m in self.members if m != number and m not in self.lost]
+        survivors = [
+            member_id
+            for member_id in self.members
+            if member_id != number and member_id not in self.lost
+        ]
         for membership in self.configurations():
             system = self.ledger.system
-            has_quorum = agree(membership, rest, system) and agree(
-                membership, rest, system, election=True
+            has_quorum = agree(membership, survivors, system) and agree(
+                membership, survivors, system, election=True
             )
             if number in (*membership.voters, *membership.voters_outgoing) and not has_quorum:
                 return False
         index = self.ledger.last_chosen
         term = self.ledger.chosen[index]
-        return any(self.members[m].disk.view.holds(index, term) for m in rest) or index == 0
+        return (
+            any(self.members[member_id].disk.view.holds(index, term) for member_id in survivors)
+            or index == 0
+        )

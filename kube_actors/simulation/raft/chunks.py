@@ -37,7 +37,7 @@ class Chunks:
     def send(self, install: InstallSnapshot) -> None:
         """Start sending a snapshot, replacing an older transfer to the same member."""
         self.attempts += 1
-        sending = SnapshotSending(
+        transfer = SnapshotSending(
             install,
             SnapshotBlocks([install.snapshot.data * COPIES]),
             attempt=self.attempts,
@@ -45,36 +45,36 @@ class Chunks:
             window_bytes=3 * self.chunk_bytes,
             give_up_ticks=40,
         )
-        self.sending[install.target] = sending
-        self._send_chunks(sending)
+        self.sending[install.target] = transfer
+        self._send_chunks(transfer)
 
-    def _send_chunks(self, sending: SnapshotSending) -> None:
-        for chunk in sending.chunks():
+    def _send_chunks(self, transfer: SnapshotSending) -> None:
+        for chunk in transfer.chunks():
             self.post(chunk)
-        if sending.state is not SendingState.SENDING:
-            del self.sending[sending.target]
-            if sending.state is SendingState.FAILED:
-                self.raft.report_snapshot_failed(sending.target)
+        if transfer.state is not SendingState.SENDING:
+            del self.sending[transfer.target]
+            if transfer.state is SendingState.FAILED:
+                self.raft.report_snapshot_failed(transfer.target)
 
     def tick(self) -> None:
         """Continue the transfers, as long as this member leads the term in which they began."""
         raft = self.raft
-        for sending in list(self.sending.values()):
-            if not raft.is_leader or raft.term != sending.term:
-                del self.sending[sending.target]
+        for transfer in list(self.sending.values()):
+            if not raft.is_leader or raft.term != transfer.term:
+                del self.sending[transfer.target]
             else:
-                sending.tick()
-                self._send_chunks(sending)
+                transfer.tick()
+                self._send_chunks(transfer)
 
     def receive(self, message: SnapshotChunk | SnapshotChunkReply) -> None:
         """Handle a chunk or its acknowledgement."""
         raft = self.raft
         if isinstance(message, SnapshotChunkReply):
-            sending = self.sending.get(message.source)
-            if sending is not None:
-                if sending.on_reply(message):
+            transfer = self.sending.get(message.source)
+            if transfer is not None:
+                if transfer.on_reply(message):
                     raft.report_snapshot_progress(message.source)
-                self._send_chunks(sending)
+                self._send_chunks(transfer)
             return
         self.post(self.receiving.on_chunk(message, raft.term, raft.commit_index))
         pieces, reply = self.receiving.take()
@@ -85,4 +85,5 @@ class Chunks:
         if reply is not None:
             self.post(reply)
         if self.receiving.is_complete:
-            raft.step(self.receiving.install(bytes(self.data[: len(self.data) // COPIES])))
+            snapshot_data = bytes(self.data[: len(self.data) // COPIES])
+            raft.step(self.receiving.install(snapshot_data))

@@ -38,7 +38,7 @@ class Clients:
         self.operations = operations
         self.members: Sequence[SimulatedMember] = list(members.values())
         self.limit = limit
-        self.poll_s = swarm.timeout_us / 4e6
+        self.poll_s = swarm.timeout_us / 4e6  # A quarter of the timeout.
         self.history: list[Operation] = []
         self.last_client = 0
         self.leader = 0
@@ -53,22 +53,25 @@ class Clients:
         """Schedule every client's first request after a random think time."""
         for _ in range(min(self.swarm.clients, self.limit)):
             self.last_client += 1
-            self._think(self.last_client)
+            self._schedule_next_request(self.last_client)
 
     def _next_request(self, client: int) -> None:
         if self.stopped or len(self.history) >= self.limit:
             return
-        random, swarm = self.random, self.swarm
+        random = self.random
+        swarm = self.swarm
         number = len(self.history) + 1
-        draw = random()
+        choice = random()
         key = int(random() * swarm.keys)
-        kind, expected = WRITE, 0
-        if draw < swarm.read_share:
+        kind = WRITE
+        expected = 0
+        if choice < swarm.read_share:
             kind = READ
-        elif draw < swarm.read_share + swarm.cas_share:
+        elif choice < swarm.read_share + swarm.cas_share:
             kind = CAS
             expected = self.ledger.values.get(key, 0)
-        operation = Operation(number, client, kind, key, number, expected, 8 + int(random() * 40))
+        size_bytes = 8 + int(random() * 40)
+        operation = Operation(number, client, kind, key, number, expected, size_bytes)
         target = self.members[int(random() * len(self.members))]
         if self.leader and random() >= swarm.wander:
             target = self.members[self.leader - 1]
@@ -116,21 +119,21 @@ class Clients:
         operation.returned_us = self.now_us
         self.last_client += 1
         self.leader = 0
-        self._think(self.last_client)
+        self._schedule_next_request(self.last_client)
 
     def on_reply(self, member: SimulatedMember, number: int, reply: tuple[int, int]) -> None:
         """Take a request's result and log position, and schedule the client's next request."""
         operation = self.history[number - 1]
         if operation.outcome:
             return
-        operation.outcome, operation.returned_us = "ok", self.now_us
+        operation.outcome = "ok"
+        operation.returned_us = self.now_us
         operation.result, operation.position = reply
         if member.raft is not None:
             self.leader = int(member.raft.leader)
-        self._think(operation.client)
+        self._schedule_next_request(operation.client)
 
-    def _think(self, client: int) -> None:
-        if client > 0:
-            self.simulator.after(
-                (2 + self.random() * self.swarm.think_us) / 1e6, self._next_request, client
-            )
+    def _schedule_next_request(self, client: int) -> None:
+        if client > 0:  # The liveness probes have negative IDs, and send only one request.
+            think_us = 2 + self.random() * self.swarm.think_us
+            self.simulator.after(think_us / 1e6, self._next_request, client)

@@ -17,7 +17,8 @@ from kube_actors.simulation.raft.wal import WriteAheadLog
 
 def uniform_latency(low_us: int, high_us: int) -> Callable[..., float]:
     """Return a function that draws the latency of a link or a disk, in seconds."""
-    low_s, span_s = low_us / 1e6, (high_us - low_us) / 1e6
+    low_s = low_us / 1e6
+    span_s = (high_us - low_us) / 1e6
     return lambda random, source, target=0: low_s + span_s * random.random()
 
 
@@ -33,22 +34,29 @@ class SimulatedGroup(Simulator):
         member_type: type[SimulatedMember],
         recorder: Recorder | None,
     ) -> None:
-        logs = {n: WriteAheadLog(swarm.segment_frames, swarm.atomic_frames) for n in swarm.every_id}
-        link_s, disk_s = uniform_latency(*swarm.delay_us), uniform_latency(*swarm.disk_us)
+        logs = {
+            member_id: WriteAheadLog(swarm.segment_frames, swarm.atomic_frames)
+            for member_id in swarm.every_id
+        }
+        link_s = uniform_latency(*swarm.delay_us)
+        disk_s = uniform_latency(*swarm.disk_us)
         super().__init__(logs, random, link_s, disk_s)
         self.network.baseline = LinkState(swarm.loss, swarm.duplicate)
-        self.swarm, self.recorder, self.healed = swarm, recorder, False
+        self.swarm = swarm
+        self.recorder = recorder
+        self.healed = False
         operations: dict[bytes, Operation] = {}
         snapshots: dict[tuple[int, int], Registers] = {}
         sessions_max = swarm.sessions_max if swarm.sessions else ALL_SESSIONS
         self.ledger = Ledger(operations, logs, swarm.ids, sessions_max, swarm.quorum)
         self.coverage = self.ledger.coverage
         self.members = {
-            number: member_type(number, swarm, self.ledger, log, snapshots, recorder)
-            for number, log in logs.items()
+            member_id: member_type(member_id, swarm, self.ledger, log, snapshots, recorder)
+            for member_id, log in logs.items()
         }
         for host in self.hosts.values():
-            host.enabled, host.backlog_max = host.id in swarm.ids, swarm.inbox_max
+            host.enabled = host.id in swarm.ids
+            host.backlog_max = swarm.inbox_max
         self.budget = Budget(self.members, self.ledger, lambda: self.now_s)
         self.administrator = Administrator(self, self.members, self.budget)
         self.clients = Clients(self, swarm, self.ledger, operations, self.members, limit=requests)
@@ -66,10 +74,10 @@ class SimulatedGroup(Simulator):
 
     def answer(self, host: Host, out: Effects) -> None:
         """Pass a member's responses to the clients."""
-        for number, result in out.replies:
-            self.clients.on_reply(self.members[host.id], number, result)
-        for number in out.rejections:
-            self.clients.on_rejection(number)
+        for request_number, result in out.replies:
+            self.clients.on_reply(self.members[host.id], request_number, result)
+        for request_number in out.rejections:
+            self.clients.on_rejection(request_number)
 
     def fail_sync(self, host: Host) -> None:
         """Count a failed sync, which stops the member."""
@@ -81,8 +89,10 @@ class SimulatedGroup(Simulator):
         member = self.members[host.id]
         member.raft = member.state = None
         self.coverage["crash"] += 1
-        self.coverage["crash in a write"] += bool(kept and lost)
-        self.coverage["crash with a torn tail"] += host.disk.torn is not None
+        if kept and lost:
+            self.coverage["crash in a write"] += 1
+        if host.disk.torn is not None:
+            self.coverage["crash with a torn tail"] += 1
         super().on_crash(host, kept, lost)
 
     def refuse_start(self, host: Host, error: CorruptDisk) -> None:
@@ -97,7 +107,8 @@ class SimulatedGroup(Simulator):
     def retire(self, host: Host) -> None:
         """Give up a member whose disk cannot be used any more, and replace it if so configured."""
         self.budget.lost.setdefault(host.id, "damaged")
-        host.enabled, self.members[host.id].retired = False, True
+        host.enabled = False
+        self.members[host.id].retired = True
         if self.swarm.rebuild:
             self.coverage["member replaced"] += 1
             self.administrator.replace(host.id)
@@ -105,7 +116,8 @@ class SimulatedGroup(Simulator):
     def resume(self, host: Host) -> None:
         """Resume a member. With ``keeps_time``, it first gets the ticks that it missed."""
         if host.node is not None:
-            due_s, period_s = host.timers["tick"][0], self.members[host.id].period_s
+            due_s = host.timers["tick"][0]
+            period_s = self.members[host.id].period_s
             while due_s <= self.now_s:
                 due_s += period_s / host.state.rate
                 if self.swarm.keeps_time:

@@ -26,7 +26,9 @@ def run_liveness(group: SimulatedGroup) -> None:
     phase = Liveness(group)
     timeout_us = 2 * group.swarm.election_ticks * TICK_US
     begin_us = group.clients.now_us
-    terms = max((m.state.term for m in group.members.values() if m.state), default=0)
+    initial_term = max(
+        (member.state.term for member in group.members.values() if member.state), default=0
+    )
     had_leader = False
     while not phase.is_done():
         now_us = group.clients.now_us
@@ -36,7 +38,9 @@ def run_liveness(group: SimulatedGroup) -> None:
         if now_us > begin_us + EVERYTHING_TIMEOUTS * timeout_us:
             raise violated("liveness", f"{phase.missing} after {EVERYTHING_TIMEOUTS} timeouts")
         group.run_until((now_us + POLL_TICKS * TICK_US) / 1e6)
-    new_terms = max(m.state.term for m in group.members.values() if m.state) - terms
+    new_terms = (
+        max(member.state.term for member in group.members.values() if member.state) - initial_term
+    )
     if group.swarm.quiet and new_terms > TERMS_MAX:
         raise violated("bounded terms", f"{new_terms} terms after the faults stopped")
     check_convergence(group)
@@ -44,9 +48,9 @@ def run_liveness(group: SimulatedGroup) -> None:
 
 def check_convergence(group: SimulatedGroup) -> None:
     """Require that every fully caught-up member has the register values of the checker's model."""
-    last = len(group.ledger.digests) - 1
+    last_index = len(group.ledger.digests) - 1
     for member in group.members.values():
-        if member.state is not None and member.state.log.applied == last:
+        if member.state is not None and member.state.log.applied == last_index:
             values = {key: value for key, value in member.registers.values.items() if value}
             if values != group.ledger.values:
                 raise violated(
@@ -80,15 +84,15 @@ class Liveness:
         membership = leader.state.config_state
         # A member whose link to the leader is cut follows its heartbeats, but cannot catch up.
         reachable = [
-            group.members[m]
-            for m in (*membership.voters, *membership.learners)
-            if m not in group.budget.lost and not group.network.is_cut(m, leader.id)
+            group.members[member_id]
+            for member_id in (*membership.voters, *membership.learners)
+            if member_id not in group.budget.lost and not group.network.is_cut(member_id, leader.id)
         ]
-        last = group.ledger.last_chosen
+        last_index = group.ledger.last_chosen
         for member in reachable:
-            if member.state is None or member.state.log.applied < last:
-                at = member.state.log.applied if member.state else "nothing"
-                self.missing = f"member {member.id} has applied {at} of {last}"
+            if member.state is None or member.state.log.applied < last_index:
+                applied = member.state.log.applied if member.state else "nothing"
+                self.missing = f"member {member.id} has applied {applied} of {last_index}"
                 return False
         for member in reachable:
             if not self._has_read(member):
@@ -115,7 +119,9 @@ class Liveness:
     def _invoke(self, kind: str, member: SimulatedMember) -> Operation:
         clients = self.group.clients
         number = len(clients.history) + 1
-        operation = Operation(number, -number, kind, 0, number, 0, 8)
+        operation = Operation(
+            number, client=-number, kind=kind, key=0, value=number, expected=0, size=8
+        )
         operation.tries = 8 if kind == READ else 0
         clients.invoke(operation, member)
         return operation

@@ -84,8 +84,12 @@ class SimulatedMember:
         snapshots: dict[tuple[int, int], Registers],
         recorder: Recorder | None,
     ) -> None:
-        self.id, self.swarm, self.ledger, self.disk = number, swarm, ledger, disk
-        self.snapshots, self.recorder = snapshots, recorder
+        self.id = number
+        self.swarm = swarm
+        self.ledger = ledger
+        self.disk = disk
+        self.snapshots = snapshots
+        self.recorder = recorder
         self.founders = swarm.ids if number in swarm.ids else ()
         self.raft: Raft | None = None
         self.state: Any = None
@@ -97,7 +101,7 @@ class SimulatedMember:
 
     def on_start(self, out: Effects, records: Sequence[Frame]) -> None:
         """Start from the durable frames, with no volatile state."""
-        hard, snapshot, entries = self.recover(records)
+        hard_state, snapshot, entries = self.recover(records)
         self.out = out
         self.incarnation += 1
         self.digest = int.from_bytes(snapshot.data, "big")
@@ -111,7 +115,7 @@ class SimulatedMember:
             RaftConfig(id=self.id, **self.swarm.options),
             random=Random(out.random.getrandbits(32)),
             members=self.founders,
-            hard_state=hard,
+            hard_state=hard_state,
             snapshot=snapshot if snapshot.metadata.index else None,
             entries=entries,
         )
@@ -130,7 +134,8 @@ class SimulatedMember:
     def on_timer(self, out: Effects, name: str) -> None:
         """Advance Raft's clock by one tick."""
         assert self.raft is not None
-        self.out, state = out, self.state
+        self.out = out
+        state = self.state
         out.timers[name] = self.period_s
         was_leader = state.role is _LEADER
         self.raft.tick()
@@ -160,12 +165,14 @@ class SimulatedMember:
         """Propose a write, or ask for a read index."""
         assert self.raft is not None
         self.out = out
-        request.asked, request.incarnation = self.id, self.incarnation
+        request.asked = self.id
+        request.incarnation = self.incarnation
         try:
             if request.kind == READ:
-                context, floor = self.new_context(), self.ledger.last_chosen
+                context = self.new_context()
+                min_index = self.ledger.last_chosen
                 self.raft.read_index(context)
-                self.reads[context] = (request, floor)
+                self.reads[context] = (request, min_index)
             else:
                 self.raft.propose(request.data)
         except (ProposalDropped, ReadDropped):
@@ -207,8 +214,8 @@ class SimulatedMember:
     def _registers_of(self, snapshot: Snapshot) -> Registers:
         if not snapshot.metadata.index:
             has_sessions = self.swarm.sessions and self.registers_type is Registers
-            kind = SessionedRegisters if has_sessions else self.registers_type
-            return kind(self.swarm.sessions_max)
+            registers_type = SessionedRegisters if has_sessions else self.registers_type
+            return registers_type(self.swarm.sessions_max)
         digest = int.from_bytes(snapshot.data, "big")
         return self.snapshots[snapshot.metadata.index, digest].copy()
 
@@ -220,13 +227,16 @@ class SimulatedMember:
             drift = drift_max if self.id == swarm.slow else -drift_max
         self.period_s = TICK_S * (1 + drift)
         phase_s = out.random.random() * self.period_s
-        out.set_timer("tick", TICK_S - out.now_s % TICK_S if swarm.aligned else phase_s)
+        if swarm.aligned:
+            phase_s = TICK_S - out.now_s % TICK_S
+        out.set_timer("tick", phase_s)
 
     # -- the Ready loop ------------------------------------------------------------------
 
     def _process_ready(self) -> None:
         """Process a pending Ready, and check the member before and after."""
-        state, observe = self.state, self.ledger.observe
+        state = self.state
+        observe = self.ledger.observe
         observe(state)
         if len(self.writing) < self.swarm.ready_max and self.pump():
             observe(state)
@@ -264,8 +274,8 @@ class SimulatedMember:
                 break
             processed = True
             if entries and entries[0].index == written + 1:
-                before = log.term(written) if written >= log.offset else 0
-                ledger.written(self.id, entries, before)
+                previous_term = log.term(written) if written >= log.offset else 0
+                ledger.written(self.id, entries, previous_term)
             self.send_ready(ready)
             if writing or ready.must_sync:
                 writing.append(ready)
@@ -318,12 +328,12 @@ class SimulatedMember:
             self.restore(ready.snapshot)
         if ready.committed_entries:
             self.apply_entries(ready)
-        for state in ready.read_states:
-            asked = self.reads.pop(state.context, None)
-            if asked is not None:
-                operation, floor = asked
-                self.ledger.read(self.id, state.index, floor)
-                self.waiting_reads.append((state.index, operation))
+        for read_state in ready.read_states:
+            pending_read = self.reads.pop(read_state.context, None)
+            if pending_read is not None:
+                operation, min_index = pending_read
+                self.ledger.read(self.id, read_state.index, min_index)
+                self.waiting_reads.append((read_state.index, operation))
         raft.advance(ready)
         if self.waiting_reads:
             self.answer_reads()
@@ -346,26 +356,29 @@ class SimulatedMember:
     def apply_entries(self, ready: Ready) -> None:
         """Apply committed entries in order, each checked against what every other member applied.
 
-        Answers a request that this incarnation was asked and that is still open.
+        Replies to the open requests that this incarnation received.
         """
         operations = self.ledger.operations
-        applied = self.ledger.applied
-        apply, me, digest = self.registers.apply, self.id, self.digest
+        check_applied = self.ledger.applied
+        apply = self.registers.apply
+        member_id = self.id
+        digest = self.digest
         for entry in ready.committed_entries:
             data = entry.data
             if data and entry.type is _NORMAL:
                 operation = operations[data]
                 executed, result = apply(operation, entry.index)
-                digest = applied(me, entry, digest, 2 + result if executed else result)
+                # The ledger's encoding: 2 is added for a first execution, and -1 is no request.
+                digest = check_applied(member_id, entry, digest, 2 + result if executed else result)
                 if (
-                    operation.asked == me
+                    operation.asked == member_id
                     and operation.incarnation == self.incarnation
                     and not operation.outcome
                     and result != NO_SESSION
                 ):
                     self.out.reply(operation.number, (result, self.state.log.delivered))
             else:
-                digest = applied(me, entry, digest, -1)
+                digest = check_applied(member_id, entry, digest, -1)
         self.digest = digest
 
     def answer_reads(self) -> None:
@@ -385,7 +398,7 @@ class SimulatedMember:
         try:
             metadata = raft.snapshot_metadata()
         except LogCompacted:
-            return  # one from the leader is on its way to the disk
+            return  # A snapshot from the leader is still being written.
         if metadata.index != self.state.log.applied:
             return
         self.ledger.snapshotted(self.state, metadata)

@@ -27,31 +27,39 @@ class Recorder(Watcher):
 
     def fault(self, fault: Fault, members: Iterable[int], end_s: float | None) -> None:
         """Record a fault that begins now; ``end_s`` is None if it is permanent."""
-        lanes, now_s = [f"member {number}" for number in members], self._simulator.now_s
+        lanes = [f"member {number}" for number in members]
+        now_s = self._simulator.now_s
         end_s = None if end_s is None else max(end_s, now_s)
         self.recording.window(lanes, now_s, end_s, fault.name, str(fault).partition(" ")[2])
 
     def on_posted(self, packet: Packet, arrival_s: float) -> None:
         """Record a message that is on its way."""
-        self._message(packet, arrival_s, "duplicate" if packet.original else "delivered")
+        self._record_message(packet, arrival_s, "duplicate" if packet.original else "delivered")
 
     def on_dropped(self, packet: Packet, fate: str) -> None:
         """Record a message that is dropped as it is sent."""
         if packet.sent_s == self._simulator.now_s:
-            self._message(packet, None, fate)
+            self._record_message(packet, None, fate)
 
-    def _message(self, packet: Packet, received_s: float | None, fate: str) -> None:
-        when = (self._simulator.events, self._simulator.now_s)
-        lanes = (f"member {packet.source}", f"member {packet.target}")
-        what = (type(packet.message).__name__, f"term {packet.message.term}")
-        self.recording.message(*when, *lanes, received_s, *what, fate)
+    def _record_message(self, packet: Packet, received_s: float | None, fate: str) -> None:
+        self.recording.message(
+            step=self._simulator.events,
+            sent_s=self._simulator.now_s,
+            source=f"member {packet.source}",
+            target=f"member {packet.target}",
+            received_s=received_s,
+            kind=type(packet.message).__name__,
+            text=f"term {packet.message.term}",
+            fate=fate,
+        )
 
     def on_status(self, node: int, status: Status) -> None:
         """Record a member's new role, term and commit index."""
-        before, self._statuses[node] = self._statuses.get(node, Status()), status
-        if (before.role, before.term) != (status.role, status.term):
+        previous = self._statuses.get(node, Status())
+        self._statuses[node] = status
+        if (previous.role, previous.term) != (status.role, status.term):
             self.note(node, "role", status.role, term=status.term)
-        if status.committed > before.committed:
+        if status.committed > previous.committed:
             self.note(node, "commit", index=status.committed)
 
     def on_stopped(self, node: int) -> None:
@@ -62,14 +70,17 @@ class Recorder(Watcher):
 
     def on_faults(self) -> None:
         """Record the members that have paused or resumed."""
-        paused = {h.id for h in self._simulator.hosts.values() if h.node and h.state.paused}
+        paused = {
+            host.id for host in self._simulator.hosts.values() if host.node and host.state.paused
+        }
         for node in sorted(paused ^ self._paused):
             self.note(node, "pause" if node in paused else "resume")
         self._paused = paused
 
     def note(self, node: int, kind: str, text: str = "", **data: int) -> None:
         """Record an event on a member's lane."""
-        step, now_s = self._simulator.events, self._simulator.now_s
+        step = self._simulator.events
+        now_s = self._simulator.now_s
         self.recording.event(step, now_s, f"member {node}", kind, text, **data)
 
     def finish(self, history: Sequence[Operation]) -> None:

@@ -61,10 +61,10 @@ class Operation:
         self.tries = 0
 
     def __repr__(self) -> str:
-        what = f"{self.kind} r{self.key}"
+        text = f"{self.kind} r{self.key}"
         if self.kind != READ:
-            what += f" {self.expected}→{self.value}" if self.kind == CAS else f" = {self.value}"
-        return f"{what} by client {self.client}"
+            text += f" {self.expected}→{self.value}" if self.kind == CAS else f" = {self.value}"
+        return f"{text} by client {self.client}"
 
 
 class Registers:
@@ -86,8 +86,12 @@ class Registers:
         Returns whether it was executed now, and its result: 1, or 0 for a failed comparison.
         """
         last = self.last.get(operation.client)
-        if last is not None and last[0] >= operation.number:
-            return False, last[1] if last[0] == operation.number else 0
+        if last is not None:
+            last_number, last_result = last
+            if operation.number == last_number:
+                return False, last_result
+            if operation.number < last_number:
+                return False, 0
         result = self.perform(operation)
         self.last[operation.client] = (operation.number, result)
         return True, result
@@ -132,15 +136,16 @@ class SessionedRegisters(Registers):
         Returns whether it was executed now, and its result. The result is 0 for a request older
         than the last answered one, and ``NO_SESSION`` if the session was evicted.
         """
-        name = self.names.get(operation.client)
-        if name is None:
-            name = self.names[operation.client] = self.sessions.open(index)
+        session_id = self.names.get(operation.client)
+        if session_id is None:
+            session_id = self.names[operation.client] = self.sessions.open(index)
         number = operation.number
-        request = ClientRequest(name, number, operation.data, number)
-        turns = []
+        request = ClientRequest(session_id, number, operation.data, number)
+        executed = False
 
         def perform(_: bytes) -> bytes:
-            turns.append(1)
+            nonlocal executed
+            executed = True
             return bytes((self.perform(operation),))
 
         try:
@@ -149,7 +154,7 @@ class SessionedRegisters(Registers):
             return False, 0
         except SessionUnknown:
             return False, NO_SESSION
-        return bool(turns), reply[0]
+        return executed, reply[0]
 
     def copy(self) -> "SessionedRegisters":
         """Return equal registers; the sessions go through their bytes, as in a snapshot."""

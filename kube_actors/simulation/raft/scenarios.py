@@ -90,8 +90,8 @@ class RaftScenario:
 
     def schedules(self, seed: int) -> Iterator[FaultSchedule]:
         """Yield the seed's schedule, and then others for the same configuration."""
-        swarm, own = self.prepare(seed)
-        yield own
+        swarm, first_schedule = self.prepare(seed)
+        yield first_schedule
         random = Random(f"{self.name}/{seed}/others")
         while True:
             yield self.draw_faults(random, swarm).until(swarm.faults_s)
@@ -104,31 +104,33 @@ class RaftScenario:
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed. Raises ScheduleError if the schedule given is impossible."""
-        swarm, drawn = self.prepare(seed)
+        swarm, run_schedule = self.prepare(seed)
         if schedule is not None:
             _validate(schedule, swarm)
-            drawn = schedule
+            run_schedule = schedule
         recorder = Recorder(recording) if recording is not None else None
         simulation = RaftSimulation(
-            seed, swarm, drawn, member_type=self.member_type, recorder=recorder
+            seed, swarm, run_schedule, member_type=self.member_type, recorder=recorder
         )
-        found: Violation | None = None
+        violation: Violation | None = None
         try:
             simulation.run()
         except InvariantViolation as error:
-            found = error.violation
+            violation = error.violation
         except Exception as error:
-            found = Violation("crash", describe_exception(error))
-        group, findings = simulation.group, []
+            violation = Violation("crash", describe_exception(error))
+        group = simulation.group
+        findings = []
         if recorder is not None:
             recorder.finish(group.clients.history)
-        if found is not None:
-            step, now_s = group.events, group.now_s
+        if violation is not None:
+            step = group.events
+            now_s = group.now_s
             active = tuple(str(CatalogueFault.of(fault.entry)) for fault in group.active)
-            found = evolve(found, step=step, time_s=now_s, faults=active)
-            findings.append(Finding.of(self.name, seed, found))
+            violation = evolve(violation, step=step, time_s=now_s, faults=active)
+            findings.append(Finding.of(self.name, seed, violation))
             if recording is not None:
-                recording.violation(step, now_s, "", found.invariant, found.text)
+                recording.violation(step, now_s, "", violation.invariant, violation.text)
         group.coverage["message lost"] = group.network.fates["lost"]
         group.coverage["message repeated"] = group.network.fates["duplicated"]
         outcome = simulation.outcome()
@@ -139,7 +141,7 @@ class RaftScenario:
             outcome.steps,
             outcome.simulated_us / 1e6,
             sha256(repr((outcome, tuple(findings))).encode()).hexdigest()[:16],
-            drawn,
+            run_schedule,
             group.budget.describe(),
             tuple(group.coverage.items()),
             evolve(simulation.injector.evidence, checked=set(INVARIANTS)),
@@ -149,13 +151,14 @@ class RaftScenario:
 def _validate(schedule: FaultSchedule, swarm: SwarmConfig) -> None:
     """Raise ScheduleError if the group cannot have one of the faults."""
     links = (f"{source}>{target}" for source, target in permutations(swarm.every_id, 2))
-    rules, targets = verb_rules(schedule, "raft"), [*map(str, swarm.every_id), *links]
+    rules = verb_rules(schedule, "raft")
+    targets = [*map(str, swarm.every_id), *links]
     schedule.check(rules, targets, end_s=swarm.faults_s, catalogue=partial(check_fault, swarm))
 
 
-def _swarm(*patterns: str, share: float = 0.35, most: int = 4) -> DrawSchedule:
+def _swarm_faults(*patterns: str, share: float = 0.35, count_max: int = 4) -> DrawSchedule:
     def generate(random: Random, swarm: SwarmConfig) -> FaultSchedule:
-        return draw_schedule(random, swarm, patterns, share=share, most=most)
+        return draw_schedule(random, swarm, patterns, share=share, most=count_max)
 
     return generate
 
@@ -163,10 +166,12 @@ def _swarm(*patterns: str, share: float = 0.35, most: int = 4) -> DrawSchedule:
 def _bench_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Three partitions; in half of the runs, torn disks too."""
     faults = [requests(swarm)]
-    for part in range(3):
-        at_s = round(0.1 + 0.35 * part + random.uniform(0, 0.1), 3)
-        drawn = draw_fault(random, swarm, "partition")
-        faults.append(evolve(drawn, at_s=at_s, until_s=round(at_s + random.uniform(0.1, 0.3), 3)))
+    for index in range(3):
+        at_s = round(0.1 + 0.35 * index + random.uniform(0, 0.1), 3)
+        partition = draw_fault(random, swarm, "partition")
+        faults.append(
+            evolve(partition, at_s=at_s, until_s=round(at_s + random.uniform(0.1, 0.3), 3))
+        )
     if random.random() < 0.5:
         faults += [draw_fault(random, swarm, "torn") for _ in range(2)]
     return FaultSchedule.of(faults)
@@ -174,8 +179,10 @@ def _bench_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
 
 def _membership_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Request very many changes, since most are rejected, and lose a few disks."""
-    others = _swarm(*PROCESS, *LEADERSHIP, "partition", "lose", "cut", share=0.5, most=6)
-    faults = [*others(random, swarm).faults]
+    draw_background = _swarm_faults(
+        *PROCESS, *LEADERSHIP, "partition", "lose", "cut", share=0.5, count_max=6
+    )
+    faults = [*draw_background(random, swarm).faults]
     for name in MEMBERSHIP:
         if random.random() < 0.6:
             count = random.randint(1, 2 if name == "lose-disk" else 30)
@@ -187,15 +194,17 @@ def _membership_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
 
 def _elections_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Start elections continually."""
-    others = _swarm("partition", "crash", "cut", "isolate-leader", share=0.7, most=12)
+    draw_background = _swarm_faults(
+        "partition", "crash", "cut", "isolate-leader", share=0.7, count_max=12
+    )
     count = random.choice((10, 40, 120))
     campaigns = [draw_fault(random, swarm, "campaign") for _ in range(count)]
-    return FaultSchedule.of([*others(random, swarm).faults, *campaigns])
+    return FaultSchedule.of([*draw_background(random, swarm).faults, *campaigns])
 
 
 def _reads_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Draw one way for a leader to keep stale state; several would mask each other."""
-    others = _swarm(*NETWORK, *PROCESS, *LEADERSHIP, share=0.3, most=3)
+    draw_background = _swarm_faults(*NETWORK, *PROCESS, *LEADERSHIP, share=0.3, count_max=3)
     sequences = (
         (transfer_and_isolate, 12),
         (isolate_slow_leader, 2),
@@ -208,14 +217,14 @@ def _reads_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     )
     faults: list[Fault] = [requests(swarm)]
     if random.random() < 0.25:
-        faults = [*others(random, swarm).faults]
-    draw_one, most = random.choice(sequences)
-    for _ in range(most):
-        faults += draw_one(random, swarm)
+        faults = [*draw_background(random, swarm).faults]
+    draw_sequence, repeats = random.choice(sequences)
+    for _ in range(repeats):
+        faults += draw_sequence(random, swarm)
     return FaultSchedule.of(faults)
 
 
-def _sequences(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+def _sequence_faults(random: Random, swarm: SwarmConfig) -> FaultSchedule:
     """Generate several fault sequences, which may overlap."""
     faults = [requests(swarm)]
     for _ in range(random.choice((1, 2, 4))):
@@ -272,7 +281,7 @@ register(
         "raft-3",
         "three members: network, process and clock faults",
         lambda random: draw(random, 3),
-        _swarm(*_GENERAL_PATTERNS),
+        _swarm_faults(*_GENERAL_PATTERNS),
     )
 )
 register(
@@ -280,7 +289,7 @@ register(
         "raft-5",
         "five members, or one: network, process and clock faults",
         lambda random: draw(random, random.choice((5, 5, 5, 5, 1))),
-        _swarm(*_GENERAL_PATTERNS),
+        _swarm_faults(*_GENERAL_PATTERNS),
     )
 )
 register(
@@ -288,7 +297,7 @@ register(
         "raft-quorums",
         "five members with flexible or weighted quorums: network, process and clock faults",
         _other_quorums,
-        _swarm(*_GENERAL_PATTERNS),
+        _swarm_faults(*_GENERAL_PATTERNS),
     )
 )
 register(
@@ -298,7 +307,7 @@ register(
         lambda random: evolve(
             draw(random, random.choice((3, 5))), spare=2, rebuild=random.random() < 0.5
         ),
-        _swarm(*STORAGE, *PROCESS, "partition", "cut", "lose", share=0.5),
+        _swarm_faults(*STORAGE, *PROCESS, "partition", "cut", "lose", share=0.5),
     )
 )
 register(
@@ -330,7 +339,7 @@ register(
         "raft-stories",
         "faults that matter only together: late, alone, overwritten, cut off as it crashes",
         draw_sequences,
-        _sequences,
+        _sequence_faults,
     )
 )
 register(

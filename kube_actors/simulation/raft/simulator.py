@@ -83,7 +83,8 @@ class RaftSimulation:
 
     def outcome(self) -> Outcome:
         """Return the statistics and digest of the run so far."""
-        group, ledger = self.group, self.group.ledger
+        group = self.group
+        ledger = self.group.ledger
         return Outcome(
             steps=group.events,
             simulated_us=group.clients.now_us,

@@ -120,7 +120,8 @@ def draw_options(random: Random, *, quiet: bool = False) -> dict[str, Any]:
 
 def draw(random: Random, members: int) -> SwarmConfig:
     """Generate a general configuration. Each hazard is often absent, lest it mask the others."""
-    clients, operations = random.choice((2, 5, 10)), random.choice((50, 150, 250))
+    clients = random.choice((2, 5, 10))
+    operations = random.choice((50, 150, 250))
     # Requests last for a third of the time of faults, or for most of it.
     think_us = int(random.choice((0.6, 1.6)) * FAULTS_S * 1e6 * clients / operations)
     return SwarmConfig(
@@ -163,7 +164,7 @@ def draw_reads(random: Random) -> SwarmConfig:
     swarm = evolve(
         draw(random, random.choice((3, 3, 5))),
         read_share=random.choice((0.4, 0.7)),
-        # So many that some are asked in any few milliseconds until the faults stop.
+        # Enough requests that one is sent every few milliseconds until the faults stop.
         think_us=50_000,
         timeout_us=120_000,
         clients=10,
@@ -194,8 +195,8 @@ def draw_joint(random: Random) -> SwarmConfig:
     swarm = evolve(draw_reads(random), members=3, spare=2, wander=0.6)
     if swarm.options.get("read_only") is ReadOnly.LEASE:
         return evolve(swarm, slow=random.choice((1, 2, 3)))
-    quorum = random.random() < 0.5
-    return evolve(swarm, options={**swarm.options, "pre_vote": True, "check_quorum": quorum})
+    check_quorum = random.random() < 0.5
+    return evolve(swarm, options={**swarm.options, "pre_vote": True, "check_quorum": check_quorum})
 
 
 def draw_sequences(random: Random) -> SwarmConfig:

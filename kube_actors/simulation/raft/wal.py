@@ -37,7 +37,7 @@ class Durable:
 
     def write(self, frame: Frame) -> None:
         """Apply one frame; its entries replace those from the same index on."""
-        snapshot, entries, hard = frame
+        snapshot, entries, hard_state = frame
         if snapshot is not None:
             self.snapshot = snapshot
             self.entries = []
@@ -50,8 +50,8 @@ class Durable:
                 del self.entries[position:]
             if entries:
                 self.entries.extend(entries)
-        if hard is not None:
-            self.hard_state = hard
+        if hard_state is not None:
+            self.hard_state = hard_state
 
 
 class WriteAheadLog(Disk):
@@ -64,7 +64,8 @@ class WriteAheadLog(Disk):
 
     def __init__(self, segment_frames: int = 0, atomic: bool = True) -> None:
         super().__init__()
-        self.segment_frames, self.atomic = segment_frames, atomic
+        self.segment_frames = segment_frames
+        self.atomic = atomic
         self.view = Durable()
 
     def write(self, record: Frame | None) -> None:
@@ -77,13 +78,13 @@ class WriteAheadLog(Disk):
         """Split a frame into its snapshot, two runs of entries and its hard state."""
         if record is None or self.atomic:
             return [record] if record else []
-        snapshot, entries, hard = record
-        cut = random.randint(0, len(entries))
+        snapshot, entries, hard_state = record
+        split_index = random.randint(0, len(entries))
         parts: list[Frame] = [
             (snapshot, (), None),
-            (None, entries[:cut], None),
-            (None, entries[cut:], None),
-            (None, (), hard),
+            (None, entries[:split_index], None),
+            (None, entries[split_index:], None),
+            (None, (), hard_state),
         ]
         return [part for part in parts if any(part)]
 
@@ -93,21 +94,25 @@ class WriteAheadLog(Disk):
         Returns how many frames are kept, because their files also hold newer entries.
         """
         view = self.view
-        drop = snapshot.metadata.index - view.snapshot.metadata.index
-        if drop <= 0:
+        covered_count = snapshot.metadata.index - view.snapshot.metadata.index
+        if covered_count <= 0:
             return 0
-        view.entries = view.entries[drop:]
+        view.entries = view.entries[covered_count:]
         view.snapshot = snapshot
         deleted = self._obsolete_frames(snapshot.metadata.index)
         if deleted < 0:
             self.records = [(snapshot, tuple(view.entries), view.hard_state)]
             self.damage.clear()
             return 0
-        kept = _without_snapshots(self.records[deleted:])
+        kept_frames = _without_snapshots(self.records[deleted:])
         # The snapshot's new frame covers everything before the first remaining file.
-        self.records = [(snapshot, (), view.hard_state), *kept]
-        self.damage = {at - deleted + 1: text for at, text in self.damage.items() if at >= deleted}
-        return len(kept)
+        self.records = [(snapshot, (), view.hard_state), *kept_frames]
+        self.damage = {
+            position - deleted + 1: text
+            for position, text in self.damage.items()
+            if position >= deleted
+        }
+        return len(kept_frames)
 
     def _obsolete_frames(self, index: int) -> int:
         """Count the frames of the files that hold nothing after ``index``; -1 without files."""
@@ -115,8 +120,8 @@ class WriteAheadLog(Disk):
             return -1
         deleted = 0
         while deleted + self.segment_frames < len(self.records):
-            file = self.records[deleted : deleted + self.segment_frames]
-            if any(entries and entries[-1].index > index for _, entries, _ in file):
+            segment = self.records[deleted : deleted + self.segment_frames]
+            if any(entries and entries[-1].index > index for _, entries, _ in segment):
                 break
             deleted += self.segment_frames
         return deleted
@@ -137,7 +142,11 @@ def replay_frames(frames: Iterable[Frame]) -> Durable:
 
 def _without_snapshots(frames: Sequence[Frame]) -> list[Frame]:
     """Leave out snapshots that a newer one replaces, and the entries that they had replaced."""
-    last = max((at for at, frame in enumerate(frames) if frame[0] is not None), default=0)
-    return [
-        (None, entries if at >= last else (), hard) for at, (_, entries, hard) in enumerate(frames)
+    snapshot_positions = [
+        position for position, (snapshot, _, _) in enumerate(frames) if snapshot is not None
     ]
+    last_snapshot = max(snapshot_positions, default=0)
+    stripped: list[Frame] = []
+    for position, (_, entries, hard_state) in enumerate(frames):
+        stripped.append((None, entries if position >= last_snapshot else (), hard_state))
+    return stripped

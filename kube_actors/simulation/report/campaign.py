@@ -44,9 +44,9 @@ def to_json(
 
     ``events`` has the count of every coverage point, 0 for those that were never reached.
     """
-    found = [_RESULTS.write(result) for result in results if result.property]
-    told = {"digest": digest, "runs": dict(runs), "found": found, "events": dict(events)}
-    return json.dumps(told, indent=1, ensure_ascii=False) + "\n"
+    failures = [_RESULTS.write(result) for result in results if result.property]
+    summary = {"digest": digest, "runs": dict(runs), "found": failures, "events": dict(events)}
+    return json.dumps(summary, indent=1, ensure_ascii=False) + "\n"
 
 
 def report_of(
@@ -63,20 +63,25 @@ def report_of(
 
     ``events`` has the count of each coverage point. Raises ValueError if a link is not relative.
     """
-    pages = {(result.scenario, result.seed): result.href for result in results if result.property}
+    failure_pages = {
+        (result.scenario, result.seed): result.href for result in results if result.property
+    }
     blocks: list[Block] = []
     for scenario in dict.fromkeys(result.scenario for result in results):
         squares = [_square(result) for result in results if result.scenario == scenario]
         blocks.append(Section(scenario, [Grid(squares)]))
     for finding in findings:
-        href = pages.get((finding.scenario, finding.seed))
+        href = failure_pages.get((finding.scenario, finding.seed))
         link = Text("Interactive timeline", href=href) if href else ""
         blocks.append(Section(f"{finding.scenario}, seed {finding.seed}", [finding, link]))
     if events:
         rows = [(name, events[name] or "never") for name in sorted(events, key=events.__getitem__)]
         blocks.append(Section("Coverage", [Table(("situation", "count"), rows)], folded=True))
-    verdict = f"{len(pages) or runs:,} of {runs:,} seeds {'failed' if pages else 'passed'}"
-    return Report(title, verdict, not pages, blocks, evidence, command)
+    if failure_pages:
+        verdict = f"{len(failure_pages):,} of {runs:,} seeds failed"
+    else:
+        verdict = f"{runs:,} of {runs:,} seeds passed"
+    return Report(title, verdict, not failure_pages, blocks, evidence, command)
 
 
 def _square(result: SeedResult) -> Text:

@@ -37,21 +37,21 @@ def render(
 def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any]:
     """Everything the page draws; lanes, kinds and texts are named by their numbers."""
     end_s = recording.end_s
-    lanes = {lane: i for i, lane in enumerate(lanes_in_order(recording))}
+    lanes = {lane: index for index, lane in enumerate(lanes_in_order(recording))}
     kinds: dict[str, int] = {}
     texts: dict[str, int] = {}
     messages = [
         [
-            m.step,
-            m.sent_s,
-            lanes[m.source],
-            lanes[m.target],
-            m.received_s,
-            kinds.setdefault(m.kind, len(kinds)),
-            texts.setdefault(m.text, len(texts)),
-            FATES.index(m.fate),
+            message.step,
+            message.sent_s,
+            lanes[message.source],
+            lanes[message.target],
+            message.received_s,
+            kinds.setdefault(message.kind, len(kinds)),
+            texts.setdefault(message.text, len(texts)),
+            FATES.index(message.fate),
         ]
-        for m in sorted(recording.messages, key=lambda m: m.sent_s)
+        for message in sorted(recording.messages, key=lambda message: message.sent_s)
     ]
     return {
         "title": title,
@@ -64,20 +64,33 @@ def _payload(recording: Recording, *, title: str, command: str) -> dict[str, Any
         "texts": list(texts),
         "messages": messages,
         "events": [
-            [e.step, e.time_s, lanes[e.lane], e.kind, e.text, dict(e.data)]
-            for e in sorted(recording.events, key=lambda e: e.time_s)
+            [event.step, event.time_s, lanes[event.lane], event.kind, event.text, dict(event.data)]
+            for event in sorted(recording.events, key=lambda event: event.time_s)
         ],
         "spans": [
-            [lanes[s.lane], s.kind, s.begin_s, s.end_s, s.text, s.term] for s in spans(recording)
+            [lanes[span.lane], span.kind, span.begin_s, span.end_s, span.text, span.term]
+            for span in spans(recording)
         ],
         "commits": [[lanes[lane], time_s, index] for lane, time_s, index in commits(recording)],
         "windows": [
-            [[lanes[lane] for lane in w.lanes], w.begin_s, w.end_s, w.verb, w.text]
-            for w in recording.windows
-            if w.begin_s <= end_s
+            [
+                [lanes[lane] for lane in window.lanes],
+                window.begin_s,
+                window.end_s,
+                window.verb,
+                window.text,
+            ]
+            for window in recording.windows
+            if window.begin_s <= end_s
         ],
         "violations": [
-            [v.step, v.time_s, lanes.get(v.lane, -1), v.property, v.text]
-            for v in sorted(recording.violations, key=lambda v: v.time_s)
+            [
+                violation.step,
+                violation.time_s,
+                lanes.get(violation.lane, -1),
+                violation.property,
+                violation.text,
+            ]
+            for violation in sorted(recording.violations, key=lambda violation: violation.time_s)
         ],
     }

@@ -17,24 +17,24 @@ __all__ = ["render"]
 
 PROCESS = 1
 MARKS = ("role", "commit")
-TOUCH_US = 0.5
+SLICE_US = 0.5
 
 TraceEvent = dict[str, Any]
 
 
 def render(recording: Recording) -> str:
     """Write the trace. Its events are ordered by time, after the names of the threads."""
-    names = list(_names(recording))
+    names = list(_name_events(recording))
     events = [
         *_spans(recording),
-        *_marks(recording),
+        *_instants_and_counters(recording),
         *_messages(recording),
         *_windows(recording),
         *_violations(recording),
     ]
     events.sort(key=lambda event: event["ts"])
-    other = {"scenario": recording.scenario, "seed": recording.seed}
-    trace = {"traceEvents": [*names, *events], "displayTimeUnit": "ms", "otherData": other}
+    run_info = {"scenario": recording.scenario, "seed": recording.seed}
+    trace = {"traceEvents": [*names, *events], "displayTimeUnit": "ms", "otherData": run_info}
     return json.dumps(trace, separators=(",", ":"), allow_nan=False)
 
 
@@ -42,8 +42,8 @@ def _us(time_s: float) -> float:
     return round(time_s * 1e6, 3)
 
 
-def _threads(recording: Recording) -> dict[str, int]:
-    return {lane: 10 * (i + 1) for i, lane in enumerate(lanes_in_order(recording))}
+def _thread_ids(recording: Recording) -> dict[str, int]:
+    return {lane: 10 * (index + 1) for index, lane in enumerate(lanes_in_order(recording))}
 
 
 def _event(phase: str, name: str, category: str, time_s: float, thread: int) -> TraceEvent:
@@ -57,10 +57,10 @@ def _event(phase: str, name: str, category: str, time_s: float, thread: int) -> 
     }
 
 
-def _names(recording: Recording) -> Iterator[TraceEvent]:
+def _name_events(recording: Recording) -> Iterator[TraceEvent]:
     title = f"{recording.scenario} seed {recording.seed}".strip()
     yield _metadata("process_name", 0, {"name": title})
-    for lane, thread in _threads(recording).items():
+    for lane, thread in _thread_ids(recording).items():
         for offset, name in ((0, lane), (1, f"{lane} messages")):
             yield _metadata("thread_name", thread + offset, {"name": name})
             yield _metadata("thread_sort_index", thread + offset, {"sort_index": thread + offset})
@@ -71,7 +71,7 @@ def _metadata(name: str, thread: int, arguments: dict[str, object]) -> TraceEven
 
 
 def _spans(recording: Recording) -> Iterator[TraceEvent]:
-    threads = _threads(recording)
+    threads = _thread_ids(recording)
     for span in spans(recording):
         thread = threads[span.lane]
         if span.kind == "pause":
@@ -87,13 +87,13 @@ def _spans(recording: Recording) -> Iterator[TraceEvent]:
 def _asynchronous(
     name: str, category: str, thread: int, begin_s: float, end_s: float, arguments: dict[str, Any]
 ) -> Iterator[TraceEvent]:
-    shared = {"id": f"{category}-{name}-{thread}-{begin_s!r}"}
-    yield _event("b", name, category, begin_s, thread) | shared | {"args": arguments}
-    yield _event("e", name, category, end_s, thread) | shared
+    identity = {"id": f"{category}-{name}-{thread}-{begin_s!r}"}
+    yield _event("b", name, category, begin_s, thread) | identity | {"args": arguments}
+    yield _event("e", name, category, end_s, thread) | identity
 
 
-def _marks(recording: Recording) -> Iterator[TraceEvent]:
-    threads = _threads(recording)
+def _instants_and_counters(recording: Recording) -> Iterator[TraceEvent]:
+    threads = _thread_ids(recording)
     for event in recording.events:
         if event.kind not in MARKS:
             name = f"{event.kind} {event.text}".strip()
@@ -114,28 +114,39 @@ def _messages(recording: Recording) -> Iterator[TraceEvent]:
     An arrow attaches to the slice that encloses its time, and a simulation sends many messages at
     one instant. So those of a thread are spread a microsecond apart; ``time_s`` is the true time.
     """
-    threads, messages = _threads(recording), recording.messages
+    threads = _thread_ids(recording)
+    messages = recording.messages
     ends = [(message.sent_s, number, False) for number, message in enumerate(messages)]
-    ends += [(m.received_s, n, True) for n, m in enumerate(messages) if m.received_s is not None]
-    free_us: dict[int, float] = {}
+    ends += [
+        (message.received_s, number, True)
+        for number, message in enumerate(messages)
+        if message.received_s is not None
+    ]
+    next_free_us: dict[int, float] = {}
     sent_us: dict[int, float] = {}
     for time_s, number, is_receipt in sorted(ends):
         message = messages[number]
         thread = threads[message.target if is_receipt else message.source] + 1
-        at_us = max(_us(time_s), free_us.get(thread, 0.0), sent_us.get(number, 0.0))
-        free_us[thread] = sent_us[number] = round(at_us + 2 * TOUCH_US, 3)
+        at_us = max(_us(time_s), next_free_us.get(thread, 0.0), sent_us.get(number, 0.0))
+        next_free_us[thread] = sent_us[number] = round(at_us + 2 * SLICE_US, 3)
         name = message.kind if message.fate == "delivered" else f"{message.kind} ({message.fate})"
         name += f" from {message.source}" if is_receipt else f" to {message.target}"
-        facts = {"text": message.text, "fate": message.fate, "step": message.step, "time_s": time_s}
-        touch = _event("X", name, "received" if is_receipt else "sent", time_s, thread)
-        yield touch | {"ts": at_us, "dur": TOUCH_US, "args": facts}
+        arguments = {
+            "text": message.text,
+            "fate": message.fate,
+            "step": message.step,
+            "time_s": time_s,
+        }
+        message_slice = _event("X", name, "received" if is_receipt else "sent", time_s, thread)
+        yield message_slice | {"ts": at_us, "dur": SLICE_US, "args": arguments}
         if message.received_s is not None:
             flow = _event("f" if is_receipt else "s", message.kind, "message", time_s, thread)
             yield flow | {"ts": at_us, "id": number} | ({"bp": "e"} if is_receipt else {})
 
 
 def _windows(recording: Recording) -> Iterator[TraceEvent]:
-    threads, last_s = _threads(recording), recording.end_s
+    threads = _thread_ids(recording)
+    last_s = recording.end_s
     for window in recording.windows:
         if window.begin_s > last_s:
             continue
@@ -148,7 +159,7 @@ def _windows(recording: Recording) -> Iterator[TraceEvent]:
 
 
 def _violations(recording: Recording) -> Iterator[TraceEvent]:
-    threads = _threads(recording)
+    threads = _thread_ids(recording)
     for violation in recording.violations:
         thread = threads.get(violation.lane, 0)
         name = f"VIOLATED {violation.property}"

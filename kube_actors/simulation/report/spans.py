@@ -35,13 +35,13 @@ def lanes_in_order(recording: Recording) -> list[str]:
     """Order the lanes for display: those with roles first, numbered siblings together."""
     with_roles = {event.lane for event in recording.events if event.kind == "role"}
     groups: dict[str, int] = {}
-    keys: dict[str, tuple[bool, int, int]] = {}
+    sort_keys: dict[str, tuple[bool, int, int]] = {}
     for lane in recording.lanes:
         match = NUMBERED.match(lane)
         name, number = match.groups() if match else (lane, "")
         group = groups.setdefault(name, len(groups))
-        keys[lane] = (lane not in with_roles, group, int(number[:18] or 0))
-    return sorted(recording.lanes, key=keys.__getitem__)
+        sort_keys[lane] = (lane not in with_roles, group, int(number[:18] or 0))
+    return sorted(recording.lanes, key=sort_keys.__getitem__)
 
 
 def in_time(recording: Recording) -> list[RecordedEvent]:
@@ -51,34 +51,39 @@ def in_time(recording: Recording) -> list[RecordedEvent]:
 
 def spans(recording: Recording) -> list[Span]:
     """Every span, ordered by begin. A span that is never closed ends with the recording."""
-    running: dict[tuple[str, str], RecordedEvent] = {}
-    found: list[Span] = []
+    open_spans: dict[tuple[str, str], RecordedEvent] = {}
+    closed_spans: list[Span] = []
 
     def close(lane: str, kind: str, end_s: float) -> None:
-        begun = running.pop((lane, kind), None)
-        if begun is not None:
-            found.append(_span(begun, kind, end_s))
+        start_event = open_spans.pop((lane, kind), None)
+        if start_event is not None:
+            closed_spans.append(_span(start_event, kind, end_s))
 
     for event in in_time(recording):
         if event.kind == "role":
             close(event.lane, "role", event.time_s)
             close(event.lane, "down", event.time_s)
-            running[event.lane, "role"] = event
+            open_spans[event.lane, "role"] = event
             continue
         for kind in ENDS.get(event.kind, ()):
             close(event.lane, kind, event.time_s)
         if event.kind in BEGINS:
-            running.setdefault((event.lane, BEGINS[event.kind]), event)
+            open_spans.setdefault((event.lane, BEGINS[event.kind]), event)
     end_s = recording.end_s
-    for lane, kind in list(running):
+    for lane, kind in list(open_spans):
         close(lane, kind, end_s)
-    return sorted(found, key=lambda span: (span.begin_s, span.end_s))
+    return sorted(closed_spans, key=lambda span: (span.begin_s, span.end_s))
 
 
-def _span(begun: RecordedEvent, kind: str, end_s: float) -> Span:
-    term = begun.data.get("term", 0)
+def _span(start_event: RecordedEvent, kind: str, end_s: float) -> Span:
+    term = start_event.data.get("term", 0)
     return Span(
-        begun.lane, kind, begun.time_s, end_s, begun.text, term if isinstance(term, int) else 0
+        start_event.lane,
+        kind,
+        start_event.time_s,
+        end_s,
+        start_event.text,
+        term if isinstance(term, int) else 0,
     )
 
 

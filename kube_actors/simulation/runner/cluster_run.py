@@ -51,7 +51,9 @@ class ClusterRun(ABC, Generic[R]):
     input_errors: ClassVar[tuple[type[Exception], ...]] = ()
 
     def __init__(self, seed: int, *, real_time: bool = False, backend: str = "asyncio") -> None:
-        self.seed, self.real_time, self.backend = seed, real_time, backend
+        self.seed = seed
+        self.real_time = real_time
+        self.backend = backend
         self.injections: dict[int, Injection] = {}
         self.skipped: list[str] = []
         self.errors: list[str] = []
@@ -92,8 +94,10 @@ class ClusterRun(ABC, Generic[R]):
     def logged(self, record: logging.LogRecord) -> None:
         """Receive a log record of the library; by default, keep it in ``errors`` if it is one."""
         is_wanted = record.levelno >= logging.ERROR and len(self.errors) < _ERRORS_MAX
-        if is_wanted and (line := record.getMessage()) not in self.errors:
-            self.errors.append(line)
+        if is_wanted:
+            line = record.getMessage()
+            if line not in self.errors:
+                self.errors.append(line)
 
     def suspend(self) -> bool:
         """End what a fork cannot copy, such as a child process. Return False if that fails."""
@@ -184,7 +188,7 @@ class ClusterRun(ABC, Generic[R]):
 
     async def _run_phases(self) -> None:
         self.cluster.faults.logs_warnings = False  # The campaign reports those of the handles.
-        self.cluster.faults.listeners.append(self._track)
+        self.cluster.faults.listeners.append(self._track_injection)
         self._began_s = anyio.current_time()
         async with anyio.create_task_group() as self.tasks:
             await self.set_up()
@@ -194,7 +198,7 @@ class ClusterRun(ABC, Generic[R]):
                 await self.recover()
             self.stop()
 
-    def _track(self, handle: FaultHandle) -> None:
+    def _track_injection(self, handle: FaultHandle) -> None:
         injection = self.injections.setdefault(handle.id, Injection(handle, self.now_s))
         if not handle.active:
             injection.end_s = self.now_s
@@ -208,11 +212,12 @@ async def settle(
     Returns:
         None, or the first problem that is seen after ``timeout_s``.
     """
-    deadline_s, polls = anyio.current_time() + timeout_s, 0
-    while polls * period_s < stable_s or not polls:
+    deadline_s = anyio.current_time() + timeout_s
+    clean_polls = 0
+    while clean_polls * period_s < stable_s or not clean_polls:
         await anyio.sleep(period_s)
-        found = await problem()
-        if found and anyio.current_time() >= deadline_s:
-            return found
-        polls = 0 if found else polls + 1
+        current_problem = await problem()
+        if current_problem and anyio.current_time() >= deadline_s:
+            return current_problem
+        clean_polls = 0 if current_problem else clean_polls + 1
     return None

@@ -30,7 +30,9 @@ class ForkServer:
     def __init__(
         self, controls: dict[int, socket.socket], directory: Path, release: Callable[[], object]
     ) -> None:
-        self._controls, self._directory, self._release = controls, directory, release
+        self._controls = controls
+        self._directory = directory
+        self._release = release
         self._children: set[int] = set()
         self._client: socket.socket | None = None
         self._is_first = True
@@ -49,10 +51,12 @@ class ForkServer:
             return None
         self._close_controls()
         while True:
-            if not (descriptors := socket.recv_fds(control, 1, 1)[1]):
+            _, descriptors, _, _ = socket.recv_fds(control, bufsize=1, maxfds=1)
+            if not descriptors:
                 self.exit()
             client = socket.socket(fileno=descriptors[0])
-            self._children -= {pid for pid in self._children if os.waitpid(pid, os.WNOHANG)[0]}
+            exited = {pid for pid in self._children if os.waitpid(pid, os.WNOHANG)[0]}
+            self._children -= exited
             if self._fork([control]):
                 self._client = client
                 return _receive(client)
@@ -84,31 +88,33 @@ class ForkServer:
             os._exit(0)
 
     def _fork(self, unneeded: Iterable[socket.socket]) -> bool:
-        """Return True in the child. No signal may come before both know who their children are."""
+        """Fork, and return True in the child. SIGTERM is blocked until ``_children`` is right."""
         sys.stdout.flush()
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
         if pid := fork_with_loop():
             self._children.add(pid)
         else:
-            self._children, self._is_first = set(), False
-            for each in unneeded:
-                each.close()
+            self._children = set()
+            self._is_first = False
+            for sock in unneeded:
+                sock.close()
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
         return not pid
 
     def _close_controls(self) -> None:
         while self._controls:
-            self._controls.popitem()[1].close()
+            _, control = self._controls.popitem()
+            control.close()
 
 
 def ask(control: socket.socket, request: object) -> Any:
     """Have a server fork for ``request``, and return the reply, or None if none comes."""
-    ours, theirs = socket.socketpair()
-    with ours, suppress(OSError, EOFError, pickle.UnpicklingError):
-        with theirs:
-            socket.send_fds(control, [b"f"], [theirs.fileno()])
-        _send(ours, request)
-        return _receive(ours)
+    client_end, server_end = socket.socketpair()
+    with client_end, suppress(OSError, EOFError, pickle.UnpicklingError):
+        with server_end:
+            socket.send_fds(control, [b"f"], [server_end.fileno()])
+        _send(client_end, request)
+        return _receive(client_end)
     return None
 
 

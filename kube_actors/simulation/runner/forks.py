@@ -34,7 +34,8 @@ class Forks(Generic[R]):
     def __init__(
         self, make_run: Callable[[], ClusterRun[R]], points: Collection[int] = (0,)
     ) -> None:
-        self._make_run, self._points = make_run, points
+        self._make_run = make_run
+        self._points = points
         self._controls: dict[int, socket.socket] = {}
         self._failed: set[int] = set()
         self._pid = 0
@@ -51,7 +52,8 @@ class Forks(Generic[R]):
 
     def __exit__(self, *_: object) -> None:
         while self._controls:
-            with self._controls.popitem()[1] as control:
+            _point, control = self._controls.popitem()
+            with control:
                 control.shutdown(socket.SHUT_RDWR)  # Other processes may have a copy.
         if self._pid:
             with suppress(ChildProcessError):
@@ -75,21 +77,21 @@ class Forks(Generic[R]):
         return None
 
     def _start(self) -> None:
-        theirs: dict[int, socket.socket] = {}
+        server_ends: dict[int, socket.socket] = {}
         try:
             for point in self._points:
-                self._controls[point], theirs[point] = socket.socketpair()
+                self._controls[point], server_ends[point] = socket.socketpair()
             sys.stdout.flush()
             # Python 3.12 warns of any thread, also of the one that ``can_fork`` allows.
             with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
                 self._pid = os.fork()
             if not self._pid:
                 try:
-                    self._serve(theirs)
+                    self._serve(server_ends)
                 finally:
                     os._exit(1)
         finally:
-            for control in theirs.values():
+            for control in server_ends.values():
                 control.close()
 
     def _serve(self, controls: dict[int, socket.socket]) -> None:
@@ -104,8 +106,8 @@ class Forks(Generic[R]):
 
 def can_fork() -> bool:
     """Check that a fork is safe here, and hides nothing from a debugger or from coverage.py."""
-    measured = "coverage" in sys.modules and sys.modules["coverage"].Coverage.current()
-    return sys.platform == "linux" and not (measured or sys.gettrace() or _has_threads())
+    is_under_coverage = "coverage" in sys.modules and sys.modules["coverage"].Coverage.current()
+    return sys.platform == "linux" and not (is_under_coverage or sys.gettrace() or _has_threads())
 
 
 def _has_threads() -> bool:
@@ -123,6 +125,6 @@ def _xdist_threads() -> int:
     return sum(
         frame.f_code.co_name == "_thread_receiver"
         and frame.f_globals.get("__name__") == "execnet.gateway_base"
-        for top in sys._current_frames().values()
-        for frame, _ in traceback.walk_stack(top)
+        for top_frame in sys._current_frames().values()
+        for frame, _ in traceback.walk_stack(top_frame)
     )

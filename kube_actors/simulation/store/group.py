@@ -69,15 +69,15 @@ class StoreGroup:
         unexpected: Callable[[MemberSlot, Exception], None],
     ) -> None:
         self.swarm = swarm
-        self.slots = {at: MemberSlot(at, disk) for at, disk in disks.items()}
+        self.slots = {slot_id: MemberSlot(slot_id, disk) for slot_id, disk in disks.items()}
         self._supervisor = supervisor
-        self._unexpected = unexpected
+        self._on_unexpected_crash = unexpected
 
     def found(self) -> None:
         """Start the initial members."""
-        for at in range(1, self.swarm.members + 1):
-            self.slots[at].number = at
-            self._start(self.slots[at])
+        for slot_id in range(1, self.swarm.members + 1):
+            self.slots[slot_id].number = slot_id
+            self._start(self.slots[slot_id])
 
     @property
     def occupied(self) -> tuple[MemberSlot, ...]:
@@ -87,7 +87,7 @@ class StoreGroup:
     @property
     def damaged(self) -> tuple[int, ...]:
         """The slots whose disks are damaged or not yet rebuilt."""
-        return tuple(at for at, slot in self.slots.items() if not slot.disk.is_intact)
+        return tuple(slot_id for slot_id, slot in self.slots.items() if not slot.disk.is_intact)
 
     def kill(self, slot: MemberSlot) -> None:
         """Kill a slot's member."""
@@ -131,7 +131,9 @@ class StoreGroup:
         if slot.address in self._supervisor:
             await self._supervisor.stop(slot.address)
         slot.disk.renew()
-        slot.number, slot.joining, slot.error_text = number, True, ""
+        slot.number = number
+        slot.joining = True
+        slot.error_text = ""
         self._start(slot)
 
     async def vacate(self, slot: MemberSlot) -> None:
@@ -147,7 +149,7 @@ class StoreGroup:
 
     async def _run_member(self, slot: MemberSlot, actor: Actor) -> None:
         """Run a slot's member; it stays down after an error that a restart cannot fix."""
-        addresses: Any = {at: member_address(at) for at in self.slots}
+        addresses: Any = {slot_id: member_address(slot_id) for slot_id in self.slots}
         config = MemberConfig(
             member=slot.number,
             members=self.swarm.members,
@@ -155,7 +157,8 @@ class StoreGroup:
             addresses=addresses,
             **self.swarm.limits,
         )
-        slot.error_text, slot.removed = "", False
+        slot.error_text = ""
+        slot.removed = False
         try:
             await run_member(actor, config, slot.disk)
         except _STAYS_DOWN as error:
@@ -164,6 +167,7 @@ class StoreGroup:
             raise
         except SafetyViolation as error:
             slot.error_text = str(error)
-            self._unexpected(slot, error)
+            self._on_unexpected_crash(slot, error)
         else:
-            slot.error_text, slot.removed = "it was removed from its group", True
+            slot.error_text = "it was removed from its group"
+            slot.removed = True

@@ -14,7 +14,7 @@ from kube_actors.store import Event, EventType, KeyValue
 FIRST_REVISION = 1
 """The revision of an empty store, as in etcd."""
 
-_MOD = attrgetter("mod_revision")
+_MOD_REVISION = attrgetter("mod_revision")
 
 
 class History:
@@ -34,14 +34,14 @@ class History:
         by_revision: dict[int, list[Event]] = {}
         for event in events:
             by_revision.setdefault(event.kv.mod_revision, []).append(event)
-        for number, part in by_revision.items():
-            if number != applied + 1:
-                self._torn(slot, f"went from revision {applied} to {number}")
-            if number > applied:
-                applied = number
-                self._compare(slot, number, tuple(part))
+        for event_revision, revision_events in by_revision.items():
+            if event_revision != applied + 1:
+                self._report_mismatch(slot, f"went from revision {applied} to {event_revision}")
+            if event_revision > applied:
+                applied = event_revision
+                self._append_or_compare(slot, event_revision, tuple(revision_events))
         if revision > applied:
-            self._torn(slot, f"is at revision {revision} but reported only {applied}")
+            self._report_mismatch(slot, f"is at revision {revision} but reported only {applied}")
         self.applied[slot] = max(applied, revision)
 
     def forgot(self, slot: int, compacted: int) -> None:
@@ -52,33 +52,36 @@ class History:
         """Note that a new member starts in this slot, from the first revision."""
         self.applied.pop(slot, None)
 
-    def _torn(self, slot: int, text: str) -> None:
+    def _report_mismatch(self, slot: int, text: str) -> None:
         lane = f"store/{slot}"
         self._violations.report("history-whole", f"{lane} {text}", object=lane)
 
-    def _compare(self, slot: int, revision: int, events: tuple[Event, ...]) -> None:
-        known = self.events.get(revision)
-        if known is None:
+    def _append_or_compare(self, slot: int, revision: int, events: tuple[Event, ...]) -> None:
+        recorded = self.events.get(revision)
+        if recorded is None:
             self.events[revision] = events
             while self.revision + 1 in self.events:
                 self.revision += 1
                 for event in self.events[self.revision]:
-                    self._follow(event)
+                    self._add_version(event)
                     for listener in self.listeners:
                         listener(event)
-        elif [(e.type, e.kv) for e in known] != [(e.type, e.kv) for e in events]:
-            self._torn(
-                slot, f"has {described(events)} at revision {revision}, another {described(known)}"
+        elif [(event.type, event.kv) for event in recorded] != [
+            (event.type, event.kv) for event in events
+        ]:
+            self._report_mismatch(
+                slot,
+                f"has {described(events)} at revision {revision}, another {described(recorded)}",
             )
 
-    def _follow(self, event: Event) -> None:
+    def _add_version(self, event: Event) -> None:
         """Add a version of a key, and check its version and creation revision."""
         kv = event.kv
         versions = self._keys.setdefault(kv.key, [])
-        before = versions[-1] if versions and versions[-1].version else None
+        previous = versions[-1] if versions and versions[-1].version else None
         if event.type is EventType.PUT:
-            created = before.create_revision if before else kv.mod_revision
-            version = before.version + 1 if before else 1
+            created = previous.create_revision if previous else kv.mod_revision
+            version = previous.version + 1 if previous else 1
             if (kv.create_revision, kv.version) != (created, version):
                 text = (
                     f"{kv.key!r} at revision {kv.mod_revision} says created {kv.create_revision},"
@@ -92,15 +95,15 @@ class History:
     def at(self, key: bytes, revision: int) -> KeyValue | None:
         """Return a key as of a revision up to ``self.revision``; None when it was not there."""
         versions = self._keys.get(key, [])
-        index = bisect_right(versions, revision, key=_MOD)
-        found = versions[index - 1] if index else None
-        return found if found is not None and found.version else None
+        index = bisect_right(versions, revision, key=_MOD_REVISION)
+        kv = versions[index - 1] if index else None
+        return kv if kv is not None and kv.version else None
 
     def within(self, key: bytes, end: bytes, revision: int) -> tuple[KeyValue, ...]:
         """Return the keys of a range as of a revision, in their order."""
-        keys = sorted(one for one in self._keys if covers(key, end, one))
-        found = (self.at(one, revision) for one in keys)
-        return tuple(kv for kv in found if kv is not None)
+        keys = sorted(candidate for candidate in self._keys if covers(key, end, candidate))
+        versions = (self.at(candidate, revision) for candidate in keys)
+        return tuple(kv for kv in versions if kv is not None)
 
     def between(self, after: int, upto: int, key: bytes, end: bytes) -> list[Event]:
         """Return what changed in a range after one revision, up to and with another."""
@@ -112,9 +115,11 @@ class History:
         ]
 
 
-def covers(key: bytes, end: bytes, one: bytes) -> bool:
+def covers(key: bytes, end: bytes, candidate: bytes) -> bool:
     """Return True if a range contains a key, by etcd's rule for ``range_end``."""
-    return one == key if not end else one >= key and (end == b"\0" or one < end)
+    if not end:
+        return candidate == key
+    return candidate >= key and (end == b"\0" or candidate < end)
 
 
 def described(events: Sequence[Event]) -> str:

@@ -39,64 +39,66 @@ class RecoveryState(Protocol):
 
 async def recover(state: RecoveryState) -> None:
     """Wait until the store has recovered, and report what has not in time."""
-    until_s = anyio.current_time() + TIMEOUT_S
-    fresh: dict[int, None] = {}
-    missing = [("store-heals", "nothing was tried")]
-    while missing and anyio.current_time() < until_s:
+    deadline_s = anyio.current_time() + TIMEOUT_S
+    probed_slots: dict[int, None] = {}
+    problems = [("store-heals", "nothing was tried")]
+    while problems and anyio.current_time() < deadline_s:
         await anyio.sleep(POLL_S)
         await state.injector.rebuild_damaged()
-        missing = []
+        problems = []
         for slot in state.group.occupied:
-            if slot.at not in fresh:
-                error_text = await _use(state, slot)
+            if slot.at not in probed_slots:
+                error_text = await _probe_member(state, slot)
                 if error_text:
-                    missing.append(("store-heals", f"{slot.address}: {error_text}"))
+                    problems.append(("store-heals", f"{slot.address}: {error_text}"))
                 else:
-                    fresh[slot.at] = None
+                    probed_slots[slot.at] = None
         state.settle()
-        missing += _behind(state)
-    for invariant, text in missing:
+        problems += _lag_problems(state)
+    for invariant, text in problems:
         state.violations.report(invariant, f"after {TIMEOUT_S:g} s without faults: {text}")
     state.settle(final=True)
-    await _compare(state)
+    await _compare_members(state)
 
 
-async def _use(state: RecoveryState, slot: MemberSlot) -> str:
+async def _probe_member(state: RecoveryState, slot: MemberSlot) -> str:
     """Write and read through one member; return the problem, or an empty string."""
     client = state.operator.client(slot)
-    key, value = b"f/%d" % slot.at, b"fresh at %r" % anyio.current_time()
+    key = b"f/%d" % slot.at
+    value = b"fresh at %r" % anyio.current_time()
     try:
         with anyio.fail_after(RESPONSE_S):
-            done = await client.txn(Txn((), (Put(key, Blob(value)),)))
-            found = await client.range(Range(key))
+            write = await client.txn(Txn((), (Put(key, Blob(value)),)))
+            read = await client.range(Range(key))
     except NoSpace as error:
         await state.operator.make_room()
         return str(error) or "no space"
     except (ActorError, TimeoutError) as error:
         return f"a fresh write or read failed: {type(error).__name__} {error} {slot.error_text}"
-    if not found.kvs or found.revision < done.revision:
-        return f"it reads {found} after a write at revision {done.revision}"
+    if not read.kvs or read.revision < write.revision:
+        return f"it reads {read} after a write at revision {write.revision}"
     return ""
 
 
-def _behind(state: RecoveryState) -> list[tuple[str, str]]:
+def _lag_problems(state: RecoveryState) -> list[tuple[str, str]]:
     """Describe the watchers that are behind and the leases that have not expired."""
-    history, found = state.history, []
+    history = state.history
+    problems = []
     for slot in state.group.occupied:
         applied = history.applied.get(slot.at, 0)
         if applied < history.revision:
             text = f"{slot.address} is at revision {applied} of {history.revision}"
-            found.append(("store-heals", text))
+            problems.append(("store-heals", text))
     for watch in state.watches:
         if watch.missing(history.revision):
             text = f"{watch.name} was shown nothing after revision {watch.revision}"
-            found.append(("watch-complete", text))
+            problems.append(("watch-complete", text))
     if state.leases.pending:
-        found.append(("lease-ends", "a lease that is not renewed still exists"))
-    return found
+        problems.append(("lease-ends", "a lease that is not renewed still exists"))
+    return problems
 
 
-async def _compare(state: RecoveryState) -> None:
+async def _compare_members(state: RecoveryState) -> None:
     """Check ``members-equal``, including the saved snapshots."""
     revision = state.history.revision
     for _ in range(HASH_POLLS):
@@ -109,11 +111,11 @@ async def _compare(state: RecoveryState) -> None:
         state.violations.report("members-equal", f"at revision {revision} members have {hashes}")
     for address, saved in state.operator.saved:
         if saved.revision <= revision:
-            there = len(state.history.within(b"\0", b"\0", saved.revision))
-            if saved.keys != there:
+            key_count = len(state.history.within(b"\0", b"\0", saved.revision))
+            if saved.keys != key_count:
                 text = f"a snapshot saved at {address} at revision {saved.revision} has"
                 state.violations.report(
-                    "members-equal", f"{text} {saved.keys} keys, the history {there}"
+                    "members-equal", f"{text} {saved.keys} keys, the history {key_count}"
                 )
 
 
@@ -121,9 +123,9 @@ async def _hashes(state: RecoveryState, revision: int) -> dict[str, str]:
     hashes: dict[str, str] = {}
     for slot in state.group.occupied:
         try:
-            answer = await state.operator.ask(member_address(slot.at), GetHash(revision))
-            assert isinstance(answer, Hashed)
-            hashes[slot.address] = f"{answer.hash:x} since {answer.compact_revision}"
+            response = await state.operator.ask(member_address(slot.at), GetHash(revision))
+            assert isinstance(response, Hashed)
+            hashes[slot.address] = f"{response.hash:x} since {response.compact_revision}"
         except ActorError as error:
             hashes[slot.address] = f"{type(error).__name__}: {error}"
     return hashes

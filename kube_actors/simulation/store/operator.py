@@ -51,16 +51,16 @@ class Operator:
         self._group = group
         self._history = history
         self._tasks = tasks
-        self._spares = spares
-        self._changing = anyio.Lock()
+        self._survives_without = spares
+        self._membership_lock = anyio.Lock()
         self.compacted = 0
         self.saved: list[tuple[str, SavedSnapshot]] = []
         """The saved snapshots, each with its member's address."""
 
     def client(self, *slots: MemberSlot) -> StoreClient:
         """Return a client of the given slots, or of all that have a member."""
-        chosen = slots or self._group.occupied or tuple(self._group.slots.values())
-        addresses = [member_address(slot.at) for slot in chosen]
+        target_slots = slots or self._group.occupied or tuple(self._group.slots.values())
+        addresses = [member_address(slot.at) for slot in target_slots]
         return StoreClient(self._actor, addresses, timeout_s=TIMEOUT_S)
 
     async def ask(self, address: Address, request: object) -> object:
@@ -78,21 +78,21 @@ class Operator:
                 case faults.Defragment():
                     self.start(partial(self._defragment, slot))
                 case faults.SaveSnapshot():
-                    self.start(partial(self._save, slot))
+                    self.start(partial(self._save_snapshot, slot))
                 case faults.AddMember():
-                    self.start(partial(self._add, slot, learner=operation.learner))
+                    self.start(partial(self._add_member, slot, learner=operation.learner))
                 case faults.PromoteMember():
                     self.start(partial(self._promote, slot))
                 case faults.RemoveMember():
-                    self.start(partial(self._remove, slot))
+                    self.start(partial(self._remove_member, slot))
 
     def start(self, operation: Callable[[], Awaitable[None]]) -> None:
         """Run an operation in the background; the store may reject it."""
-        self._tasks.start_soon(self._try, operation, name="operator")
+        self._tasks.start_soon(self._run_ignoring_errors, operation, name="operator")
 
-    async def _try(self, do: Callable[[], Awaitable[None]]) -> None:
+    async def _run_ignoring_errors(self, operation: Callable[[], Awaitable[None]]) -> None:
         try:
-            await do()
+            await operation()
         except ActorError:
             return
 
@@ -105,8 +105,8 @@ class Operator:
 
     async def make_room(self) -> None:
         """Do what etcd's manual says about a store that is full: compact, then end the alarm."""
-        await self._try(lambda: self.compact(0))
-        await self._try(self._disarm)
+        await self._run_ignoring_errors(lambda: self.compact(0))
+        await self._run_ignoring_errors(self._disarm)
 
     async def _disarm(self) -> None:
         await self.client().disarm_alarm(0, AlarmKind.NOSPACE)
@@ -119,7 +119,7 @@ class Operator:
         if slot.number:
             await self.client(slot).defragment()
 
-    async def _save(self, slot: MemberSlot) -> None:
+    async def _save_snapshot(self, slot: MemberSlot) -> None:
         """Save a snapshot, to be compared with the history."""
         if not slot.number:
             return
@@ -129,53 +129,55 @@ class Operator:
 
     # Members.
 
-    async def _infos(self) -> tuple[MemberInfo, ...]:
+    async def _list_members(self) -> tuple[MemberInfo, ...]:
         return await self.client().members()
 
-    async def _add(self, slot: MemberSlot, *, learner: bool) -> None:
-        async with self._changing:
+    async def _add_member(self, slot: MemberSlot, *, learner: bool) -> None:
+        async with self._membership_lock:
             if slot.number or slot.dead:
                 return
             try:
                 client = self.client()
                 added = await client.add_member(learner=learner, address=slot.address)
-                number = added.id
+                member_id = added.id
             except ActorError:
-                number = await self._number_at(slot, 0)
-            if number:
-                await self._group.settle(slot, number)
+                member_id = await self._member_id_in(slot, 0)
+            if member_id:
+                await self._group.settle(slot, member_id)
                 self._history.replaced(slot.at)
 
-    async def _number_at(self, slot: MemberSlot, otherwise: int) -> int:
+    async def _member_id_in(self, slot: MemberSlot, default: int) -> int:
         """Find out which member belongs in a slot after a change with an unknown outcome.
 
-        Returns ``otherwise`` if no member responds.
+        Returns ``default`` if no member responds.
         """
         for _ in range(TRIES):
             try:
-                infos = await self._infos()
+                members = await self._list_members()
             except ActorError:
                 await anyio.sleep(0.5)
             else:
-                found = [
-                    one.id for one in infos if (one.address or f"store/{one.id}") == slot.address
+                member_ids = [
+                    member.id
+                    for member in members
+                    if (member.address or f"store/{member.id}") == slot.address
                 ]
-                return found[-1] if found else 0
-        return otherwise
+                return member_ids[-1] if member_ids else 0
+        return default
 
     async def _promote(self, slot: MemberSlot) -> None:
         if slot.number:
             await self.client().promote_member(slot.member)
 
-    async def _remove(self, slot: MemberSlot) -> None:
-        async with self._changing:
-            voters = [one for one in await self._infos() if not one.learner]
-            number = slot.member
-            if not slot.number or len(voters) <= 2 or not self._spares(self._group, slot):
+    async def _remove_member(self, slot: MemberSlot) -> None:
+        async with self._membership_lock:
+            voters = [member for member in await self._list_members() if not member.learner]
+            member_id = slot.member
+            if not slot.number or len(voters) <= 2 or not self._survives_without(self._group, slot):
                 return
             try:
-                await self.client().remove_member(number)
+                await self.client().remove_member(member_id)
             except ActorError:
-                if await self._number_at(slot, number) == number:
+                if await self._member_id_in(slot, member_id) == member_id:
                     return
             await self._group.vacate(slot)

@@ -45,8 +45,8 @@ class StoreScenario:
 
     def schedules(self, seed: int) -> Iterator[FaultSchedule]:
         """Yield the seed's schedule, and then others for the same configuration."""
-        swarm, own = self.prepare(seed)
-        yield own
+        swarm, first_schedule = self.prepare(seed)
+        yield first_schedule
         random = Random(f"{self.name}/{seed}/others")
         while True:
             yield self.draw_faults(random, swarm)
@@ -59,33 +59,35 @@ class StoreScenario:
         recording: Recording | None = None,
     ) -> Run:
         """Run one seed; an exception inside it becomes a finding. Raises ScheduleError."""
-        swarm, drawn = self.prepare(seed)
+        swarm, run_schedule = self.prepare(seed)
         if schedule is not None:
             names = (*swarm.addresses, CLIENTS)
             check = partial(check_fault, "the store simulation", SUPPORTED, names)
             rules = verb_rules(schedule, "store")
             schedule.check(rules, swarm.addresses, end_s=swarm.faults_s, catalogue=check)
-            drawn = schedule
-        simulation = StoreSimulation(seed, swarm, drawn, backend=self.backend, recording=recording)
+            run_schedule = schedule
+        simulation = StoreSimulation(
+            seed, swarm, run_schedule, backend=self.backend, recording=recording
+        )
         return simulation.result(self.name)
 
 
 def of(*patterns: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
     """Return a generator of schedules with these patterns."""
 
-    def draw_it(random: Random, swarm: SwarmConfig) -> FaultSchedule:
+    def generate(random: Random, swarm: SwarmConfig) -> FaultSchedule:
         return draw_schedule(random, swarm, patterns, share=share, turns=turns)
 
-    return draw_it
+    return generate
 
 
-_EVERYWHERE: Final[Sequence[str]] = (*NETWORK, *PROCESS, *OPERATIONS)
+_GENERAL_PATTERNS: Final[Sequence[str]] = (*NETWORK, *PROCESS, *OPERATIONS)
 
 GENERAL: Final = StoreScenario(
     "store",
     "a store alone: clients, watches, leases; every fault but new members",
     draw,
-    of(*_EVERYWHERE, *DISKS),
+    of(*_GENERAL_PATTERNS, *DISKS),
 )
 CROWDED: Final = StoreScenario(
     "store-crowded",

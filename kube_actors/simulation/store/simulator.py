@@ -47,6 +47,7 @@ from kube_actors.simulation.store.workloads import (
 from kube_actors.store import Compacted, StoreClient, Watch, WholeRevisions, member_address
 
 CHECK_S = 0.5
+_CHECKS_PER_COLLECTION = 20
 TIMEOUT_S = 2.0
 OBSERVE_AGAIN_S = 0.1
 LINEARIZABILITY_STEPS_MAX = 100_000
@@ -94,22 +95,22 @@ class StoreSimulation(ActorSimulation):
     def run(self) -> None:
         """Run once. An exception inside the run becomes the violation ``crash``."""
         with self._monitored(), captured_logs(self.logged):
-            determinism.run(self._begin, backend=self.backend, seed=self.seed)
+            determinism.run(self._main, backend=self.backend, seed=self.seed)
             self._check_files()
         self._check_registers()
 
     def _damaged(self) -> tuple[int, ...]:
         return self.group.damaged if hasattr(self, "group") else ()
 
-    def _died(self, where: MemberSlot, error: Exception) -> None:
-        if where.at not in self.group.damaged:
+    def _on_member_crash(self, slot: MemberSlot, error: Exception) -> None:
+        if slot.at not in self.group.damaged:
             self.violations.report(
-                "crash", f"{where.address}: {describe_exception(error)}", object=where.address
+                "crash", f"{slot.address}: {describe_exception(error)}", object=slot.address
             )
 
     # The phases of a run.
 
-    async def _begin(self) -> None:
+    async def _main(self) -> None:
         with anyio.CancelScope() as self._scope:
             await self._run_phases()
         self._scope = None
@@ -118,10 +119,12 @@ class StoreSimulation(ActorSimulation):
         self.network.note(repr(sorted(self.history.events.items())).encode())
 
     async def _run_phases(self) -> None:
-        draw = Random(f"{self.seed}/disks")
+        random = Random(f"{self.seed}/disks")
         disks = {
-            at: SimulatedDisk(f"{self.seed}/disk/{at}", sync_s=draw.choice((0.0, 0.001, 0.005)))
-            for at in self.swarm.slots
+            slot_id: SimulatedDisk(
+                f"{self.seed}/disk/{slot_id}", sync_s=random.choice((0.0, 0.001, 0.005))
+            )
+            for slot_id in self.swarm.slots
         }
         for disk in disks.values():
             disk.operations = [] if self.segment_bytes else None
@@ -131,16 +134,16 @@ class StoreSimulation(ActorSimulation):
             system.client("operator/1") as actor,
             anyio.create_task_group() as background,
         ):
-            self.group = StoreGroup(supervisor, self.swarm, disks, self._died)
+            self.group = StoreGroup(supervisor, self.swarm, disks, self._on_member_crash)
             self.operator = Operator(actor, self.group, self.history, background, spares)
             self.injector = StoreInjector(self.group, self.network, self.operator, self.schedule)
             self._injector = self.injector
-            for at in self.swarm.slots:
-                background.start_soon(self._observe, system, self.group.slots[at])
+            for slot_id in self.swarm.slots:
+                background.start_soon(self._observe, system, self.group.slots[slot_id])
             background.start_soon(self._check_periodically)
             self.group.found()
             async with anyio.create_task_group() as users:
-                self._use(system, background, users)
+                self._start_clients(system, background, users)
                 await self.injector.run()
                 users.cancel_scope.cancel()
             await self.injector.heal()
@@ -149,23 +152,25 @@ class StoreSimulation(ActorSimulation):
             self.network.stop_recording()
             background.cancel_scope.cancel()
 
-    def _use(self, system: ActorSystem, background: TaskGroup, users: TaskGroup) -> None:
+    def _start_clients(self, system: ActorSystem, background: TaskGroup, users: TaskGroup) -> None:
         """Start the workload's clients."""
         swarm = self.swarm
         for number in range(1, swarm.users + 1):
-            users.start_soon(self._run_client, system, f"client/user-{number}", number, self._write)
+            users.start_soon(
+                self._run_client, system, f"client/user-{number}", number, self._run_writer
+            )
         for number in range(1, swarm.holders + 1):
             users.start_soon(
-                self._run_client, system, f"client/holder-{number}", number, self._hold
+                self._run_client, system, f"client/holder-{number}", number, self._run_lease_holder
             )
         for number in range(1, swarm.watchers + 1):
             client_name = f"client/watch-{number}"
-            ends = RANGES[number % len(RANGES)]
-            checker = WatchChecker(client_name, *ends, self.history, self.violations)
+            key_range = RANGES[number % len(RANGES)]
+            checker = WatchChecker(client_name, *key_range, self.history, self.violations)
             self.watches.append(checker)
             watch = watch_in_a_session if number % 2 else watch_for_ever
 
-            async def follow(
+            async def run_watcher(
                 client_name: str,
                 client: StoreClient,
                 random: Random,
@@ -174,23 +179,24 @@ class StoreSimulation(ActorSimulation):
             ) -> None:
                 await watch(client, checker, random, self.violations)
 
-            background.start_soon(self._run_client, system, client_name, number, follow)
+            background.start_soon(self._run_client, system, client_name, number, run_watcher)
 
     async def _run_client(
         self,
         system: ActorSystem,
         client_name: str,
-        home: int,
-        use: Callable[[str, StoreClient, Random], Awaitable[None]],
+        home_slot: int,
+        workload: Callable[[str, StoreClient, Random], Awaitable[None]],
     ) -> None:
-        """Run a client that prefers the member in slot ``home``."""
+        """Run a client that prefers the member in slot ``home_slot``."""
         slots = self.swarm.slots
-        order = [member_address(slots[(home - 1 + turn) % len(slots)]) for turn in slots]
+        first = (home_slot - 1) % len(slots)
+        addresses = [member_address(slot) for slot in slots[first:] + slots[:first]]
         async with system.client(client_name) as actor:
-            client = StoreClient(actor, order[-1:] + order[:-1], timeout_s=TIMEOUT_S)
-            await use(client_name, client, Random(f"{self.seed}/{client_name}"))
+            client = StoreClient(actor, addresses, timeout_s=TIMEOUT_S)
+            await workload(client_name, client, Random(f"{self.seed}/{client_name}"))
 
-    async def _write(self, client_name: str, client: StoreClient, random: Random) -> None:
+    async def _run_writer(self, client_name: str, client: StoreClient, random: Random) -> None:
         writer = Writer(
             client_name,
             client,
@@ -202,40 +208,42 @@ class StoreSimulation(ActorSimulation):
         )
         await writer.run()
 
-    async def _hold(self, client_name: str, client: StoreClient, random: Random) -> None:
+    async def _run_lease_holder(
+        self, client_name: str, client: StoreClient, random: Random
+    ) -> None:
         await Holder(client_name, client, random, self.leases, self._now_s).run()
 
     # Observers.
 
-    async def _observe(self, system: ActorSystem, where: MemberSlot) -> None:
+    async def _observe(self, system: ActorSystem, slot: MemberSlot) -> None:
         """Record in the history what a slot's member applies. No fault affects this link."""
-        async with system.client(f"observer/{where.at}") as actor:
+        async with system.client(f"observer/{slot.at}") as actor:
             while True:
                 try:
-                    await self._follow(actor, where)
+                    await self._watch_member(actor, slot)
                 except Compacted as error:
-                    self.history.forgot(where.at, error.compact_revision)
+                    self.history.forgot(slot.at, error.compact_revision)
                     continue
                 except ActorError:
                     pass
                 await anyio.sleep(OBSERVE_AGAIN_S)
 
-    async def _follow(self, actor: Actor, where: MemberSlot) -> None:
-        start = self.history.applied.get(where.at, FIRST_REVISION) + 1
+    async def _watch_member(self, actor: Actor, slot: MemberSlot) -> None:
+        start = self.history.applied.get(slot.at, FIRST_REVISION) + 1
         watch = Watch(key=b"\0", range_end=b"\0", start_revision=start)
-        async with actor.stream(member_address(where.at), watch, credit=1024) as items:
+        async with actor.stream(member_address(slot.at), watch, credit=1024) as items:
             # The first item is the member's current revision, and carries no events.
             await anext(items)
             async for item in WholeRevisions(items):
-                self.history.record(where.at, item.revision, item.events)
+                self.history.record(slot.at, item.revision, item.events)
 
     async def _check_periodically(self) -> None:
-        turn = 0
+        check_count = 0
         while True:
             await anyio.sleep(CHECK_S)
             self.settle()
-            turn += 1
-            if turn % 20 == 0:
+            check_count += 1
+            if check_count % _CHECKS_PER_COLLECTION == 0:
                 determinism.collect()
 
     def settle(self, *, final: bool = False) -> None:
@@ -245,22 +253,24 @@ class StoreSimulation(ActorSimulation):
         for watch in self.watches:
             watch.settle()
         self.leases.settle()
-        for where in self.group.slots.values():
-            if where.disk.reused_identity:
-                text = f"{where.address} votes or stores under the number of the disk it lost"
-                self.violations.report("damage-refused", text, object=where.address)
+        for slot in self.group.slots.values():
+            if slot.disk.reused_identity:
+                text = f"{slot.address} votes or stores under the number of the disk it lost"
+                self.violations.report("damage-refused", text, object=slot.address)
         if self.requests.full:
             self.requests.full = False
             self.operator.start(self.operator.make_room)
 
     def _check_files(self) -> None:
-        for where in self.group.slots.values():
-            disk = where.disk
+        for slot in self.group.slots.values():
+            disk = slot.disk
             if self.violations.first or not disk.operations:
                 continue
-            if how := differs_in_files([*disk.operations, disk.held], self.segment_bytes):
-                text = f"{where.address}'s log in segments of {self.segment_bytes} bytes: {how}"
-                self.violations.report("files-faithful", text, object=where.address)
+            if difference := differs_in_files([*disk.operations, disk.held], self.segment_bytes):
+                text = (
+                    f"{slot.address}'s log in segments of {self.segment_bytes} bytes: {difference}"
+                )
+                self.violations.report("files-faithful", text, object=slot.address)
 
     def _check_registers(self) -> None:
         judgement = check(

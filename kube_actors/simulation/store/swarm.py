@@ -82,7 +82,7 @@ def draw(random: Random) -> SwarmConfig:
 def draw_crowded(random: Random) -> SwarmConfig:
     """Generate a store with a quota of a few values and small byte limits."""
     swarm = evolve(draw(random), members=3, users=4, think_s=0.05, pad_bytes=700)
-    room = {
+    size_limits = {
         "quota_bytes": random.choice((12_000, 25_000, 50_000)),
         "request_bytes_max": 4_000,
         "snapshot_log_bytes": random.choice((2_000, 20_000)),
@@ -90,7 +90,7 @@ def draw_crowded(random: Random) -> SwarmConfig:
         "retention_revisions": random.choice((0, 20)),
         "watchers_max": random.choice((8, 10_000)),
     }
-    return evolve(swarm, limits={**swarm.limits, **room})
+    return evolve(swarm, limits={**swarm.limits, **size_limits})
 
 
 def draw_membership(random: Random) -> SwarmConfig:

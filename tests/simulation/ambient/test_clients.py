@@ -84,8 +84,9 @@ async def test_kubernetes_asyncio_watches_and_aiohttp_reaches_a_service() -> Non
 
 
 @pytest.mark.virtual_time(backend=["asyncio", "trio"])
-async def test_a_coroutine_pod_and_its_threads_read_their_nodes_clock() -> None:
-    readings, skewed = [], anyio.Event()
+async def test_coroutine_pod_and_its_threads_read_the_skewed_node_clock() -> None:
+    readings = []
+    skewed = anyio.Event()
 
     async def program(container: Any) -> None:
         await skewed.wait()

@@ -66,12 +66,14 @@ def test_every_clock_reads_virtual_time_and_is_restored(run: Any) -> None:
 
 
 def test_the_seed_decides_every_source_of_randomness(run: Any) -> None:
-    first, again, other = (run(read_tomorrow, RANDOM, seed=seed) for seed in (1, 1, 2))
-    assert first == again
-    assert [name for name in RANDOM if first[name] == other[name]] == []
+    first, same_seed, other_seed = (run(read_tomorrow, RANDOM, seed=seed) for seed in (1, 1, 2))
+    assert first == same_seed
+    assert [name for name in RANDOM if first[name] == other_seed[name]] == []
 
 
-def test_a_first_import_does_not_shift_later_draws(run: Any, tmp_path: Path, monkeypatch) -> None:
+def test_import_time_entropy_does_not_shift_later_random_values(
+    run: Any, tmp_path: Path, monkeypatch
+) -> None:
     (tmp_path / "draws_on_import.py").write_text("import os\nKEY = os.urandom(8)\n")
     monkeypatch.syspath_prepend(tmp_path)
 
@@ -83,8 +85,9 @@ def test_a_first_import_does_not_shift_later_draws(run: Any, tmp_path: Path, mon
     del sys.modules["draws_on_import"]
 
 
-def test_another_thread_keeps_the_real_clock_and_takes_nothing_from_the_seed(run: Any) -> None:
-    begun, done = Event(), Event()
+def test_thread_outside_the_run_keeps_the_real_clock_and_rng(run: Any) -> None:
+    begun = Event()
+    done = Event()
 
     def bystander() -> float:
         begun.wait()

@@ -1,4 +1,4 @@
-"""What cannot follow a run is rejected, and a check finds what slips through."""
+"""Nondeterministic calls are rejected, and ``check=True`` detects other differences."""
 
 import asyncio
 import itertools
@@ -22,7 +22,7 @@ def test_processes_and_real_sockets_are_rejected(run: Any) -> None:
         for call, message in (
             (lambda: subprocess.call([sys.executable, "-V"]), r"process .*test_isolation.py:\d+"),
             (lambda: os.system("exit"), "starts a process"),
-            (lambda: earlier.connect(server.getsockname()), "uses a real socket"),
+            (lambda: real_socket.connect(server.getsockname()), "uses a real socket"),
             (lambda: socket.create_connection(server.getsockname()), "through to_thread"),
             (asyncio.new_event_loop, "second event loop"),
         ):
@@ -35,7 +35,7 @@ def test_processes_and_real_sockets_are_rejected(run: Any) -> None:
         with pytest.raises(OSError, match="attempts failed"):
             await anyio.connect_tcp(*server.getsockname())
 
-    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as earlier:
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as real_socket:
         run(main)
 
 
@@ -49,7 +49,7 @@ def test_processes_and_real_sockets_are_rejected(run: Any) -> None:
         (anyio.sleep, r"at 6.000000 s, .*test_isolation.py:\d+ continues\n.* at 7.000000 s"),
     ],
 )
-def test_a_check_names_the_first_difference(run: Any, leak: Any, message: str) -> None:
+def test_determinism_check_reports_the_first_difference(run: Any, leak: Any, message: str) -> None:
     counter = itertools.count(1)
 
     async def main() -> Any:
@@ -61,7 +61,7 @@ def test_a_check_names_the_first_difference(run: Any, leak: Any, message: str) -
         run(main, check=True)
 
 
-def test_a_check_sees_what_is_written_to_the_cluster(run: Any) -> None:
+def test_determinism_check_compares_api_requests(run: Any) -> None:
     names = iter(["first", "other"])
 
     async def main() -> None:
@@ -76,14 +76,17 @@ def config_map(name: str) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
 
-def test_a_data_dir_outlives_a_run_and_one_seed_repeats_no_uid(run: Any, tmp_path: Path) -> None:
+def test_rerun_on_the_same_data_dir_keeps_objects_and_generates_new_uids(
+    run: Any, tmp_path: Path
+) -> None:
     async def main(name: str) -> list[str]:
         async with Cluster(1, 1, data_dir=tmp_path) as cluster:
             for number in range(40):
                 await cluster.client.apply(config_map(f"{name}{number}"))
-            listed = await cluster.client.list("configmaps")
-            return [found["metadata"]["uid"] for found in listed["items"]]
+            listing = await cluster.client.list("configmaps")
+            return [item["metadata"]["uid"] for item in listing["items"]]
 
-    first, second = run(main, "a"), run(main, "b")
+    first = run(main, "a")
+    second = run(main, "b")
     assert {*first} < {*second}
     assert len({*second}) == len(first) + 40

@@ -9,7 +9,8 @@ import kube_actors
 
 
 async def callbacks_and_starts() -> Any:
-    loop, log = asyncio.get_running_loop(), []
+    loop = asyncio.get_running_loop()
+    log = []
 
     async def worker(number: int) -> None:
         log.append(number)
@@ -30,7 +31,7 @@ async def results_of_wait() -> Any:
 
 
 @pytest.mark.parametrize("main", [callbacks_and_starts, results_of_wait])
-def test_asyncio_behaves_as_on_its_own_loop(main: Any) -> None:
+def test_simulated_loop_matches_the_standard_asyncio_loop(main: Any) -> None:
     for seed in range(3):
         assert kube_actors.run(main, virtual_time=True, seed=seed) == asyncio.run(main())
 
@@ -41,5 +42,7 @@ def test_the_seed_orders_tasks_that_wake_together() -> None:
         finished = [await task for task in asyncio.as_completed(tasks)]
         return finished, [task.get_name() for task in tasks]
 
-    first, again, other = (kube_actors.run(main, virtual_time=True, seed=n) for n in (1, 1, 2))
-    assert first == again != other
+    first, same_seed, other_seed = (
+        kube_actors.run(main, virtual_time=True, seed=seed) for seed in (1, 1, 2)
+    )
+    assert first == same_seed != other_seed

@@ -13,7 +13,7 @@ from anyio.abc import SocketAttribute
 from anyio.to_thread import run_sync
 
 
-def test_a_stream_larger_than_its_buffers_crosses_localhost(run: Any) -> None:
+def test_tcp_delivers_a_payload_larger_than_its_buffers(run: Any) -> None:
     payload = bytes(range(256)) * 8000
 
     async def send(stream: Any) -> None:
@@ -34,7 +34,7 @@ def test_a_stream_larger_than_its_buffers_crosses_localhost(run: Any) -> None:
     assert run(main) == payload
 
 
-def test_datagrams_cross_localhost(run: Any) -> None:
+def test_udp_delivers_datagrams_on_localhost(run: Any) -> None:
     async def main() -> bytes:
         async with await anyio.create_udp_socket(socket.AF_INET, local_host="127.0.0.1") as udp:
             await udp.sendto(b"ping", *udp.extra(SocketAttribute.local_address))

@@ -17,26 +17,26 @@ from kube_actors.simulation.ambient import threads
 from kube_actors.simulation.determinism import Nondeterminism
 
 
-def test_threads_sleep_side_by_side_and_the_seed_orders_them(run: Any) -> None:
+def test_threads_sleep_concurrently_and_wake_in_seeded_order(run: Any) -> None:
     lock = threading.RLock()
 
     async def main() -> dict[int, float]:
-        ended = {}
+        end_times = {}
 
         def work(number: int) -> None:
             time.sleep(100)
             with lock:
                 from_thread.run(anyio.sleep, 1)
-                ended[number] = time.monotonic()
+                end_times[number] = time.monotonic()
 
         async with anyio.create_task_group() as tasks:
             for number in range(6):
                 tasks.start_soon(run_sync, work, number)
-        return ended
+        return end_times
 
-    first, again, other = (run(main, seed=seed) for seed in (1, 1, 2))
+    first, same_seed, other_seed = (run(main, seed=seed) for seed in (1, 1, 2))
     assert [*first.values()] == [101, 102, 103, 104, 105, 106]
-    assert first == again != other
+    assert first == same_seed != other_seed
 
 
 def test_timeouts_are_virtual_and_threads_end_with_the_run(run: Any) -> None:
@@ -70,7 +70,7 @@ def test_an_executor_works_before_during_and_after_a_run() -> None:
         assert pool.submit(threading.current_thread).result() is worker
 
 
-def test_a_deadlock_of_the_loops_thread_is_named(run: Any, monkeypatch) -> None:
+def test_blocking_the_event_loop_thread_reports_the_call_site(run: Any, monkeypatch) -> None:
     monkeypatch.setattr(threads, "FOREIGN_WAIT_S", 0)
 
     async def main() -> None:
@@ -80,7 +80,7 @@ def test_a_deadlock_of_the_loops_thread_is_named(run: Any, monkeypatch) -> None:
         run(main)
 
 
-def test_a_call_from_an_earlier_thread_ends_the_run() -> None:
+def test_call_from_a_thread_started_before_the_run_is_rejected() -> None:
     loops: queue.SimpleQueue[Any] = queue.SimpleQueue()
     thread = threading.Thread(target=lambda: loops.get().call_soon_threadsafe(bool))
     thread.start()

@@ -16,9 +16,11 @@ LEASE = "/registry/coordination.k8s.io/leases/kube-system/kube-scheduler"
 @pytest.mark.anyio
 async def test_a_reading_of_a_faulty_clock_is_converted_to_true_time() -> None:
     async with Cluster(1, 0, listen=None) as cluster:
-        history, faults = ClockHistory(), cluster.faults
+        history = ClockHistory()
+        faults = cluster.faults
         history.follow(cluster)
-        clock, readings = faults.clocks.at("master/1"), []
+        clock = faults.clocks.at("master/1")
+        readings = []
 
         async def read() -> None:
             await anyio.sleep(3)
@@ -37,24 +39,24 @@ async def test_a_reading_of_a_faulty_clock_is_converted_to_true_time() -> None:
             assert history.true_s("master-1", read_s) == pytest.approx(true_s, abs=1e-3)
 
 
-@pytest.mark.parametrize(("after_s", "given_back", "found"), [(1.9, False, 1), (2.1, False, 0),
-                                                              (0.1, True, 0)])  # fmt: skip
-def test_a_lease_that_changes_hands_too_early_is_found(
-    after_s: float, given_back: bool, found: int
+@pytest.mark.parametrize(
+    ("after_s", "released", "violation_count"), [(1.9, False, 1), (2.1, False, 0), (0.1, True, 0)]
+)
+def test_lease_takeover_before_the_renew_deadline_is_a_violation(
+    after_s: float, released: bool, violation_count: int
 ) -> None:
     violations = Violations(INVARIANTS)
-    checker = LeaseExclusive(
-        violations, 2.0, lambda holder, read_s: read_s - 50.0 * ("2" in holder)
-    )
+    skew_s = {"master-1": 0.0, "master-2": 50.0}
+    checker = LeaseExclusive(violations, 2.0, lambda holder, read_s: read_s - skew_s[holder])
 
-    def tell(holder: str, seconds: float) -> None:
+    def write_lease(holder: str, seconds: float) -> None:
         spec = {"holderIdentity": holder, "renewTime": f"2026-01-01T00:00:{seconds:09.6f}Z"}
         checker(Change(1, LEASE, b"", {"spec": spec}, None))
 
-    tell("master-1", 1.0)
-    tell("master-1", 3.0)
-    if given_back:
-        tell("", 3.0)
-    tell("master-2", 3.0 + after_s + 50.0)
-    assert len(violations.first) == found
-    assert checker.handed_over == (not given_back)
+    write_lease("master-1", 1.0)
+    write_lease("master-1", 3.0)
+    if released:
+        write_lease("", 3.0)
+    write_lease("master-2", 3.0 + after_s + 50.0)
+    assert len(violations.first) == violation_count
+    assert checker.handed_over == (0 if released else 1)

@@ -1,4 +1,4 @@
-"""What must have come true at the end: a namespace that goes takes all that is in it along."""
+"""The convergence check requires that deleting a namespace deletes its objects."""
 
 from typing import Any
 
@@ -15,7 +15,7 @@ from kube_actors.simulation.cluster.faults import Shape
 SHAPE = Shape(masters=1, nodes=1, faults_s=2.0, verbs=("pause",))
 
 
-async def _a_space_comes_and_goes(simulation: ClusterSimulation) -> None:
+async def _create_and_delete_namespace(simulation: ClusterSimulation) -> None:
     async with simulation.client("client/space") as client:
         meta = {"name": "content", "namespace": "space"}
         await client.create(
@@ -25,20 +25,20 @@ async def _a_space_comes_and_goes(simulation: ClusterSimulation) -> None:
         await client.delete("namespaces", "space")
 
 
-def _live(part: Part) -> Violations:
+def _run(part: Part) -> Violations:
     plan = Plan(shape=SHAPE, users=0, registers=False, settle_s=10.0, setup=(part,))
     simulation = ClusterSimulation(0, plan=plan)
     simulation.run()
     return simulation.violations
 
 
-def test_what_is_left_of_a_namespace_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert _live(_a_space_comes_and_goes).first == {}
+def test_object_that_outlives_its_namespace_is_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert _run(_create_and_delete_namespace).first == {}
 
-    def finalize_at_once(state: Any, round_: Any) -> Any:
+    def finalize_at_once(state: Any, context: Any) -> Any:
         return (Update(namespace._finalized(state), "finalize"),)
 
-    careless = evolve(registry.NAMESPACE, reconcile=finalize_at_once)
-    monkeypatch.setattr(registry, "NAMESPACE", careless)
-    found = _live(_a_space_comes_and_goes).first
-    assert "is left of a namespace that is gone" in found["controllers-converge"].text
+    buggy_controller = evolve(registry.NAMESPACE, reconcile=finalize_at_once)
+    monkeypatch.setattr(registry, "NAMESPACE", buggy_controller)
+    violations = _run(_create_and_delete_namespace).first
+    assert "is left of a namespace that is gone" in violations["controllers-converge"].text

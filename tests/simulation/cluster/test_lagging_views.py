@@ -1,4 +1,4 @@
-"""Whoever acts on a view that lags is refused again and again, and must not ask without a pause."""
+"""Components with stale caches back off when their requests are rejected."""
 
 from collections import Counter, defaultdict
 from contextlib import suppress
@@ -28,7 +28,7 @@ KINDS = ("pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jo
 
 
 class Lagging(MemoryNetwork):
-    """Once ``stalled``, every other watch of the components tells no more, as the seed has it."""
+    """Once ``stalled``, a random half of the components' watches deliver no more events."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
@@ -40,36 +40,43 @@ class Lagging(MemoryNetwork):
         kind, source, target, number, *_ = envelope
         if self.stalled and kind == CALL and source.startswith(COMPONENTS):
             self.calls[source] += 1
-        is_news = self.stalled and kind == ITEM and target.startswith(COMPONENTS)
-        if not (is_news and self._is_silent[target, number]):
+        is_watch_event = self.stalled and kind == ITEM and target.startswith(COMPONENTS)
+        if not (is_watch_event and self._is_silent[target, number]):
             super().send(envelope)
 
 
 async def calls_while_stalled(seed: int) -> Counter[str]:
-    network, draw, violations = Lagging(seed), Random(seed), Violations(INVARIANTS)
+    network = Lagging(seed)
+    draw = Random(seed)
+    violations = Violations(INVARIANTS)
     nodes = [NodeSpec(runtime="simulated", script=Script(start=Stage(delay_s=1.0)))] * 2
-    timings, clock = Timings.quick(), Clock(1.8e9)
+    timings = Timings.quick()
+    clock = Clock(1.8e9)
     async with Cluster(
         1, nodes, listen=None, seed=seed, clock=clock, network=network, timings=timings
     ) as cluster:
         client = cluster.client
-        user = Workload(client, "client/user", draw, Acknowledged(History(violations), violations))
+        workload = Workload(
+            client, "client/user", draw, Acknowledged(History(violations), violations)
+        )
         with anyio.move_on_after(draw.uniform(1, 12)):
-            await user.run()
+            await workload.run()
         network.stalled = True
         for kind in KINDS:
-            for each in (await client.list(kind, "default"))["items"]:
+            for obj in (await client.list(kind, "default"))["items"]:
                 with suppress(StatusError):
-                    await client.delete(kind, each["metadata"]["name"], "default", grace_period_s=0)
+                    await client.delete(kind, obj["metadata"]["name"], "default", grace_period_s=0)
         with anyio.move_on_after(LAG_S):
-            await user.run()
+            await workload.run()
     return network.calls
 
 
 @pytest.mark.sample(3)
 @pytest.mark.parametrize("backend", determinism.BACKENDS)
 @pytest.mark.parametrize("seed", range(5, 12))
-def test_nobody_asks_in_a_circle_about_what_is_gone(seed: int, backend: str) -> None:
+def test_components_with_stale_caches_do_not_hot_loop_on_deleted_objects(
+    seed: int, backend: str
+) -> None:
     calls = determinism.run(partial(calls_while_stalled, seed), backend=backend, seed=seed)
-    # A controller that has missed its owner's end and the collector undo each other, at their pace.
+    # A controller that missed its owner's deletion races the garbage collector, rate-limited.
     assert 0 < max(calls.values()) < 100 * LAG_S, calls

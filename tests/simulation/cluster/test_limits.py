@@ -1,4 +1,4 @@
-"""How much may be at a time, and which faults the budget does not allow."""
+"""The checkers of limits, and the fault budget."""
 
 from typing import Any
 
@@ -24,35 +24,37 @@ from kube_actors.simulation.cluster.scenarios import GENERAL, ClusterScenario
         (5, {"type": "Recreate"}, 5),
     ],
 )
-def test_a_deployment_may_have_so_many_pods(
+def test_deployment_pod_limit_is_replicas_plus_max_surge(
     replicas: int, strategy: dict[str, Any], most: int
 ) -> None:
     assert most_pods({"spec": {"replicas": replicas, "strategy": strategy}}) == most
 
 
-def test_what_was_asked_for_lately_counts_and_what_was_long_ago_does_not() -> None:
-    lately = RecentValues()
+def test_recent_maximum_ignores_values_older_than_the_staleness_window() -> None:
+    recent = RecentValues()
     for revision, number in ((10, 7), (50, 2), (300, 3)):
-        lately.note("a", revision, number)
-    assert [lately.most("a", at) for at in (300, 600)] == [3, 3]
-    lately.note("a", 610, 1)
-    assert lately.most("a", 620) == 3
-    assert lately.most("b", 620) == 0
+        recent.note("a", revision, number)
+    assert [recent.most("a", revision) for revision in (300, 600)] == [3, 3]
+    recent.note("a", 610, 1)
+    assert recent.most("a", 620) == 3
+    assert recent.most("b", 620) == 0
 
 
-def test_what_a_pod_asks_for_is_the_sum_of_its_containers() -> None:
+def test_pod_requests_are_the_sum_of_its_container_requests() -> None:
     containers = [{"resources": {"requests": {"cpu": "250m"}}}, {},
                   {"resources": {"requests": {"cpu": 1, "memory": "1Ki"}}}]  # fmt: skip
     assert requests({"spec": {"containers": containers}}) == {"cpu": 1.25, "memory": 1024}
 
 
-def test_two_services_with_one_address_are_found_and_an_address_may_go_to_another() -> None:
+def test_duplicate_cluster_ip_is_a_violation_but_reuse_after_deletion_is_not() -> None:
     violations = Violations(INVARIANTS)
     checker = ServiceAddresses(violations)
 
-    def service(name: str, revision: int, ip: str, had: str = "") -> None:
+    def service(name: str, revision: int, ip: str, old_ip: str = "") -> None:
         key = f"/registry/core/services/default/{name}"
-        new, old = ({"spec": {"clusterIPs": [a]}} if a else None for a in (ip, had))
+        new, old = (
+            {"spec": {"clusterIPs": [address]}} if address else None for address in (ip, old_ip)
+        )
         checker(Change(revision, key, b"", new, old))
 
     service("a", 1, "10.0.0.1")
@@ -67,7 +69,7 @@ def test_two_services_with_one_address_are_found_and_an_address_may_go_to_anothe
     ].text  # fmt: skip
 
 
-def test_a_run_says_which_faults_the_budget_withheld() -> None:
+def test_run_lists_faults_skipped_to_preserve_a_quorum() -> None:
     plan = evolve(GENERAL, shape=Shape(nodes=1, faults_s=3.0), users=0, registers=False)
     schedule = FaultSchedule.of(
         [

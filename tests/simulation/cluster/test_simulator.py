@@ -1,4 +1,4 @@
-"""A simulated cluster keeps its promises, tells one story per seed, and notices planted bugs."""
+"""A simulated cluster satisfies its invariants, and its seed determines the run."""
 
 from collections import Counter
 from functools import cache
@@ -29,16 +29,16 @@ SHORT = FaultSchedule.of(
 
 
 ALWAYS = ("store: leader elected", "store: write passed on", "lease of a leader taken", "pod bound")
-"""What happens in every run; ``make soak`` looks for all that is counted."""
+"""The coverage points that every run reaches; ``make soak`` checks the rest."""
 
 
-def breached(simulation: ClusterSimulation) -> dict[str, str]:
+def violations_found(simulation: ClusterSimulation) -> dict[str, str]:
     return {name: violation.text for name, violation in simulation.violations.first.items()}
 
 
 @cache
-def lived(backend: str = "asyncio") -> ClusterSimulation:
-    """The short life of one seed, which several tests compare theirs with."""
+def baseline_run(backend: str = "asyncio") -> ClusterSimulation:
+    """Run one short seed, which several tests compare their runs with."""
     simulation = ClusterSimulation(5, backend=backend, schedule=SHORT, plan=SMALL)
     simulation.run()
     return simulation
@@ -46,11 +46,11 @@ def lived(backend: str = "asyncio") -> ClusterSimulation:
 
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("backend", BACKENDS)
-def test_one_seed_is_one_run_and_keeps_every_promise(backend: str) -> None:
-    first = lived(backend)
+def test_same_seed_gives_the_same_digest_and_no_violations(backend: str) -> None:
+    first = baseline_run(backend)
     second = ClusterSimulation(5, backend=backend, schedule=SHORT, plan=SMALL)
     second.run()
-    assert breached(first) == {}
+    assert violations_found(first) == {}
     assert first.digest == second.digest
     assert first.network.steps > 2000
     assert first.acknowledged.count > 5
@@ -58,7 +58,7 @@ def test_one_seed_is_one_run_and_keeps_every_promise(backend: str) -> None:
 
 
 @pytest.mark.soak
-def test_a_seed_of_the_general_scenario_keeps_every_promise() -> None:
+def test_general_scenario_passes_and_reaches_the_common_coverage_points() -> None:
     run = find_scenario("cluster").run(10)
     assert run.findings == ()
     assert run.schedule == draw_schedule(10, GENERAL.shape)
@@ -68,66 +68,68 @@ def test_a_seed_of_the_general_scenario_keeps_every_promise() -> None:
     assert [name for name in ALWAYS if not counts[name]] == []
 
 
-def test_a_store_runs_out_of_room_and_its_cluster_recovers() -> None:
+def test_cluster_recovers_after_the_store_exceeds_its_quota() -> None:
     simulation = ClusterSimulation(0, schedule=SHORT, plan=evolve(FULL, shape=SMALL.shape))
     simulation.run()
-    assert breached(simulation) == {}
+    assert violations_found(simulation) == {}
     reached = ("no room", "alarm raised", "lease expired", "history compacted", "alarm ended")
     assert [name for name in reached if not simulation.coverage[f"store: {name}"]] == []
 
 
-def test_a_majority_is_lost_and_the_cluster_is_read_only(monkeypatch: pytest.MonkeyPatch) -> None:
-    judged: list[int] = []
+def test_cluster_is_read_only_after_quorum_loss(monkeypatch: pytest.MonkeyPatch) -> None:
+    checked_masters: list[int] = []
     checker = cluster_read_only.check_responses
 
-    def counted(violations: Violations, master: int, *answers: object) -> None:
-        judged.append(master)
-        checker(violations, master, *answers)  # type: ignore[arg-type]
+    def counted(violations: Violations, master: int, *responses: object) -> None:
+        checked_masters.append(master)
+        checker(violations, master, *responses)  # type: ignore[arg-type]
 
     monkeypatch.setattr(cluster_read_only, "check_responses", counted)
     assert find_scenario("cluster-readonly").run(2).findings == ()
-    assert len(judged) > 5
+    assert len(checked_masters) > 5
 
 
-def test_a_fork_goes_the_same_way_and_then_another() -> None:
-    origin = lived()
-    met: list[str] = []
+def test_fork_matches_its_origin_until_the_fork_point_and_then_diverges() -> None:
+    origin = baseline_run()
+    calls: list[str] = []
 
-    async def strike(simulation: ClusterSimulation) -> None:
+    async def crash_scheduler(simulation: ClusterSimulation) -> None:
         simulation.cluster.faults.crash("scheduler/3")
-        met.append("here")
+        calls.append("here")
 
-    other = origin.fork(4000, strike, schedule=FaultSchedule())
-    other.run()
-    assert met == ["here"]
-    assert other.digest_at_fork == origin.network.digests[3] == other.network.digests[3]
-    assert other.digest != origin.digest
-    assert breached(other) == {}
+    forked = origin.fork(4000, crash_scheduler, schedule=FaultSchedule())
+    forked.run()
+    assert calls == ["here"]
+    assert forked.digest_at_fork == origin.network.digests[3] == forked.network.digests[3]
+    assert forked.digest != origin.digest
+    assert violations_found(forked) == {}
 
 
-def test_a_run_is_recorded_when_asked_and_goes_no_other_way_for_it() -> None:
+def test_recording_captures_faults_and_messages_without_changing_the_run() -> None:
     recording = Recording("cluster", 5)
     recorded = ClusterSimulation(5, schedule=SHORT, plan=SMALL, recording=recording)
     recorded.run()
-    assert recorded.digest == lived().digest
+    assert recorded.digest == baseline_run().digest
     assert {window.verb for window in recording.windows} == {"kill", "loss", "crash"}
-    assert all((w.end_s == w.begin_s) == (w.verb == "crash") for w in recording.windows)
-    assert {m.fate for m in recording.messages} >= {"delivered", "lost"}
+    assert all(
+        (window.end_s == window.begin_s) == (window.verb == "crash") for window in recording.windows
+    )
+    assert {message.fate for message in recording.messages} >= {"delivered", "lost"}
     assert any(event.kind == "operation" for event in recording.events)
 
 
-def test_what_breaks_inside_a_run_is_a_finding() -> None:
-    async def stumble(simulation: ClusterSimulation) -> None:
+def test_exception_in_a_workload_is_a_crash_violation() -> None:
+    async def failing_part(simulation: ClusterSimulation) -> None:
         raise LookupError("a part of the test")
 
-    simulation = ClusterSimulation(1, schedule=FaultSchedule(), plan=Plan(parts=(stumble,)))
+    simulation = ClusterSimulation(1, schedule=FaultSchedule(), plan=Plan(parts=(failing_part,)))
     simulation.run()
-    assert "LookupError: a part of the test" in breached(simulation)["crash"]
-    assert "test_simulator.py" in breached(simulation)["crash"]
+    assert "LookupError: a part of the test" in violations_found(simulation)["crash"]
+    assert "test_simulator.py" in violations_found(simulation)["crash"]
 
 
 @pytest.mark.parametrize(
-    ("fault", "says"),
+    ("fault", "message"),
     [
         (Fault(1.0, "melt", ("master/1",)), "there is no such verb"),
         (Fault(1.0, "kill", ("master/9",), 2.0), "master/9"),
@@ -136,28 +138,28 @@ def test_what_breaks_inside_a_run_is_a_finding() -> None:
         (Fault(1.0, "drop", ("master/1", "master/2"), 2.0, 7.0), "amount"),
     ],
 )
-def test_an_impossible_schedule_is_refused_before_anything_runs(fault: Fault, says: str) -> None:
-    with pytest.raises(ScheduleError, match=says):
+def test_invalid_schedule_is_rejected_before_the_run(fault: Fault, message: str) -> None:
+    with pytest.raises(ScheduleError, match=message):
         ClusterSimulation(1, schedule=FaultSchedule.of([fault]))
-    with pytest.raises(ScheduleError, match=says):
+    with pytest.raises(ScheduleError, match=message):
         find_scenario("cluster").run(1, schedule=FaultSchedule.of([fault]))
 
 
-def test_an_unknown_backend_is_refused() -> None:
+def test_an_unknown_backend_is_rejected() -> None:
     with pytest.raises(ValueError, match="use asyncio or trio"):
         ClusterSimulation(1, backend="curio")
 
 
-def test_the_weather_knows_every_verb_and_keeps_to_its_budget() -> None:
+def test_fault_generator_uses_every_pattern_and_respects_its_limits() -> None:
     seen: dict[str, None] = {}
     for seed in range(200):
         schedule = draw_schedule(seed, Shape())
         seen.update(dict.fromkeys(schedule.verbs))
-        dead = [f.fault.targets[0] for f in schedule.faults if f.verb == "destroy"]
+        dead = [fault.fault.targets[0] for fault in schedule.faults if fault.verb == "destroy"]
         assert sum(name.startswith("master/") for name in dead) <= 1
         assert sum(name.startswith("node/") for name in dead) <= 2
-        drifts = [f for f in schedule.faults if f.verb == "clock-drift"]
-        assert all(0.5 < f.fault.rate < 2 for f in drifts)
+        drifts = [fault for fault in schedule.faults if fault.verb == "clock-drift"]
+        assert all(0.5 < fault.fault.rate < 2 for fault in drifts)
         for first, second in combinations(drifts, 2):
             assert first.fault.targets != second.fault.targets or first.until_s <= second.at_s
         ClusterSimulation(seed, schedule=schedule)  # It validates the schedule.
@@ -165,12 +167,12 @@ def test_the_weather_knows_every_verb_and_keeps_to_its_budget() -> None:
     assert set(seen) == {pattern.build(("a", "b"), 1).name for pattern in PATTERNS.values()}
 
 
-def test_no_generated_fault_ends_after_a_phase_whose_length_is_not_round() -> None:
+def test_rounding_does_not_extend_a_fault_past_the_fault_phase() -> None:
     schedules = (draw_schedule(seed, Shape(faults_s=20 / 3)) for seed in range(10))
-    assert max(f.until_s or 0 for schedule in schedules for f in schedule.faults) == 20 / 3
+    assert max(fault.until_s or 0 for schedule in schedules for fault in schedule.faults) == 20 / 3
 
 
-def test_scenarios_and_promises_say_what_they_are() -> None:
+def test_scenarios_and_invariants_have_descriptions() -> None:
     scenarios = load_scenarios()
     assert all(scenarios[name].summary for name in ("cluster", "cluster-trio", "cluster-readonly"))
     assert all(sentence.endswith(".") for sentence in INVARIANTS.values())
@@ -180,20 +182,23 @@ def test_scenarios_and_promises_say_what_they_are() -> None:
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     "name",
-    ["cluster", *(f"cluster-{one}" for one in ("crowded", "trio", "rollout", "readonly", "full"))],
+    [
+        "cluster",
+        *(f"cluster-{suffix}" for suffix in ("crowded", "trio", "rollout", "readonly", "full")),
+    ],
 )
-def test_many_seeds_keep_every_promise(name: str) -> None:
-    found = {seed: find_scenario(name).run(seed).findings for seed in range(1000, 1050)}
-    assert {seed: findings for seed, findings in found.items() if findings} == {}
+def test_invariants_hold_for_many_seeds(name: str) -> None:
+    findings_by_seed = {seed: find_scenario(name).run(seed).findings for seed in range(1000, 1050)}
+    assert {seed: findings for seed, findings in findings_by_seed.items() if findings} == {}
 
 
 @pytest.mark.soak
-def test_everything_that_is_counted_is_reached() -> None:
+def test_seeds_reach_all_but_two_rare_coverage_points() -> None:
     counts: Counter[str] = Counter()
     for name in ("cluster", "cluster-crowded", "cluster-full"):
         for seed in (10, 11, 12):
             counts.update(dict(find_scenario(name).run(seed).events))
     never = {name for name in COVERAGE_POINTS if not counts[name]}
-    # A leader has to go at the right moment, a watch be slower than any apiserver's: the store
-    # world reaches both.
+    # These need a precisely timed leader change or a very slow watch. The store simulation
+    # reaches both.
     assert never <= {"store: request repeated", "store: watch overtaken"}

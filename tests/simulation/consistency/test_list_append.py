@@ -49,11 +49,13 @@ def history(text, *, sequential=False):
         ("x+1 info, x=, x=1, y+1 fail, y=", None, "read-uncommitted"),
     ],
 )
-def test_an_anomaly_is_reported_from_its_level_on(text, name, weakest):
-    found = [CHECKERS[f"list-append/{level}"](history(text, sequential=True)) for level in LEVELS]
+def test_anomaly_is_reported_only_at_isolation_levels_that_forbid_it(text, name, weakest):
+    anomalies = [
+        CHECKERS[f"list-append/{level}"](history(text, sequential=True)) for level in LEVELS
+    ]
     allowed = LEVELS.index(weakest)
     expected = [None] * allowed + [name] * (len(LEVELS) - allowed)
-    assert [anomaly and anomaly.name for anomaly in found] == expected
+    assert [anomaly and anomaly.name for anomaly in anomalies] == expected
 
 
 def test_the_cycle_is_drawn_with_the_reason_for_each_edge():
@@ -79,12 +81,15 @@ def test_repeated_elements_and_changed_steps_are_errors():
 
 def interleaved(random):
     """Run four transactions without isolation, and give them arbitrary times."""
-    lists, words = {"x": "", "y": ""}, [[], [], [], []]
+    lists = {"x": "", "y": ""}
+    words = [[], [], [], []]
     for element, owner in enumerate(random.sample([0, 0, 0, 1, 1, 2, 2, 3], 8)):
-        key, appends = random.choice("xy"), random.random() < 0.5
+        key = random.choice("xy")
+        appends = random.random() < 0.5
         lists[key] += str(element) if appends else ""
         words[owner].append(f"{key}+{element}" if appends else f"{key}={lists[key]}")
-    calls, times = history(",".join(map(" ".join, words))), random.sample(range(8), 8)
+    calls = history(",".join(map(" ".join, words)))
+    times = random.sample(range(8), 8)
     for call in calls:
         call.invoked, call.returned = sorted((times.pop(), times.pop()))
     return sorted(calls, key=lambda call: call.invoked)
@@ -100,12 +105,15 @@ def is_serial(order):
     return True
 
 
-def test_the_verdict_equals_that_of_trying_every_serial_order():
+def test_serializability_verdict_matches_brute_force():
     verdicts = set()
     for seed in range(500):
         calls = interleaved(Random(seed))
         orders = list(filter(is_serial, permutations(calls)))
-        strict = any(all(a.invoked < b.returned for a, b in combinations(o, 2)) for o in orders)
+        strict = any(
+            all(earlier.invoked < later.returned for earlier, later in combinations(order, 2))
+            for order in orders
+        )
         assert (CHECKERS["list-append/serializable"](calls) is None) == bool(orders), seed
         assert (CHECKERS["list-append"](calls) is None) == strict, seed
         verdicts.add((bool(orders), strict))

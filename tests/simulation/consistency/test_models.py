@@ -13,10 +13,8 @@ def edn(text):
         request, _, result = call.partition(">")
         words = request.split()
         mark = words.pop(0) if words[0] in ("fail", "info", "final") else "ok"
-        value, outcome = (
-            " ".join(words[1:]) or "nil",
-            "ok :final? true" if mark == "final" else mark,
-        )
+        value = " ".join(words[1:]) or "nil"
+        outcome = "ok :final? true" if mark == "final" else mark
         lines.append(f"{{:process 0 :type :invoke :f :{words[0]} :value {value}}}")
         lines.append(f"{{:process 0 :type :{outcome} :f :{words[0]} :value {result or value}}}")
     return "\n".join(lines)
@@ -64,7 +62,7 @@ def edn(text):
         ("list-append/si", "add 1", 2, "list-append/snapshot-isolation"),
     ],
 )
-def test_a_history_gets_its_verdict(model, text, code, output, tmp_path):
+def test_sim_check_gives_the_expected_verdict_for_each_model(model, text, code, output, tmp_path):
     path = tmp_path / "history.edn"
     path.write_text(edn(text))
     result = CliRunner().invoke(main, ["sim", "check", str(path), "--model", model])

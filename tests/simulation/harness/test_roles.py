@@ -1,4 +1,4 @@
-"""Who leads is read from the messages of Raft, and nothing else is made of them."""
+"""Raft roles are inferred from the members' messages."""
 
 import kube_actors.store.member.raft_wire  # noqa: F401  makes Raft's messages ones that can be sent
 from kube_actors import raft
@@ -7,17 +7,17 @@ from kube_actors.simulation import Recording
 from kube_actors.simulation.harness.roles import RoleTracker
 
 
-def heard(*messages: tuple[int, object]) -> list[tuple[str, str, str, dict[str, object]]]:
+def events_from(*messages: tuple[int, object]) -> list[tuple[str, str, str, dict[str, object]]]:
     recording = Recording()
     roles = RoleTracker(recording)
     for step, (member, message) in enumerate(messages):
         envelope = Envelope(TELL, f"store/{member}", "store/9", 0, encode(message))
         assert roles.hear(envelope, f"store/{member}", step, 0.0) == type(message).__name__
-    return [(e.lane, e.kind, e.text, dict(e.data)) for e in recording.events]
+    return [(event.lane, event.kind, event.text, dict(event.data)) for event in recording.events]
 
 
-def test_who_asks_for_votes_and_then_appends_has_become_leader() -> None:
-    assert heard(
+def test_roles_are_inferred_from_votes_and_heartbeats() -> None:
+    assert events_from(
         (1, raft.Vote(1, 2, 3, 0, 0)),
         (1, raft.Heartbeat(1, 2, 3, 7, 0)),
         (1, raft.Heartbeat(1, 2, 3, 7, 1)),
@@ -30,17 +30,17 @@ def test_who_asks_for_votes_and_then_appends_has_become_leader() -> None:
     ]
 
 
-def test_what_comes_late_from_an_older_term_changes_nothing() -> None:
-    assert heard(
+def test_message_from_a_stale_term_does_not_change_the_role() -> None:
+    assert events_from(
         (1, raft.HeartbeatReply(1, 2, 5, 0)),
         (1, raft.Heartbeat(1, 2, 4, 0, 0)),
     ) == [("store/1", "role", "follower", {"term": 5})]
 
 
-def test_what_is_no_message_keeps_the_name_of_its_envelope() -> None:
+def test_label_falls_back_to_the_envelope_kind_without_a_valid_message() -> None:
     roles = RoleTracker(Recording())
     assert roles.hear(Envelope(CANCEL, "a", "b"), "a", 0, 0.0) == "cancel"
     broken = Envelope(CALL, "a", "b", 1, Frame(b"\xc1", ()))
     assert roles.hear(broken, "a", 0, 0.0) == "call"
-    asked = Envelope(CALL, "a", "b", 1, encode(raft.TimeoutNow(1, 2, 3)))
-    assert roles.hear(asked, "a", 0, 0.0) == "call TimeoutNow"
+    request = Envelope(CALL, "a", "b", 1, encode(raft.TimeoutNow(1, 2, 3)))
+    assert roles.hear(request, "a", 0, 0.0) == "call TimeoutNow"

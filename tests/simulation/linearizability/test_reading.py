@@ -1,4 +1,4 @@
-"""What is no history is refused in one line that says where."""
+"""Histories are parsed, and malformed ones are rejected with their position."""
 
 import json
 import math
@@ -32,7 +32,7 @@ OK = "{:process 0, :type :ok, :f :write, :value 1}\n"
 
 
 @pytest.mark.parametrize(
-    ("text", "model", "said"),
+    ("text", "model", "message"),
     [
         ("", "register", "line 1: no operation in the whole file"),
         (OK, "register", "line 1:1: process 0 completes write, which it never invoked"),
@@ -76,10 +76,12 @@ OK = "{:process 0, :type :ok, :f :write, :value 1}\n"
         ('[{"process": 0,', "register", "line 1:"),
     ],
 )
-def test_what_is_no_history_is_refused_with_its_place(text: str, model: str, said: str) -> None:
+def test_malformed_history_is_rejected_with_its_position(
+    text: str, model: str, message: str
+) -> None:
     with pytest.raises(HistoryError) as caught:
         operations(read_history(text), MODELS[model])
-    assert str(caught.value).startswith(said)
+    assert str(caught.value).startswith(message)
     assert "\n" not in str(caught.value)
     assert len(str(caught.value)) < 200
 
@@ -104,12 +106,12 @@ def test_what_is_no_history_is_refused_with_its_place(text: str, model: str, sai
         ("^{:line 1} [^:private a]", ("a",)),
     ],
 )
-def test_edn_is_read(text: str, value: object) -> None:
+def test_edn_values_are_parsed(text: str, value: object) -> None:
     assert [placed.value for placed in read_edn(text)] == [value]
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("[1\n  )", "2:3: ) closes nothing"),
         ('\n "abc', "2:2: a text that never ends"),
@@ -123,24 +125,24 @@ def test_edn_is_read(text: str, value: object) -> None:
         ("#:a{:b 1, :a/b 2}", "1:1: the map has a key twice"),
     ],
 )
-def test_what_is_no_edn_is_refused_with_line_and_column(text: str, said: str) -> None:
+def test_invalid_edn_is_rejected_with_line_and_column(text: str, message: str) -> None:
     with pytest.raises(EdnError) as caught:
         list(read_edn(text))
-    assert str(caught.value).startswith(said)
+    assert str(caught.value).startswith(message)
 
 
-def test_a_history_in_one_vector_has_its_places_line_by_line() -> None:
+def test_events_inside_a_vector_keep_their_line_and_column() -> None:
     text = (
         "[{:type :invoke, :process 0, :f :write, :value 1}\n"
         " {:type :ok, :process 0, :f :write, :value 1}]\n"
         "{:type :invoke, :process 0, :f :write, :value [[2]]}\n"
     )
-    places = [event.where for event in read_history(text, keyed=False)]
-    assert places == ["line 1:2", "line 2:2", "line 3:1"]
+    positions = [event.where for event in read_history(text, keyed=False)]
+    assert positions == ["line 1:2", "line 2:2", "line 3:1"]
 
 
 @given(st.text(alphabet=st.sampled_from(list('{}[]()#_:\\"; \n1a,^.-'))) | st.text())
-def test_any_text_is_read_or_refused(text: str) -> None:
+def test_arbitrary_text_is_parsed_or_rejected_without_a_crash(text: str) -> None:
     with suppress(HistoryError):
         operations(read_history(text), MODELS["register"])
 
@@ -151,27 +153,34 @@ def test_any_text_is_read_or_refused(text: str) -> None:
         lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner),
     )
 )
-def test_any_json_is_read_or_refused(value: object) -> None:
+def test_arbitrary_json_is_parsed_or_rejected_without_a_crash(value: object) -> None:
     event = {"process": 0, "type": "invoke", "f": "write", "value": value}
     for text in (json.dumps(value), json.dumps(event), json.dumps([event])):
         with suppress(HistoryError):
             operations(read_history(text, format="json"), MODELS["key-value"])
 
 
-def test_failed_operations_did_not_happen_and_unknown_ones_stay_open() -> None:
+def test_failed_operations_are_dropped_and_indeterminate_ones_stay_open() -> None:
     text = (
         W + OK.replace(":ok", ":fail") + W + OK.replace(":ok", ":info") + W.replace("0,", "7,", 1)
     )
-    done = operations(read_history(text), MODELS["register"])
-    assert [(o.process, o.known) for o in done] == [(0, False), (7, False)]
+    paired = operations(read_history(text), MODELS["register"])
+    assert [(operation.process, operation.known) for operation in paired] == [
+        (0, False),
+        (7, False),
+    ]
 
 
-def test_a_key_is_a_field_or_the_first_of_every_pair() -> None:
+def test_key_is_read_from_the_key_field_or_from_key_value_pairs() -> None:
     pairs = read_history(W.replace("1}", "[:x 1]}"))
     field = read_history(W.replace("1}", "1, :key :x}"))
-    assert [(e.key, e.value) for e in pairs] == [(e.key, e.value) for e in field] == [("x", 1)]
+    assert (
+        [(event.key, event.value) for event in pairs]
+        == [(event.key, event.value) for event in field]
+        == [("x", 1)]
+    )
     cas = read_history(W.replace("write", "cas").replace("1}", "[1 2]}"))
-    assert [(e.key, e.value) for e in cas] == [(None, (1, 2))]
+    assert [(event.key, event.value) for event in cas] == [(None, (1, 2))]
     with pytest.raises(HistoryError, match="value is 1, expected \\[key value\\]"):
         read_history(W, keyed=True)
 
@@ -186,20 +195,24 @@ def test_a_transaction_on_one_key_is_one_operation() -> None:
         "{:process 0, :type :info, :f :txn, :value nil}\n"
     )
     events = read_history(text)
-    assert [(e.function, e.key) for e in events[::2]] == [("txn", 3), ("read", 3), ("append", 3)]
+    assert [(event.function, event.key) for event in events[::2]] == [
+        ("txn", 3),
+        ("read", 3),
+        ("append", 3),
+    ]
     assert events[-1].key == 3
     judgement = check(events, MODELS["append"])
     assert judgement.verdict is Verdict.LINEARIZABLE
     torn = read_history(text.replace("[[:r 3 [2]]]", "[[:r 3 []]]"))
-    said = explain(check(torn, MODELS["append"]), MODELS["append"])
-    assert said.startswith("NOT linearizable: 3 operations, as an append")
-    assert "txn append 2, read → [2]" in said
+    output = explain(check(torn, MODELS["append"]), MODELS["append"])
+    assert output.startswith("NOT linearizable: 3 operations, as an append")
+    assert "txn append 2, read → [2]" in output
     single = T.replace("[:append 3 2] [:r 3 nil]", "[:w 3 2]")
     written = read_history(single + single.replace("invoke", "ok"))
     assert check(written, MODELS["register"]).verdict is Verdict.LINEARIZABLE
 
 
-def test_an_old_read_may_be_old_but_not_wrong() -> None:
+def test_serializable_read_must_match_the_state_at_its_revision() -> None:
     replay = Replay([RevisionWrite(2, "a", "1"), RevisionWrite(4, "a", None)])
     reads = [
         RevisionRead(1, "a", None, "one"),
@@ -215,7 +228,7 @@ def test_an_old_read_may_be_old_but_not_wrong() -> None:
         Replay([RevisionWrite(2, "a", "1"), RevisionWrite(2, "a", "2")])
 
 
-def test_the_command_exits_with_the_verdict(tmp_path: Path) -> None:
+def test_sim_check_exit_code_reflects_the_verdict(tmp_path: Path) -> None:
     from click.testing import CliRunner
 
     from kube_actors.cli.sim.check import check
@@ -226,26 +239,26 @@ def test_the_command_exits_with_the_verdict(tmp_path: Path) -> None:
         result = CliRunner().invoke(check, [str(argument) for argument in arguments])
         return result.exit_code, result.output
 
-    code, said = run(histories / "stale-read.edn", "--model", "register")
-    assert (code, "register has no 'cas'" in said) == (2, True)
-    code, said = run(histories / "stale-read.edn", "--model", "cas-register")
-    assert (code, "NOT linearizable" in said) == (1, True)
-    code, said = run(histories / "independent-keys.edn", "--model", "cas-register")
-    assert (code, said) == (0, "linearizable: 5 operations on 2 keys, as a cas-register\n")
-    code, said = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "1e-9")
-    assert (code, "unknown: " in said) == (3, True)
+    code, output = run(histories / "stale-read.edn", "--model", "register")
+    assert (code, "register has no 'cas'" in output) == (2, True)
+    code, output = run(histories / "stale-read.edn", "--model", "cas-register")
+    assert (code, "NOT linearizable" in output) == (1, True)
+    code, output = run(histories / "independent-keys.edn", "--model", "cas-register")
+    assert (code, output) == (0, "linearizable: 5 operations on 2 keys, as a cas-register\n")
+    code, output = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "1e-9")
+    assert (code, "unknown: " in output) == (3, True)
     (tmp_path / "bytes").write_bytes(b"\n\xff\xfe")
-    code, said = run(tmp_path / "bytes", "--model", "set")
-    assert (code, "bytes: line 2: byte 0xff is not valid UTF-8" in said) == (2, True)
+    code, output = run(tmp_path / "bytes", "--model", "set")
+    assert (code, "bytes: line 2: byte 0xff is not valid UTF-8" in output) == (2, True)
     (tmp_path / "failed").write_text(W + OK.replace(":ok", ":fail") + W)
-    code, said = run(tmp_path / "failed", "--model", "register")
-    assert (code, "no operation completed with :ok" in said) == (2, True)
-    code, said = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "nan")
-    assert (code, "'nan' is not a number" in said) == (2, True)
+    code, output = run(tmp_path / "failed", "--model", "register")
+    assert (code, "no operation completed with :ok" in output) == (2, True)
+    code, output = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "nan")
+    assert (code, "'nan' is not a number" in output) == (2, True)
     reading, writing = os.pipe()
     with open(reading, "rb"), open(writing, "wb"):
-        code, said = run(f"/dev/fd/{reading}", "--model", "set", "--timeout", "0.01")
-    assert (code, "while reading" in said) == (3, True)
+        code, output = run(f"/dev/fd/{reading}", "--model", "set", "--timeout", "0.01")
+    assert (code, "while reading" in output) == (3, True)
     result = CliRunner().invoke(check, ["-", "--model", "register"], (W + OK).encode("utf-16"))
     assert result.output == "linearizable: 1 operations, as a register\n"
 
@@ -290,15 +303,15 @@ def test_every_layout_of_jepsens_log_is_read(prefix: str) -> None:
         "0\t:fail\t:cas\t[1 2]\tno: (",
     ]
     events = read_history("".join(f"{prefix}{line}\r\n" for line in lines))
-    assert [(each.type, each.value) for each in events] == [("invoke", (1, 2)), ("fail", (1, 2))]
+    assert [(event.type, event.value) for event in events] == [("invoke", (1, 2)), ("fail", (1, 2))]
 
 
-def test_json_may_be_indented_and_its_events_know_their_lines() -> None:
+def test_indented_json_events_keep_their_line_numbers() -> None:
     events = [{"process": 0, "type": kind, "f": "read"} for kind in ("invoke", "ok")]
     array = read_history(json.dumps(events, indent=2))
-    stream = read_history("\n".join(json.dumps(each, indent=2) for each in events))
+    stream = read_history("\n".join(json.dumps(event, indent=2) for event in events))
     assert array == stream
-    assert [each.where for each in (*array, *stream)] == ["line 2", "line 7", "line 1", "line 6"]
+    assert [event.where for event in (*array, *stream)] == ["line 2", "line 7", "line 1", "line 6"]
 
 
 def long_wrong_history(writes: int) -> str:
@@ -306,22 +319,24 @@ def long_wrong_history(writes: int) -> str:
     return "".join(pairs) + (W + OK).replace("write", "read").replace("1}", "99}")
 
 
-def test_a_history_longer_than_one_turn_of_the_search_is_shrunk() -> None:
+def test_long_non_linearizable_history_shrinks_to_the_invalid_read() -> None:
     bad = check(read_history(long_wrong_history(2100)), MODELS["register"]).bad
     assert bad is not None
-    assert [each.result for each in bad.operations] == [99]
+    assert [operation.result for operation in bad.operations] == [99]
 
 
-def test_shrinking_stops_with_the_budget_and_still_names_the_culprit() -> None:
-    model, found, asked_late = MODELS["register"], [], []
+def test_timed_out_shrinking_still_reports_the_invalid_operation() -> None:
+    model = MODELS["register"]
+    verdicts = []
+    polls_after_verdict = []
 
     def expired() -> bool:
-        asked_late.extend(found)
-        return bool(found)
+        polls_after_verdict.extend(verdicts)
+        return bool(verdicts)
 
     history = operations(read_history(long_wrong_history(300)), model)
-    judgement = check_operations(history, model, expired=expired, on_violation=found.append)
+    judgement = check_operations(history, model, expired=expired, on_violation=verdicts.append)
     report = explain(judgement, model)
-    assert 0 < len(asked_late) < 5
+    assert 0 < len(polls_after_verdict) < 5
     assert "so that it cannot be: read → 99 (process 0, line 601:1)" in report
     assert len(report.splitlines()) < 150

@@ -1,4 +1,4 @@
-"""The checker against every order there is, and what it says about wrong histories."""
+"""The checker's verdicts, compared with brute force, and its counterexamples."""
 
 import subprocess
 import sys
@@ -37,10 +37,10 @@ HISTORIES = Path(__file__).parent / "histories"
 STRICT = CasRegister(strict=True)
 
 
-def is_linearizable_by_trying(done: Sequence[Operation], model: Model) -> bool:
+def is_linearizable_by_brute_force(history: Sequence[Operation], model: Model) -> bool:
     """Try every subset of the unknown operations in every order. Knows nothing of the search."""
-    known = [operation for operation in done if operation.known]
-    unknown = [operation for operation in done if not operation.known]
+    known = [operation for operation in history if operation.known]
+    unknown = [operation for operation in history if not operation.known]
     return any(
         fits(order, model)
         for count in range(len(unknown) + 1)
@@ -51,7 +51,9 @@ def is_linearizable_by_trying(done: Sequence[Operation], model: Model) -> bool:
 
 def fits(order: Sequence[Operation], model: Model) -> bool:
     for i, later in enumerate(order):
-        if later.returned is not None and any(later.returned < o.invoked for o in order[:i]):
+        if later.returned is not None and any(
+            later.returned < other.invoked for other in order[:i]
+        ):
             return False
     state = model.initial()
     for operation in order:
@@ -70,7 +72,7 @@ def fits(order: Sequence[Operation], model: Model) -> bool:
     wrong=st.booleans(),
 )
 @settings(max_examples=300, deadline=None)
-def test_the_verdict_is_that_of_trying_every_order(
+def test_linearizability_verdict_matches_brute_force(
     name: str, seed: int, clients: int, count: int, unknown: float, wrong: bool
 ) -> None:
     model = STRICT if name == "strict" else MODELS[name]
@@ -78,16 +80,18 @@ def test_the_verdict_is_that_of_trying_every_order(
     events = right_history(model, random, clients=clients, operations=count, unknown=unknown)
     if wrong:
         events = falsified(model, random, events)
-    done = operations(events, model)
-    expected = is_linearizable_by_trying(done, model)
+    history = operations(events, model)
+    expected = is_linearizable_by_brute_force(history, model)
     assert expected or wrong
     judgement = check(events, model)
     assert judgement.verdict is (Verdict.LINEARIZABLE if expected else Verdict.NOT)
     if judgement.bad is not None:
         assert judgement.bad.smallest
-        part = [o for o in judgement.bad.operations if not o.repeats]
-        again = [evolve(o, repeats=False) for o in judgement.bad.operations if o.repeats]
-        assert not is_linearizable_by_trying([*part, *again], model)
+        part = [other for other in judgement.bad.operations if not other.repeats]
+        repeating = [
+            evolve(other, repeats=False) for other in judgement.bad.operations if other.repeats
+        ]
+        assert not is_linearizable_by_brute_force([*part, *repeating], model)
 
 
 def test_both_verdicts_are_common_among_falsified_histories() -> None:
@@ -103,7 +107,7 @@ def test_both_verdicts_are_common_among_falsified_histories() -> None:
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_histories_that_are_right_by_construction_are_found_right(name: str) -> None:
+def test_generated_linearizable_histories_are_accepted(name: str) -> None:
     model = MODELS[name]
     for seed in range(20):
         events = right_history(model, Random(seed), clients=5, operations=150, unknown=0.05)
@@ -111,7 +115,7 @@ def test_histories_that_are_right_by_construction_are_found_right(name: str) -> 
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_taking_demands_away_never_makes_a_right_history_wrong(name: str) -> None:
+def test_relaxing_operations_preserves_linearizability(name: str) -> None:
     model = MODELS[name]
     for seed in range(100):
         random = Random(seed)
@@ -120,30 +124,31 @@ def test_taking_demands_away_never_makes_a_right_history_wrong(name: str) -> Non
         shrinker = _Shrinker(model, lambda: False)
         for _ in range(4):
             begin = random.randrange(len(part) + 1)
-            part = shrinker._without(part, range(begin, random.randint(begin, len(part))))
+            part = shrinker._relax_range(part, range(begin, random.randint(begin, len(part))))
             assert Search(model, part).advance(100_000) is True, seed
 
 
 @pytest.mark.parametrize("name", MODELS)
-def test_every_demand_of_the_smallest_bad_part_is_needed(name: str) -> None:
-    model, seen = MODELS[name], 0
+def test_shrunk_counterexample_is_minimal(name: str) -> None:
+    model = MODELS[name]
+    minimal_count = 0
     for seed in range(30):
         random = Random(seed)
         events = right_history(model, random, clients=4, operations=40, unknown=0.05)
         bad = check(falsified(model, random, events), model).bad
         if bad is None:
             continue
-        seen += bad.smallest
         if not bad.smallest:
             continue
+        minimal_count += 1
         part = list(bad.operations)
         assert Search(model, part).advance(100_000) is False
         shrinker = _Shrinker(model, lambda: False)
         for i, operation in enumerate(part):
             if not operation.repeats:
-                less = shrinker._without(part, range(i, i + 1))
-                assert less == part or Search(model, less).advance(100_000) is True
-    assert seen > 6
+                relaxed = shrinker._relax_range(part, range(i, i + 1))
+                assert relaxed == part or Search(model, relaxed).advance(100_000) is True
+    assert minimal_count > 6
 
 
 @pytest.mark.parametrize(
@@ -155,7 +160,9 @@ def test_every_demand_of_the_smallest_bad_part_is_needed(name: str) -> None:
         ("unknown-append.jsonl", "append", Verdict.LINEARIZABLE),
     ],
 )
-def test_histories_from_files(name: str, model: str, verdict: Verdict) -> None:
+def test_sample_history_files_get_the_expected_verdicts(
+    name: str, model: str, verdict: Verdict
+) -> None:
     events = read_history((HISTORIES / name).read_text())
     assert check(events, MODELS[model]).verdict is verdict
 
@@ -163,17 +170,17 @@ def test_histories_from_files(name: str, model: str, verdict: Verdict) -> None:
 def test_the_explanation_shows_the_stale_read_and_what_made_it_stale() -> None:
     model = MODELS["cas-register"]
     events = read_history((HISTORIES / "stale-read.edn").read_text())
-    said = explain(check(events, model), model)
-    assert said.startswith("NOT linearizable: 4 operations, as a cas-register\n")
-    assert "these 3 operations are enough, whatever else happened before:" in said
+    report = explain(check(events, model), model)
+    assert report.startswith("NOT linearizable: 4 operations, as a cas-register\n")
+    assert "these 3 operations are enough, whatever else happened before:" in report
     for line in ("line 2:1  process 0  write 1", "line 5:1  process 1  write 2", "┤  ✗"):
-        assert line in said
-    assert "the longest order that fits: write 1 · write 2\nthen the value is 2," in said
-    assert "so that it cannot be: read → 1 (process 2, line 7:1)" in said
+        assert line in report
+    assert "the longest order that fits: write 1 · write 2\nthen the value is 2," in report
+    assert "so that it cannot be: read → 1 (process 2, line 7:1)" in report
 
 
-def test_a_long_history_costs_no_more_for_each_operation_than_a_short_one() -> None:
-    """What was tried is remembered by what is open, not by all that was ever done."""
+def test_search_cache_keys_stay_small_for_a_long_history() -> None:
+    """A cached configuration has bits for the open operations, not for the whole history."""
     events = right_history(MODELS["register"], Random(1), clients=5, operations=20_000)
     search = Search(MODELS["register"], operations(events, MODELS["register"]))
     assert search.advance(1_000_000) is True
@@ -181,13 +188,13 @@ def test_a_long_history_costs_no_more_for_each_operation_than_a_short_one() -> N
 
 
 def hard_history() -> list[Event]:
-    """Many concurrent writes whose every order leads to another text, and an answer of none."""
+    """Return many concurrent appends, and a read that matches none of their orders."""
     events = [Event(i, "invoke", "append", chr(97 + i)) for i in range(12)]
     events += [Event(i, "ok", "append", chr(97 + i)) for i in range(12)]
     return [*events, Event(20, "invoke", "get"), Event(20, "ok", "get", "x")]
 
 
-def test_a_wrong_key_is_found_although_another_is_beyond_any_budget() -> None:
+def test_violation_is_found_even_if_another_key_exhausts_the_step_limit() -> None:
     hard = [evolve(event, key="hard") for event in hard_history()]
     wrong = []
     for i in range(40):
@@ -200,45 +207,45 @@ def test_a_wrong_key_is_found_although_another_is_beyond_any_budget() -> None:
     assert judgement.bad.operations[0].key == "wrong"
 
 
-def test_a_budget_of_steps_or_time_makes_it_undecided() -> None:
+def test_step_limit_or_timeout_gives_an_undecided_verdict() -> None:
     by_steps = check(hard_history(), KeyValue(), steps_max=5_000)
     assert (by_steps.verdict, by_steps.undecided) == (Verdict.UNDECIDED, (None,))
     assert by_steps.steps <= 5_000
-    asked = iter([False, False, False, True, True, True, True])
-    by_time = check(hard_history(), KeyValue(), expired=lambda: next(asked))
+    expiry_polls = iter([False, False, False, True, True, True, True])
+    by_time = check(hard_history(), KeyValue(), expired=lambda: next(expiry_polls))
     assert by_time.verdict is Verdict.UNDECIDED
     assert "unknown: 13 operations" in explain(by_time, KeyValue())
 
 
-def test_a_number_is_no_boolean() -> None:
+def test_equal_values_of_different_types_do_not_match() -> None:
     for name, read, write in (("cas-register", "read", "write"), ("key-value", "get", "put")):
-        for written, answer in ((1, True), (True, 1), (1, 1.0), (0, False)):
+        for written, read_value in ((1, True), (True, 1), (1, 1.0), (0, False)):
             events = [
-                Event(0, "invoke", write, answer),
-                Event(0, "ok", write, answer),
+                Event(0, "invoke", write, read_value),
+                Event(0, "ok", write, read_value),
                 Event(0, "invoke", write, written),
                 Event(0, "ok", write, written),
                 Event(0, "invoke", read),
-                Event(0, "ok", read, answer),
+                Event(0, "ok", read, read_value),
             ]
             assert check(events, MODELS[name]).verdict is Verdict.NOT
 
 
-def test_no_operations_at_all_are_linearizable() -> None:
+def test_empty_history_is_linearizable() -> None:
     assert check_operations([], Register()).verdict is Verdict.LINEARIZABLE
 
 
 @pytest.mark.parametrize("part", ["linearizability", "recording"])
-def test_the_checker_and_recordings_stand_alone(part: str) -> None:
+def test_checker_and_recording_import_no_cluster_code(part: str) -> None:
     module = f"kube_actors.simulation.{part}"
     script = (
         f"import sys, {module}\n"
         "print(*sorted(name for name in sys.modules if name.startswith('kube_actors')))\n"
     )
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", script], capture_output=True, text=True, check=True, timeout=500
     )
-    ours = {
+    allowed_modules = {
         "kube_actors",
         "kube_actors._base",
         "kube_actors._base.compat_finder",
@@ -247,8 +254,10 @@ def test_the_checker_and_recordings_stand_alone(part: str) -> None:
         "kube_actors.simulation",
     }
     # Histories and recordings are data at rest: they are read at a boundary.
-    alone = (module, "kube_actors.serialization", "kube_actors.host")
+    allowed_prefixes = (module, "kube_actors.serialization", "kube_actors.host")
     others = [
-        name for name in done.stdout.split() if name not in ours and not name.startswith(alone)
+        name
+        for name in process.stdout.split()
+        if name not in allowed_modules and not name.startswith(allowed_prefixes)
     ]
     assert others == []

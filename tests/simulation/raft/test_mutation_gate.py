@@ -1,4 +1,4 @@
-"""A checker that cannot fail is no checker: each planted bug must be found within a few seeds.
+"""Mutation testing: Raft's checkers detect every harmful mutant within a few seeds.
 
 Run with ``-s`` for the table: bug, the property that showed it, how many seeds it took.
 """
@@ -9,11 +9,11 @@ from attrs import evolve
 from kube_actors.simulation import Mutant, find_scenario
 from kube_actors.simulation.raft.mutants import MUTANTS, SMALL
 
-FOUND = [mutant for mutant in MUTANTS if not mutant.harmless]
+HARMFUL = [mutant for mutant in MUTANTS if not mutant.harmless]
 BY_NAME = {mutant.name: mutant for mutant in MUTANTS}
 
 # The built-in scenarios also find the mutants that have a small scenario, in more seeds.
-AS_SHIPPED = {
+BUILT_IN_SCENARIOS = {
     "counts any answer": "raft-reads",
     "leases from the newest round": "raft-reads",
     "trusts every clock": "raft-reads",
@@ -29,7 +29,7 @@ AS_SHIPPED = {
 
 
 @pytest.mark.sample(13)
-@pytest.mark.parametrize("mutant", FOUND, ids=lambda mutant: mutant.name)
+@pytest.mark.parametrize("mutant", HARMFUL, ids=lambda mutant: mutant.name)
 def test_mutant_is_found(mutant: Mutant) -> None:
     caught = mutant.search()
     finding = caught.finding
@@ -40,22 +40,22 @@ def test_mutant_is_found(mutant: Mutant) -> None:
 
 @pytest.mark.soak
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", AS_SHIPPED)
+@pytest.mark.parametrize("name", BUILT_IN_SCENARIOS)
 def test_mutant_is_found_by_a_built_in_scenario(name: str) -> None:
-    shipped = evolve(BY_NAME[name], scenario=find_scenario(AS_SHIPPED[name]), seeds_max=1200)
-    test_mutant_is_found(shipped)
+    mutant = evolve(BY_NAME[name], scenario=find_scenario(BUILT_IN_SCENARIOS[name]), seeds_max=1200)
+    test_mutant_is_found(mutant)
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", ["raft-elections", "raft-storage"])
 @pytest.mark.parametrize(
-    "mutant", [m for m in MUTANTS if m.harmless], ids=lambda mutant: mutant.name
+    "mutant", [mutant for mutant in MUTANTS if mutant.harmless], ids=lambda mutant: mutant.name
 )
 def test_harmless_mutant_survives(mutant: Mutant, name: str) -> None:
     assert evolve(mutant, scenario=find_scenario(name)).search().finding is None
 
 
-# Those that ship are run unbroken by the bulk tests.
+# test_simulator.py runs the built-in scenarios without mutants.
 @pytest.mark.sample(3)
 @pytest.mark.parametrize("name", SMALL)
 def test_correct_raft_passes_the_mutants_scenarios(name: str) -> None:

@@ -14,7 +14,8 @@ def findings(quorum: str, seeds: range) -> set[str]:
     assert isinstance(base, RaftScenario)
 
     def draw(random: Random) -> SwarmConfig:
-        config, system = base.draw(random), QuorumSystem.parse(quorum, allow_unsafe=True)
+        config = base.draw(random)
+        system = QuorumSystem.parse(quorum, allow_unsafe=True)
         return evolve(config, options={**config.options, "quorum": system})
 
     scenario = evolve(base, draw=draw)
@@ -25,7 +26,7 @@ def test_intersecting_flexible_quorums_are_not_a_violation() -> None:
     assert findings("flexible:4/2", range(4)) == set()
 
 
-def test_disjoint_quorums_are_caught_by_their_consequences() -> None:
-    found = findings("flexible:1/1", range(4))
-    assert found
-    assert not found & {"crash", "durable on a quorum", "elected by a quorum"}
+def test_disjoint_quorums_cause_safety_violations() -> None:
+    violated = findings("flexible:1/1", range(4))
+    assert violated
+    assert not violated & {"crash", "durable on a quorum", "elected by a quorum"}

@@ -19,30 +19,30 @@ SCENARIOS = [name for name in load_scenarios() if name.startswith("raft-")]
 
 
 def raft_scenario(name: str) -> RaftScenario:
-    found = find_scenario(name)
-    assert isinstance(found, RaftScenario)
-    return found
+    scenario = find_scenario(name)
+    assert isinstance(scenario, RaftScenario)
+    return scenario
 
 
 @functools.cache
-def ran(name: str, seed: int) -> Run:
+def cached_run(name: str, seed: int) -> Run:
     return find_scenario(name).run(seed)
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_invariants_hold_in_every_scenario(name: str) -> None:
     for seed in range(8):
-        assert ran(name, seed).findings == ()
+        assert cached_run(name, seed).findings == ()
 
 
 def test_first_seeds_reach_every_coverage_point() -> None:
-    happened: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     for name in SCENARIOS:
         # Storage faults and sequences are many, so each of them is rare.
         for seed in range(20 if name in ("raft-storage", "raft-stories") else 8):
-            happened.update(dict(ran(name, seed).events))
-    assert sorted(happened) == sorted(COVERAGE_POINTS)
-    assert [name for name, count in happened.items() if not count] == []
+            counts.update(dict(cached_run(name, seed).events))
+    assert sorted(counts) == sorted(COVERAGE_POINTS)
+    assert [name for name, count in counts.items() if not count] == []
 
 
 def test_unknown_coverage_point_is_an_error() -> None:
@@ -53,7 +53,7 @@ def test_unknown_coverage_point_is_an_error() -> None:
         coverage["a crash"] += 1
 
 
-def test_one_seed_gives_one_history() -> None:
+def test_same_seed_gives_the_same_run() -> None:
     for name in SCENARIOS:
         assert find_scenario(name).run(7) == find_scenario(name).run(7)
 
@@ -74,10 +74,10 @@ def test_another_process_with_another_hash_seed_repeats_the_run() -> None:
         ).stdout
         for hash_seed in ("1", "4242")
     }
-    here = "".join(
+    local_digests = "".join(
         find_scenario(name).run(seed).digest + "\n" for name in SCENARIOS for seed in (1, 2, 3)
     )
-    assert digests == {here}
+    assert digests == {local_digests}
 
 
 def test_run_without_faults_elects_once_and_answers_everything() -> None:
@@ -98,7 +98,7 @@ def test_seeds_generate_every_supported_fault() -> None:
     assert seen == set(raft_scenario("raft-5").catalogue_faults) - implied
 
 
-def test_the_budget_withholds_what_would_destroy_the_last_good_copy() -> None:
+def test_fault_budget_skips_corruption_of_a_majority_of_disks() -> None:
     scenario = raft_scenario("raft-storage")
     scenario = evolve(scenario, draw=lambda random: SwarmConfig(members=3, operations=50))
     rot = [

@@ -1,4 +1,4 @@
-"""The simulated disk gives back what was written, whatever was compacted and by which files."""
+"""The simulated WAL recovers its content after compactions, with any segment size."""
 
 from random import Random
 
@@ -39,7 +39,7 @@ def test_replaying_the_frames_gives_the_durable_state(segment_frames: int) -> No
         assert replay_frames(disk.records) == disk.view
 
 
-def test_a_compaction_deletes_whole_files_and_keeps_their_damage() -> None:
+def test_compaction_deletes_whole_segments_and_keeps_corruption_in_the_rest() -> None:
     disk = WriteAheadLog(segment_frames=2)
     for index in range(1, 8):
         disk.write((None, [Entry(index, 1, b"x")], None))

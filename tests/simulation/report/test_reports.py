@@ -92,7 +92,7 @@ class Reader(HTMLParser):
             self.scripts[-1] += text
 
 
-def test_no_text_breaks_out_of_the_page() -> None:
+def test_recorded_strings_cannot_inject_html_or_scripts() -> None:
     reader = Reader()
     reader.feed(page())
     assert (reader.tags["script"], reader.tags["title"]) == (2, 1)
@@ -103,7 +103,7 @@ def test_no_text_breaks_out_of_the_page() -> None:
 
 
 @given(st.text())
-def test_any_text_may_stand_in_the_data(text: str) -> None:
+def test_embedded_json_escapes_and_round_trips_any_string(text: str) -> None:
     document = html.render(Recording(), title="", command=text)
     written = document.partition('id="data">')[2].partition("</script>")[0]
     assert not set("<>&") & set(written)
@@ -126,8 +126,9 @@ def every_block(text: str) -> Report:
     return Report(text, text, False, sections, Evidence(checked={text}), text, {text: text})
 
 
-def test_no_block_of_a_report_lets_text_become_markup() -> None:
-    plain, nasty = Reader(), Reader()
+def test_every_report_block_escapes_html() -> None:
+    plain = Reader()
+    nasty = Reader()
     plain.feed(every_block("plain").render())
     nasty.feed(every_block('" onclick="x"></title><img>{{ 1 }}\ud800').render().encode().decode())
     assert plain.tags["svg"] == 4
@@ -135,13 +136,13 @@ def test_no_block_of_a_report_lets_text_become_markup() -> None:
     assert [name for name, _ in nasty.attributes] == [name for name, _ in plain.attributes]
 
 
-def test_the_page_asks_nothing_of_any_network() -> None:
+def test_page_loads_no_external_resources() -> None:
     text = page()
     assert re.findall(r"https?://|src=|@import|url\(|fetch\(|XMLHttp|import\(", text) == []
     assert "default-src 'none'" in text
 
 
-def test_spans_say_who_was_what_and_when() -> None:
+def test_spans_cover_roles_downtime_and_pauses() -> None:
     first = [span for span in spans(recorded()) if span.lane == "member 1"]
     assert first == [
         Span("member 1", "role", 0.0, 0.1, "follower", 1),
@@ -152,7 +153,7 @@ def test_spans_say_who_was_what_and_when() -> None:
     assert Span("member 3", "pause", 0.75, 0.8) in spans(recorded())
 
 
-def test_lanes_that_differ_in_a_number_stand_together_in_its_order() -> None:
+def test_timeline_lanes_are_grouped_by_name_and_sorted_numerically() -> None:
     recording = Recording()
     recording.lane("node-10", "api", "node-2", "store/2", "client 1", "store/1")
     recording.event(0, 0.0, "store/2", "role", "leader", term=1)
@@ -161,7 +162,7 @@ def test_lanes_that_differ_in_a_number_stand_together_in_its_order() -> None:
     assert lanes_in_order(recording) == order
 
 
-def test_the_trace_is_one_that_perfetto_reads() -> None:
+def test_perfetto_trace_is_well_formed() -> None:
     trace = json.loads(perfetto.render(recorded()))
     events: list[dict[str, Any]] = trace["traceEvents"]
     phases = Counter(event["ph"] for event in events)
@@ -181,9 +182,9 @@ def test_the_trace_is_one_that_perfetto_reads() -> None:
                 if other["ph"] == "X" and (other["tid"], other["ts"]) == (event["tid"], event["ts"])
             ]
             assert touching, "a flow that begins or ends outside of every slice is not drawn"
-    named = {e["args"]["name"] for e in events if e["name"] == "thread_name"}
-    assert {"member 1", "member 1 messages"} <= named
-    assert [e["s"] for e in events if e["name"] == "VIOLATED election safety"] == ["g"]
+    thread_names = {event["args"]["name"] for event in events if event["name"] == "thread_name"}
+    assert {"member 1", "member 1 messages"} <= thread_names
+    assert [event["s"] for event in events if event["name"] == "VIOLATED election safety"] == ["g"]
 
 
 def test_arrows_of_simultaneous_messages_attach_to_their_own_slices() -> None:
@@ -193,8 +194,10 @@ def test_arrows_of_simultaneous_messages_attach_to_their_own_slices() -> None:
     events = json.loads(perfetto.render(recording))["traceEvents"]
     arrows = [event for event in events if event["ph"] in "sf"]
     for arrow in arrows:
-        slices = (e for e in events if e["ph"] == "X" and e["tid"] == arrow["tid"])
-        enclosing = [e["name"] for e in slices if 0 <= arrow["ts"] - e["ts"] <= e["dur"]]
+        slices = (event for event in events if event["ph"] == "X" and event["tid"] == arrow["tid"])
+        enclosing = [
+            event["name"] for event in slices if 0 <= arrow["ts"] - event["ts"] <= event["dur"]
+        ]
         assert [name.split()[0] for name in enclosing] == [arrow["name"]]
     assert [arrow["ph"] for arrow in sorted(arrows, key=lambda arrow: arrow["id"])] == [*"sf"] * 6
 
@@ -209,14 +212,14 @@ def test_role_slices_of_a_thread_do_not_overlap() -> None:
 
 
 def results() -> list[SeedResult]:
-    held = [SeedResult("raft-5", seed, steps=100, simulated_s=3.0) for seed in range(120)]
+    passed = [SeedResult("raft-5", seed, steps=100, simulated_s=3.0) for seed in range(120)]
     broken = SeedResult(
         "raft-5", 120, "liveness", NASTY, 90, 3.0, "run-120.html", "kube-actors sim replay 120"
     )
-    return [*held, broken]
+    return [*passed, broken]
 
 
-def test_a_campaign_links_only_to_files_beside_it() -> None:
+def test_report_rejects_links_that_are_not_relative() -> None:
     for href in ("javascript:alert(1)", "https://elsewhere", "/etc/passwd"):
         with pytest.raises(ValueError, match="is not a relative path"):
             Text("seed 3", href=href)
@@ -241,18 +244,18 @@ def in_chromium(path: Path, tmp_path: Path, fragment: str = "", size: str = "120
         "--dump-dom",
         path.as_uri() + fragment,
     ]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=True)
-    console = [line for line in done.stderr.splitlines() if "CONSOLE" in line]
+    process = subprocess.run(command, capture_output=True, text=True, timeout=300, check=True)
+    console = [line for line in process.stderr.splitlines() if "CONSOLE" in line]
     assert console == []
-    return done.stdout
+    return process.stdout
 
 
 def drawn(document: str) -> dict[str, int]:
-    found = re.search(r'data-drawn="([^"]*)"', document)
-    assert found is not None, "the page drew nothing"
+    match = re.search(r'data-drawn="([^"]*)"', document)
+    assert match is not None, "the page drew nothing"
     assert "data-errors" not in document
-    said: dict[str, int] = json.loads(found.group(1).replace("&quot;", '"'))
-    return said
+    counts: dict[str, int] = json.loads(match.group(1).replace("&quot;", '"'))
+    return counts
 
 
 needs_chromium = pytest.mark.skipif(
@@ -262,7 +265,7 @@ needs_chromium = pytest.mark.skipif(
 
 @needs_chromium
 @pytest.mark.real_time
-def test_chromium_draws_the_run_and_where_it_broke(tmp_path: Path) -> None:
+def test_chromium_draws_the_timeline_and_its_violation(tmp_path: Path) -> None:
     path = tmp_path / "run.html"
     path.write_text(page(), encoding="utf-8")
     document = in_chromium(path, tmp_path)
@@ -284,9 +287,9 @@ def test_chromium_draws_the_run_and_where_it_broke(tmp_path: Path) -> None:
 def test_chromium_draws_only_what_is_in_view(tmp_path: Path) -> None:
     path = tmp_path / "run.html"
     path.write_text(page(), encoding="utf-8")
-    said = drawn(in_chromium(path, tmp_path, "#from=0.2&to=0.25&messages=all", "800,900"))
-    assert 3 <= said["messages"] <= 8
-    assert (said["lanes"], said["violations"]) == (3, 0)
+    counts = drawn(in_chromium(path, tmp_path, "#from=0.2&to=0.25&messages=all", "800,900"))
+    assert 3 <= counts["messages"] <= 8
+    assert (counts["lanes"], counts["violations"]) == (3, 0)
 
 
 HAND = Path(__file__).parent / "hand.js"
@@ -294,24 +297,24 @@ HAND = Path(__file__).parent / "hand.js"
 
 @needs_chromium
 @pytest.mark.real_time
-def test_keys_wheel_pointer_and_filters_move_and_ask(tmp_path: Path) -> None:
+def test_timeline_responds_to_keyboard_wheel_pointer_and_filters(tmp_path: Path) -> None:
     path = tmp_path / "run.html"
     frames = "<script>window.requestAnimationFrame = (act) => setTimeout(act, 0)</script>"
-    held = page().replace("</head>", f"{frames}</head>")  # no display, no frames
-    path.write_text(held.replace("</body>", f"<script>{HAND.read_text()}</script></body>"))
+    source = page().replace("</head>", f"{frames}</head>")  # no display, no frames
+    path.write_text(source.replace("</body>", f"<script>{HAND.read_text()}</script></body>"))
     document = in_chromium(path, tmp_path, "#messages=all")
-    said = dict(re.findall(r'data-(keyed|whole|wheeled|jumped|tip|found)="([^"]*)"', document))
-    assert said["whole"] == "40"
-    assert int(said["keyed"]) < 30
-    assert int(said["wheeled"]) < 40
-    assert said["jumped"].startswith("1broken: election safetytwo leaders")
-    assert re.match(r"Appendmember 1 → member [23]term 1sent 0\.\d+ s, received", said["tip"])
-    assert said["found"].startswith("1 of ")
-    assert said["found"].endswith("candidate (term 2)")
+    observed = dict(re.findall(r'data-(keyed|whole|wheeled|jumped|tip|found)="([^"]*)"', document))
+    assert observed["whole"] == "40"
+    assert int(observed["keyed"]) < 30
+    assert int(observed["wheeled"]) < 40
+    assert observed["jumped"].startswith("1broken: election safetytwo leaders")
+    assert re.match(r"Appendmember 1 → member [23]term 1sent 0\.\d+ s, received", observed["tip"])
+    assert observed["found"].startswith("1 of ")
+    assert observed["found"].endswith("candidate (term 2)")
     assert "data-errors" not in document
 
 
-def test_a_campaign_has_a_square_for_each_seed() -> None:
+def test_campaign_report_has_one_grid_cell_per_seed() -> None:
     report = campaign.report_of(results(), [], Evidence(), runs=121, title="t", command="c")
     document = report.render()
     assert document.count('title="seed ') == 121

@@ -11,10 +11,11 @@ KILL = Schedule([Entry(1, Kill("node/node-1"), 2), Entry(2, Kill("node/node-9"))
 ENDLESS = Schedule([Entry(2, Kill("node/node-1"))])
 
 
-class Played(ClusterRun):
+class ScheduledRun(ClusterRun):
     def __init__(self, schedule=None, **options):
         super().__init__(0, **options)
-        self.schedule, self.created = schedule, None
+        self.schedule = schedule
+        self.created = None
 
     def make_cluster(self):
         return Cluster(1, 1)
@@ -30,20 +31,23 @@ class Played(ClusterRun):
         self.created = dict((await self.cluster.client.create(config))["metadata"])
 
     def outcome(self):
-        spans = [(round(i.begin_s, 6), round(i.end_s, 6)) for i in self.injections.values()]
+        spans = [
+            (round(injection.begin_s, 6), round(injection.end_s, 6))
+            for injection in self.injections.values()
+        ]
         return spans, self.evidence("recovery"), self.created
 
 
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_faults_are_timed_from_the_end_of_the_set_up_and_counted(backend):
-    spans, evidence, _ = Played(KILL, backend=backend).execute()
+    spans, evidence, _ = ScheduledRun(KILL, backend=backend).execute()
     assert spans == [(1, 3)]
     assert evidence.lines()[::2] == ["injected: 1 fault (kill ×1); 1 withheld", "checked: recovery"]
     assert evidence.targets == {"node/node-1": 1}
 
 
-def test_an_error_of_a_phase_is_raised_outside_any_group():
-    class Invalid(Played):
+def test_setup_error_is_not_wrapped_in_an_exception_group():
+    class Invalid(ScheduledRun):
         async def set_up(self):
             raise ValueError("no such Service")
 
@@ -56,10 +60,10 @@ def test_a_fork_has_the_outcome_of_a_run_from_boot(monkeypatch):
     monkeypatch.setattr("kube_actors.simulation.runner.forks._has_threads", lambda: False)
     if not can_fork():
         pytest.skip("coverage or a debugger is running")
-    with Forks(Played) as forks:
+    with Forks(ScheduledRun) as forks:
         forked = [forks.fork(KILL), forks.fork(ENDLESS)]
         assert forks.fork("not a schedule") is None
-    assert forked == [Played(KILL).execute(), Played(ENDLESS).execute()]
+    assert forked == [ScheduledRun(KILL).execute(), ScheduledRun(ENDLESS).execute()]
     assert forked[1][0] == [(2, 5)]
 
 

@@ -1,4 +1,4 @@
-"""A checker that cannot fail is no checker: every planted bug is found within a few seeds."""
+"""Mutation testing: the store's checkers detect every mutant within a few seeds."""
 
 import pytest
 
@@ -24,29 +24,27 @@ RARE = {
 @pytest.mark.parametrize(
     "mutant",
     [
-        pytest.param(mutant, id=mutant.name, marks=[pytest.mark.soak] * (mutant.name in RARE))
+        pytest.param(mutant, id=mutant.name, marks=pytest.mark.soak if mutant.name in RARE else ())
         for mutant in MUTANTS
     ],
 )
-def test_a_planted_bug_is_found(mutant: Mutant) -> None:
+def test_mutant_is_detected_within_its_seed_budget(mutant: Mutant) -> None:
     caught = mutant.search()
     assert caught.finding is not None, f"{mutant.name}: not found in {caught.seeds} seeds"
 
 
-OF_ITS_OWN = {
-    mutant.scenario.name: mutant.scenario for mutant in MUTANTS if mutant.name not in RARE
-}
-"""Where the others are found. What ships is run without a bug in ``test_simulator.py``."""
+SCENARIOS = {mutant.scenario.name: mutant.scenario for mutant in MUTANTS if mutant.name not in RARE}
+"""The scenarios of the other mutants. ``test_simulator.py`` runs the built-in ones."""
 
 
-@pytest.mark.parametrize("scenario", OF_ITS_OWN.values(), ids=OF_ITS_OWN)
-def test_without_the_bug_its_seeds_find_nothing(scenario: StoreScenario) -> None:
+@pytest.mark.parametrize("scenario", SCENARIOS.values(), ids=SCENARIOS)
+def test_mutant_scenario_passes_without_the_mutant(scenario: StoreScenario) -> None:
     assert scenario.run(0).findings == ()
 
 
 @pytest.mark.soak
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[mutant.name for mutant in MUTANTS])
-def test_without_the_bug_no_seed_finds_anything(mutant: Mutant) -> None:
+def test_every_seed_of_a_mutant_scenario_passes_without_the_mutant(mutant: Mutant) -> None:
     for seed in range(mutant.seeds_max):
         assert mutant.scenario.run(seed).findings == ()

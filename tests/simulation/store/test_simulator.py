@@ -1,4 +1,4 @@
-"""A store alone, from one seed: sound, repeatable, shrinkable, and it reaches what it is for."""
+"""The store simulation is deterministic, passes and reaches its coverage points."""
 
 from collections import Counter
 
@@ -22,11 +22,11 @@ REACHED_BY = {
     "store-membership": (0,),
     "store-disks": (0, 2, 4, 7),
 }
-"""A few seeds in which all that is counted happens; most of it in several, as others may do less
-after a change of the store that changes the order of messages."""
+"""Seeds that reach every coverage point, most of them several times, so that a change in the order
+of messages does not lose one."""
 
 
-def test_everything_that_is_counted_is_reached_and_no_promise_is_broken() -> None:
+def test_seeds_reach_every_coverage_point_without_violations() -> None:
     counts: Counter[str] = Counter(dict.fromkeys(STORE_COVERAGE_POINTS, 0))
     for name, seeds in REACHED_BY.items():
         for seed in seeds:
@@ -37,7 +37,7 @@ def test_everything_that_is_counted_is_reached_and_no_promise_is_broken() -> Non
 
 
 @pytest.mark.parametrize("name", ["store", "store-trio"])
-def test_a_seed_gives_the_same_run_again_recorded_or_not(name: str) -> None:
+def test_recording_does_not_change_the_run(name: str) -> None:
     scenario = find_scenario(name)
     recording = Recording(name, 3)
     run = scenario.run(3)
@@ -46,14 +46,14 @@ def test_a_seed_gives_the_same_run_again_recorded_or_not(name: str) -> None:
     assert recording.windows
 
 
-def test_what_a_schedule_cannot_do_is_refused_before_anything_runs() -> None:
+def test_schedule_with_an_unknown_target_is_rejected() -> None:
     with pytest.raises(ScheduleError, match="there is no 'store/9'"):
         find_scenario("store").run(1, schedule=FaultSchedule((Fault(0.1, "crash", ("store/9",)),)))
 
 
 @pytest.mark.sample(14)
 @pytest.mark.parametrize("verb", RULES["store"])
-def test_every_verb_can_be_done_alone_and_is_survived(verb: str) -> None:
+def test_store_survives_each_legacy_fault_verb(verb: str) -> None:
     rule = RULES["store"][verb]
     targets = ("store/4", "store/2") if verb.startswith("add") else ("store/1", "store/2")
     fault = Fault(
@@ -71,31 +71,31 @@ def test_every_verb_can_be_done_alone_and_is_survived(verb: str) -> None:
     assert simulation.responses.count > 5
 
 
-def test_the_last_good_copy_is_never_taken() -> None:
-    lost = [Fault(1.0 + at / 10, "disk-lost", (f"store/{at}",), 3.0) for at in (1, 2, 3)]
+def test_fault_budget_skips_the_loss_of_a_majority_of_disks() -> None:
+    lost = [Fault(1.0 + slot / 10, "disk-lost", (f"store/{slot}",), 3.0) for slot in (1, 2, 3)]
     simulation = StoreSimulation(1, SwarmConfig(faults_s=3.0), FaultSchedule.of(lost))
     simulation.run()
     assert simulation.violations.first == {}
     assert len(simulation.injector.withheld) == 2
 
 
-def test_every_promise_is_a_sentence() -> None:
+def test_invariant_descriptions_are_sentences() -> None:
     assert all(text.endswith(".") for text in INVARIANTS.values())
 
 
-def test_the_size_of_segments_is_the_seeds() -> None:
-    drawn = {
+def test_seed_selects_the_wal_segment_size() -> None:
+    sizes = {
         StoreSimulation(seed, SwarmConfig(), FaultSchedule(())).segment_bytes for seed in range(100)
     }
-    assert drawn == {0, 4 << 10, 8 << 10, 32 << 10}
+    assert sizes == {0, 4 << 10, 8 << 10, 32 << 10}
 
 
-def test_a_bug_in_the_files_is_found_where_they_are_judged() -> None:
+def test_wal_checker_detects_premature_segment_deletion() -> None:
     with load_mutants()["segments go too early"].injected():
         (finding,) = find_scenario("store-crowded").run(7).findings
     assert finding.property == "files-faithful"
 
 
 @pytest.mark.parametrize("seed", [83, 121])
-def test_a_watcher_that_catches_up_in_fragments_is_judged_by_all_of_them(seed: int) -> None:
+def test_watch_checker_accepts_fragmented_catch_up_events(seed: int) -> None:
     assert find_scenario("store-crowded").run(seed).findings == ()

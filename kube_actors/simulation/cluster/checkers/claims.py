@@ -3,7 +3,8 @@
 from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
 
-CLAIMS, PODS = "core/persistentvolumeclaims", "core/pods"
+CLAIMS = "core/persistentvolumeclaims"
+PODS = "core/pods"
 _TOKEN = "kubernetes.io/service-account-token"
 _ACCOUNT = "kubernetes.io/service-account."
 
@@ -32,21 +33,24 @@ class ClaimsStay:
             self._users[uid] = users(self._history, before)
         if after is not None:
             return
-        asked = self._users.pop(uid)
-        self.checked += bool(asked)
-        left = [pod for pod in users(self._history, before) if pod in asked]
-        if left:
-            text = f"{change.key} went at revision {change.revision}, and pod {left[0]} uses it"
+        users_at_deletion = self._users.pop(uid)
+        if users_at_deletion:
+            self.checked += 1
+        remaining_users = [pod for pod in users(self._history, before) if pod in users_at_deletion]
+        if remaining_users:
+            pod_uid = remaining_users[0]
+            text = f"{change.key} went at revision {change.revision}, and pod {pod_uid} uses it"
             self._violations.report("claims-stay", text)
 
 
 def users(history: History, claim: Object) -> list[str]:
     """Return the uids of the pods on nodes that use a claim."""
-    name, space = claim["metadata"]["name"], claim["metadata"]["namespace"]
+    name = claim["metadata"]["name"]
+    namespace = claim["metadata"]["namespace"]
     return [
         pod["metadata"]["uid"]
         for pod in history.of(PODS).values()
-        if pod["metadata"]["namespace"] == space
+        if pod["metadata"]["namespace"] == namespace
         and pod["spec"].get("nodeName")
         and any(
             (volume.get("persistentVolumeClaim") or {}).get("claimName") == name
@@ -59,12 +63,12 @@ def tokenless(history: History) -> list[str]:
     """Name every Secret that waits for its token, or that outlived its account."""
     accounts = history.of("core/serviceaccounts").values()
     uids = {account["metadata"]["uid"] for account in accounts}
-    found = []
+    problems = []
     for key, secret in history.of("core/secrets").items():
         if secret.get("type") != _TOKEN:
             continue
         if not (secret.get("data") or {}).get("token"):
-            found.append(f"{key} has no token")
+            problems.append(f"{key} has no token")
         elif secret["metadata"]["annotations"].get(f"{_ACCOUNT}uid") not in uids:
-            found.append(f"{key} is left of an account that is gone")
-    return found
+            problems.append(f"{key} is left of an account that is gone")
+    return problems

@@ -25,7 +25,7 @@ class OwnersKeep:
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
         self._violations = violations
-        self._asked: dict[str, str] = {}
+        self._deleters_by_uid: dict[str, str] = {}
         self.checked = 0
 
     def hear(self, envelope: Envelope) -> None:
@@ -40,26 +40,29 @@ class OwnersKeep:
             options = orjson.loads(bytes(request.body))
             uid = (options.get("preconditions") or {}).get("uid")
             if uid:
-                self._asked[uid] = envelope.source
+                self._deleters_by_uid[uid] = envelope.source
 
     def __call__(self, change: Change) -> None:
         before, after = change.before, change.object
         if before is None or not change.resource:
             return
         meta = before["metadata"]
-        stays = after is not None and after["metadata"]["uid"] == meta["uid"]
-        if stays and after is not None and not after["metadata"].get("deletionTimestamp"):
-            return
-        actor = self._asked.pop(meta["uid"], "")
+        if after is not None:
+            is_same_object = after["metadata"]["uid"] == meta["uid"]
+            if is_same_object and not after["metadata"].get("deletionTimestamp"):
+                return
+        actor = self._deleters_by_uid.pop(meta["uid"], "")
         if not actor:
             return
         self.checked += 1
         owners = {owner["uid"]: owner for owner in meta.get("ownerReferences") or ()}
         for key, obj in self._history.objects.items():
-            there = obj.get("metadata") or {}
-            if there.get("uid") not in owners:
+            owner_meta = obj.get("metadata") or {}
+            if owner_meta.get("uid") not in owners:
                 continue
-            if there.get("deletionTimestamp") and FOREGROUND in (there.get("finalizers") or ()):
+            if owner_meta.get("deletionTimestamp") and FOREGROUND in (
+                owner_meta.get("finalizers") or ()
+            ):
                 continue
             text = f"{actor} took {change.key} at revision {change.revision}: its owner {key} lives"
             self._violations.report("dependents-stay", text, object=actor)

@@ -5,7 +5,8 @@ run.
 from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
 
-CLAIMS, PODS = "resource.k8s.io/resourceclaims", "core/pods"
+CLAIMS = "resource.k8s.io/resourceclaims"
+PODS = "core/pods"
 
 
 class DevicesExclusive:
@@ -19,25 +20,31 @@ class DevicesExclusive:
         if change.resource != CLAIMS:
             return
         holders: dict[str, str] = {}
-        served: set[str] = set()
+        reserved_uids: set[str] = set()
         for key, claim in self._history.of(CLAIMS).items():
-            served.update(each["uid"] for each in claim["status"].get("reservedFor", ()))
+            reserved_uids.update(
+                consumer["uid"] for consumer in claim["status"].get("reservedFor", ())
+            )
             for device in _devices(claim):
                 if holders.setdefault(device, key) != key:
-                    self._found(change, f"{device} is given to {holders[device]} and to {key}")
+                    self._report(change, f"{device} is given to {holders[device]} and to {key}")
         for key, pod in self._history.of(PODS).items():
-            runs = "nodeName" in pod["spec"] and pod["status"]["phase"] == "Running"
-            if runs and "resourceClaims" in pod["spec"] and pod["metadata"]["uid"] not in served:
-                self._found(change, f"{key} runs, and no claim is reserved for it")
+            is_running = "nodeName" in pod["spec"] and pod["status"]["phase"] == "Running"
+            if (
+                is_running
+                and "resourceClaims" in pod["spec"]
+                and pod["metadata"]["uid"] not in reserved_uids
+            ):
+                self._report(change, f"{key} runs, and no claim is reserved for it")
 
-    def _found(self, change: Change, text: str) -> None:
+    def _report(self, change: Change, text: str) -> None:
         self._violations.report("devices-exclusive", f"at revision {change.revision} {text}")
 
 
 def _devices(claim: Object) -> list[str]:
     results = claim["status"].get("allocation", {}).get("devices", {}).get("results", ())
     return [
-        "{driver}/{pool}/{device}".format_map(each)
-        for each in results
-        if not each.get("adminAccess")
+        "{driver}/{pool}/{device}".format_map(result)
+        for result in results
+        if not result.get("adminAccess")
     ]

@@ -26,16 +26,17 @@ class AppliedFieldsKept:
             if after.get(name) == value:
                 continue
             self.checked += 1
-            held, holds = _holders(change.before, name), _holders(change.object, name)
-            if len(held) > 1 or (name in after and held != holds):
+            old_managers = _field_managers(change.before, name)
+            new_managers = _field_managers(change.object, name)
+            if len(old_managers) > 1 or (name in after and old_managers != new_managers):
                 text = (
-                    f"{name} of {change.key} was {value}, held by {held}, and at revision "
-                    f"{change.revision} it is {after.get(name)}, held by {holds}"
+                    f"{name} of {change.key} was {value}, held by {old_managers}, and at revision "
+                    f"{change.revision} it is {after.get(name)}, held by {new_managers}"
                 )
                 self._violations.report("applied-field-kept", text)
 
 
-def _holders(obj: Object, name: str) -> list[str]:
+def _field_managers(obj: Object, name: str) -> list[str]:
     return [
         entry["manager"]
         for entry in obj["metadata"].get("managedFields", ())

@@ -20,7 +20,7 @@ class KindsGoEmpty:
         resource = change.resource
         if resource == DEFINITIONS:
             if change.object is None:
-                self._gone(change)
+                self._check_deleted_crd(change)
         elif resource and change.object is not None:
             group, _, plural = resource.partition("/")
             definition = f"/registry/{DEFINITIONS}/-/{plural}.{group}"
@@ -28,12 +28,12 @@ class KindsGoEmpty:
                 text = f"{change.key} was written at revision {change.revision} into no kind"
                 self._violations.report("kinds-go-empty", text)
 
-    def _gone(self, change: Change) -> None:
+    def _check_deleted_crd(self, change: Change) -> None:
         self.checked += 1
         plural, _, group = change.key.rpartition("/")[2].partition(".")
-        left = [
+        remaining_keys = [
             key for key in self._history.objects if key.startswith(f"/registry/{group}/{plural}/")
         ]
-        if left:
-            text = f"{change.key} went at revision {change.revision} and left {left[0]}"
+        if remaining_keys:
+            text = f"{change.key} went at revision {change.revision} and left {remaining_keys[0]}"
             self._violations.report("kinds-go-empty", text)

@@ -18,7 +18,7 @@ ELECTED_IN = "kube-system"
 
 
 @frozen
-class _Held:
+class _Renewal:
     holder: str
     renewed_s: float
 
@@ -35,29 +35,29 @@ class LeaseExclusive:
         self._violations = violations
         self._renew_deadline_s = renew_deadline_s
         self._true_s = true_s
-        self._held: dict[str, _Held] = {}
+        self._last_renewals: dict[str, _Renewal] = {}
         self.handed_over = 0
 
     def __call__(self, change: Change) -> None:
         if change.resource != LEASES or f"/{ELECTED_IN}/" not in change.key:
             return
-        before = self._held.get(change.key)
+        previous = self._last_renewals.get(change.key)
         spec: dict[str, Any] = (change.object or {}).get("spec") or {}
         holder = str(spec.get("holderIdentity") or "")
         if not holder:
-            self._held.pop(change.key, None)
+            self._last_renewals.pop(change.key, None)
             return
-        read_s = datetime.fromisoformat(spec["renewTime"]).timestamp()
-        renewed_s = self._true_s(holder, read_s)
-        self._held[change.key] = _Held(holder, renewed_s)
-        if before is None or before.holder == holder:
+        timestamp_s = datetime.fromisoformat(spec["renewTime"]).timestamp()
+        renewed_s = self._true_s(holder, timestamp_s)
+        self._last_renewals[change.key] = _Renewal(holder, renewed_s)
+        if previous is None or previous.holder == holder:
             return
         self.handed_over += 1
-        waited_s = renewed_s - before.renewed_s
+        waited_s = renewed_s - previous.renewed_s
         if waited_s < self._renew_deadline_s:
             text = (
-                f"{change.key} went from {before.holder} to {holder} {waited_s:.2f} s after it was"
-                f" renewed at revision {change.revision}: the old one leads for"
+                f"{change.key} went from {previous.holder} to {holder} {waited_s:.2f} s after it"
+                f" was renewed at revision {change.revision}: the old one leads for"
                 f" {self._renew_deadline_s:g} s"
             )
             self._violations.report("lease-exclusive", text)

@@ -18,29 +18,31 @@ from kube_actors.simulation.cluster.checkers.invariants import (
 )
 from kube_actors.simulation.cluster.history import Change, History, Object
 
-JOBS, SERVICES, NODES = "batch/jobs", "core/services", "core/nodes"
-_OVER = ("Succeeded", "Failed")
+JOBS = "batch/jobs"
+SERVICES = "core/services"
+NODES = "core/nodes"
+_TERMINAL_PHASES = ("Succeeded", "Failed")
 
 
 class RecentValues:
     """Recent values of a per-object number, such as replicas, that a stale cache may still show."""
 
     def __init__(self) -> None:
-        self._kept: dict[str, deque[tuple[int, int]]] = {}
+        self._samples: dict[str, deque[tuple[int, int]]] = {}
 
     def note(self, uid: str, revision: int, number: int) -> None:
         """Record a value at a revision, in order, and drop values that no view can still show."""
-        kept = self._kept.setdefault(uid, deque())
-        kept.append((revision, number))
-        while len(kept) > 1 and kept[1][0] < revision - STALE_REVISIONS:
-            kept.popleft()
+        samples = self._samples.setdefault(uid, deque())
+        samples.append((revision, number))
+        while len(samples) > 1 and samples[1][0] < revision - STALE_REVISIONS:
+            samples.popleft()
 
     def most(self, uid: str, revision: int) -> int:
         """Return the largest value that a stale view may still show; 0 if none was recorded."""
-        kept = self._kept.get(uid) or deque()
-        while len(kept) > 1 and kept[1][0] < revision - STALE_REVISIONS:
-            kept.popleft()
-        return max((number for _, number in kept), default=0)
+        samples = self._samples.get(uid) or deque()
+        while len(samples) > 1 and samples[1][0] < revision - STALE_REVISIONS:
+            samples.popleft()
+        return max((number for _, number in samples), default=0)
 
 
 class RolloutSurge:
@@ -53,35 +55,39 @@ class RolloutSurge:
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
         self._violations = violations
-        self._asked = RecentValues()
+        self._recent_limits = RecentValues()
 
     def __call__(self, change: Change) -> None:
         obj = change.object
         if obj is None:
             return
         if change.resource == DEPLOYMENTS:
-            self._asked.note(_uid(obj), change.revision, most_pods(obj))
+            self._recent_limits.note(_uid(obj), change.revision, most_pods(obj))
         elif change.resource == SETS:
             before = change.before if change.before and _uid(change.before) == _uid(obj) else None
-            self._asked.note(_uid(obj), change.revision, _replicas(obj))
+            self._recent_limits.note(_uid(obj), change.revision, _replicas(obj))
             if _replicas(obj) > (0 if before is None else _replicas(before)):
-                self._check_set(change, obj)
+                self._check_replica_set(change, obj)
 
-    def _check_set(self, change: Change, obj: Object) -> None:
-        owner = _controller(obj)
+    def _check_replica_set(self, change: Change, replica_set: Object) -> None:
+        owner = _controller(replica_set)
         # A ReplicaSet that a stale controller creates for a deleted Deployment is garbage.
-        if all(_uid(each) != owner.get("uid") for each in self._history.of(DEPLOYMENTS).values()):
+        if all(
+            _uid(deployment) != owner.get("uid")
+            for deployment in self._history.of(DEPLOYMENTS).values()
+        ):
             return
         total = sum(
             _replicas(other)
             for other in self._history.of(SETS).values()
             if _controller(other).get("uid") == owner["uid"]
         )
-        most = self._asked.most(owner["uid"], change.revision)
-        if total > most:
+        limit = self._recent_limits.most(owner["uid"], change.revision)
+        if total > limit:
             text = (
-                f"{change.key} was asked for {_replicas(obj)} at revision {change.revision}: the"
-                f" sets of {owner['name']} are asked for {total} pods together, {most} may be"
+                f"{change.key} was asked for {_replicas(replica_set)}"
+                f" at revision {change.revision}: the"
+                f" sets of {owner['name']} are asked for {total} pods together, {limit} may be"
             )
             self._violations.report("rollout-surge", text)
 
@@ -92,7 +98,7 @@ class JobParallelism:
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
         self._violations = violations
-        self._asked = RecentValues()
+        self._recent_limits = RecentValues()
 
     def __call__(self, change: Change) -> None:
         obj = change.object
@@ -100,25 +106,27 @@ class JobParallelism:
             return
         if change.resource == JOBS:
             parallelism = int((obj.get("spec") or {}).get("parallelism", 1))
-            self._asked.note(_uid(obj), change.revision, parallelism)
+            self._recent_limits.note(_uid(obj), change.revision, parallelism)
         elif change.resource == PODS and change.before is None:
             self._check(change, obj)
 
-    def _check(self, change: Change, obj: Object) -> None:
-        owner = _controller(obj)
-        space = obj["metadata"]["namespace"]
-        job = self._history.objects.get(f"/registry/{JOBS}/{space}/{owner.get('name')}")
+    def _check(self, change: Change, pod: Object) -> None:
+        owner = _controller(pod)
+        namespace = pod["metadata"]["namespace"]
+        job = self._history.objects.get(f"/registry/{JOBS}/{namespace}/{owner.get('name')}")
         if owner.get("kind") != "Job" or job is None or _uid(job) != owner["uid"]:
             return
-        living = len(_living(self._history, owner["uid"]))
-        most = self._asked.most(owner["uid"], change.revision)
-        wanted = job["spec"].get("completions")
-        done = int((job.get("status") or {}).get("succeeded") or 0)
-        where = f"{change.key} is pod {living} of job {owner['name']} at revision {change.revision}"
-        if living > most:
-            self._violations.report("job-parallelism", f"{where}, {most} may run at a time")
-        elif wanted is not None and living + done > wanted:
-            text = f"{where}: {done} have succeeded, {wanted} are wanted"
+        active = len(_active_pods(self._history, owner["uid"]))
+        limit = self._recent_limits.most(owner["uid"], change.revision)
+        completions = job["spec"].get("completions")
+        succeeded = int((job.get("status") or {}).get("succeeded") or 0)
+        context = (
+            f"{change.key} is pod {active} of job {owner['name']} at revision {change.revision}"
+        )
+        if active > limit:
+            self._violations.report("job-parallelism", f"{context}, {limit} may run at a time")
+        elif completions is not None and active + succeeded > completions:
+            text = f"{context}: {succeeded} have succeeded, {completions} are wanted"
             self._violations.report("job-parallelism", text)
 
 
@@ -161,38 +169,38 @@ class NodeLoad:
         node = self._history.objects.get(f"/registry/{NODES}/-/{name}")
         if node is None:
             return
-        for resource, (asked, there) in load(self._history, node).items():
-            if asked > there:
+        for resource, (requested, allocatable) in load(self._history, node).items():
+            if requested > allocatable:
                 text = (
                     f"{change.key} was bound at revision {change.revision}: the pods of {name} ask"
-                    f" for {asked:g} {resource}, it has {there:g}"
+                    f" for {requested:g} {resource}, it has {allocatable:g}"
                 )
                 self._violations.report("node-not-overcommitted", text)
 
 
 def load(history: History, node: Object) -> dict[str, tuple[float, float]]:
     """Return a node's requested and allocatable resources; CPU is in cores."""
-    there = (node.get("status") or {}).get("allocatable") or {}
+    allocatable = (node.get("status") or {}).get("allocatable") or {}
     name = node["metadata"]["name"]
-    pods = [p for p in history.of(PODS).values() if node_of(p) == name and not is_over(p)]
-    asked: dict[str, float] = {"pods": len(pods)}
+    pods = [pod for pod in history.of(PODS).values() if node_of(pod) == name and not is_over(pod)]
+    requested: dict[str, float] = {"pods": len(pods)}
     for pod in pods:
         for resource, amount in requests(pod).items():
-            asked[resource] = asked.get(resource, 0.0) + amount
+            requested[resource] = requested.get(resource, 0.0) + amount
     return {
-        resource: (round(amount, 6), _number(there[resource]))
-        for resource, amount in asked.items()
-        if resource in there
+        resource: (round(amount, 6), _quantity_value(allocatable[resource]))
+        for resource, amount in requested.items()
+        if resource in allocatable
     }
 
 
 def requests(pod: Object) -> dict[str, float]:
     """Return the sum of a pod's container requests, by resource."""
-    asked: dict[str, float] = {}
+    requested: dict[str, float] = {}
     for container in pod["spec"]["containers"]:
         for resource, text in ((container.get("resources") or {}).get("requests") or {}).items():
-            asked[resource] = asked.get(resource, 0.0) + _number(text)
-    return asked
+            requested[resource] = requested.get(resource, 0.0) + _quantity_value(text)
+    return requested
 
 
 def most_pods(deployment: Object) -> int:
@@ -213,7 +221,7 @@ def node_of(pod: Object) -> str:
     return str((pod.get("spec") or {}).get("nodeName") or "")
 
 
-def _living(history: History, uid: str) -> list[Object]:
+def _active_pods(history: History, uid: str) -> list[Object]:
     """Collect an owner's active pods: neither finished nor terminating."""
     return [
         pod
@@ -226,7 +234,7 @@ def _living(history: History, uid: str) -> list[Object]:
 
 def is_over(pod: Object) -> bool:
     """Return True if a pod is in a terminal phase."""
-    return (pod.get("status") or {}).get("phase") in _OVER
+    return (pod.get("status") or {}).get("phase") in _TERMINAL_PHASES
 
 
 def _controller(obj: Object) -> dict[str, Any]:
@@ -236,11 +244,11 @@ def _controller(obj: Object) -> dict[str, Any]:
 
 def _addresses(service: Object | None) -> list[str]:
     spec = (service or {}).get("spec") or {}
-    given = spec.get("clusterIPs") or [spec.get("clusterIP")]
-    return [ip for ip in given if ip and ip != "None"]
+    cluster_ips = spec.get("clusterIPs") or [spec.get("clusterIP")]
+    return [ip for ip in cluster_ips if ip and ip != "None"]
 
 
-def _number(text: Any) -> float:
+def _quantity_value(text: Any) -> float:
     return float(parse_quantity(text).milli()) / 1000
 
 

@@ -10,7 +10,8 @@ from kube_actors.simulation.cluster.checkers.limits import is_over, requests
 from kube_actors.simulation.cluster.history import Change, History, Object
 
 QUOTAS = "core/resourcequotas"
-_COUNT, _CORES = "count/", "requests.cpu"
+_COUNT = "count/"
+_CPU_REQUESTS = "requests.cpu"
 
 
 class QuotaKept:
@@ -28,69 +29,79 @@ class QuotaKept:
     def __call__(self, change: Change) -> None:
         if change.object is None or change.before is not None:
             return
-        space = (change.object.get("metadata") or {}).get("namespace")
-        for quota in self._history.of(QUOTAS).values() if space else ():
-            if quota["metadata"]["namespace"] == space:
+        namespace = (change.object.get("metadata") or {}).get("namespace")
+        if not namespace:
+            return
+        for quota in self._history.of(QUOTAS).values():
+            if quota["metadata"]["namespace"] == namespace:
                 self._check(change, quota)
 
     def _check(self, change: Change, quota: Object) -> None:
         status = quota.get("status") or {}
         for limit, amount in (status.get("hard") or {}).items():
-            if limit not in (status.get("used") or {}) or not _is_about(limit, change.resource):
+            if limit not in (status.get("used") or {}) or not _applies_to(limit, change.resource):
                 continue
-            there, most = _there(self._history, quota, limit), _number(amount)
-            self.full += there == most
-            if there > most:
+            usage = _actual_usage(self._history, quota, limit)
+            hard_limit = _quantity_value(amount)
+            if usage == hard_limit:
+                self.full += 1
+            if usage > hard_limit:
                 text = (
-                    f"{change.key} was made at revision {change.revision}: there is {there:g} of"
-                    f" {limit}, {quota['metadata']['name']} allows {most:g}"
+                    f"{change.key} was made at revision {change.revision}: there is {usage:g} of"
+                    f" {limit}, {quota['metadata']['name']} allows {hard_limit:g}"
                 )
                 self._violations.report("quota-kept", text)
 
 
 def miscounted(history: History) -> list[str]:
     """List the quotas whose status has wrong limits or wrong usage."""
-    found = []
+    problems = []
     for key, quota in history.of(QUOTAS).items():
-        hard, status = (quota.get("spec") or {}).get("hard") or {}, quota.get("status") or {}
+        hard = (quota.get("spec") or {}).get("hard") or {}
+        status = quota.get("status") or {}
         if status.get("hard") != hard:
-            found.append(f"{key} was not counted as it is now")
+            problems.append(f"{key} was not counted as it is now")
             continue
         for limit in filter(_is_checked, hard):
-            used, there = (status.get("used") or {}).get(limit), _there(history, quota, limit)
-            going = limit == _CORES and any(map(_is_going, history.of("core/pods").values()))
-            if used is None or (_number(used) != there and not going):
-                found.append(f"{key} counts {used} of {limit}, there is {there:g}")
-    return found
+            used = (status.get("used") or {}).get(limit)
+            usage = _actual_usage(history, quota, limit)
+            has_terminating_pods = limit == _CPU_REQUESTS and any(
+                map(_is_terminating, history.of("core/pods").values())
+            )
+            if used is None or (_quantity_value(used) != usage and not has_terminating_pods):
+                problems.append(f"{key} counts {used} of {limit}, there is {usage:g}")
+    return problems
 
 
 def _is_checked(limit: str) -> bool:
-    return limit == _CORES or limit.startswith(_COUNT)
+    return limit == _CPU_REQUESTS or limit.startswith(_COUNT)
 
 
-def _is_about(limit: str, resource: str) -> bool:
-    return resource == ("core/pods" if limit == _CORES else _counted(limit))
+def _applies_to(limit: str, resource: str) -> bool:
+    return resource == ("core/pods" if limit == _CPU_REQUESTS else _counted_resource(limit))
 
 
-def _counted(limit: str) -> str:
+def _counted_resource(limit: str) -> str:
     """Return ``apps/deployments`` for ``count/deployments.apps``; "" if it is no object count."""
     plural, _, group = limit.removeprefix(_COUNT).partition(".")
     return f"{group or 'core'}/{plural}" if limit.startswith(_COUNT) else ""
 
 
-def _there(history: History, quota: Object, limit: str) -> float:
-    space = quota["metadata"]["namespace"]
-    resource = "core/pods" if limit == _CORES else _counted(limit)
-    objects = [o for o in history.of(resource).values() if o["metadata"]["namespace"] == space]
-    if limit != _CORES:
+def _actual_usage(history: History, quota: Object, limit: str) -> float:
+    namespace = quota["metadata"]["namespace"]
+    resource = "core/pods" if limit == _CPU_REQUESTS else _counted_resource(limit)
+    objects = [
+        obj for obj in history.of(resource).values() if obj["metadata"]["namespace"] == namespace
+    ]
+    if limit != _CPU_REQUESTS:
         return float(len(objects))
-    living = [pod for pod in objects if not is_over(pod) and not _is_going(pod)]
-    return round(sum(requests(pod).get("cpu", 0.0) for pod in living), 6)
+    active_pods = [pod for pod in objects if not is_over(pod) and not _is_terminating(pod)]
+    return round(sum(requests(pod).get("cpu", 0.0) for pod in active_pods), 6)
 
 
-def _is_going(obj: Object) -> bool:
+def _is_terminating(obj: Object) -> bool:
     return bool(obj["metadata"].get("deletionTimestamp"))
 
 
-def _number(text: str) -> float:
+def _quantity_value(text: str) -> float:
     return float(parse_quantity(text).milli()) / 1000

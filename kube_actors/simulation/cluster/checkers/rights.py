@@ -15,7 +15,7 @@ from kube_actors.invariants import Violations
 COMPONENTS: Final = ("controller/", "controllers/", "scheduler/", "kubelet/", "proxy/")
 _FORBIDDEN = b'"code":403'
 # Denials that any client gets in a namespace that is terminating, new or full.
-_NOBODY_MAY: Final = (
+_NON_RBAC_DENIALS: Final = (
     "because it is being terminated",
     "error looking up service account",
     "exceeded quota: ",
@@ -37,9 +37,9 @@ class WithinRights:
         if not envelope.source.startswith("apiserver/"):
             return
         if envelope.target.startswith(COMPONENTS):
-            refusal = refused(envelope.frame)
-            if refusal:
-                text = f"{envelope.target} was refused: {refusal}"
+            denial = refused(envelope.frame)
+            if denial:
+                text = f"{envelope.target} was refused: {denial}"
                 self._violations.report("components-within-rights", text, object=envelope.target)
 
 
@@ -49,6 +49,8 @@ def refused(frame: Frame) -> str:
         if len(blob) < 4096 and _FORBIDDEN in blob:
             status = orjson.loads(blob)
             message = str(status.get("message", ""))
-            if status.get("kind") == "Status" and not any(each in message for each in _NOBODY_MAY):
+            if status.get("kind") == "Status" and not any(
+                phrase in message for phrase in _NON_RBAC_DENIALS
+            ):
                 return message
     return ""

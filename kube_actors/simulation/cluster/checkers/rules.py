@@ -34,33 +34,39 @@ class RequiredRules:
         node = self._history.objects.get(f"/registry/{NODES}/-/{name}")
         if not name or node_of(change.before) or node is None:
             return
-        for text in self._broken(pod, node):
-            where = f"{change.key} was bound to {name} at revision {change.revision}"
-            self._violations.report("required-rules-kept", f"{where}: {text}")
+        for text in self._violated_constraints(pod, node):
+            context = f"{change.key} was bound to {name} at revision {change.revision}"
+            self._violations.report("required-rules-kept", f"{context}: {text}")
 
-    def _broken(self, pod: Object, node: Object) -> Iterator[str]:
+    def _violated_constraints(self, pod: Object, node: Object) -> Iterator[str]:
         labels = _labels(node)
         for key, value in (pod["spec"].get("nodeSelector") or {}).items():
             if labels.get(key) != value:
                 yield f"it selects nodes with {key}={value}"
         for other in self._history.of(PODS).values():
-            there = node_of(other)
-            if not there or other["metadata"]["uid"] == pod["metadata"]["uid"] or is_over(other):
+            other_node_name = node_of(other)
+            if (
+                not other_node_name
+                or other["metadata"]["uid"] == pod["metadata"]["uid"]
+                or is_over(other)
+            ):
                 continue
             peer = other["metadata"]["name"]
-            if there == node["metadata"]["name"] and _ports(pod) & _ports(other):
+            if other_node_name == node["metadata"]["name"] and _host_ports(pod) & _host_ports(
+                other
+            ):
                 yield f"{peer} has the same host port"
-            their_node = self._history.objects.get(f"/registry/{NODES}/-/{there}")
-            if their_node is None:
+            other_node = self._history.objects.get(f"/registry/{NODES}/-/{other_node_name}")
+            if other_node is None:
                 continue
-            for one, another in ((pod, other), (other, pod)):
-                for key in _avoided(one, another):
-                    if key in labels and labels[key] == _labels(their_node).get(key):
+            for term_owner, neighbour in ((pod, other), (other, pod)):
+                for key in _anti_affinity_keys(term_owner, neighbour):
+                    if key in labels and labels[key] == _labels(other_node).get(key):
                         yield f"it is with {peer} in one {key}, which one of them does not allow"
 
 
-def _avoided(pod: Object, other: Object) -> Iterator[str]:
-    """Name the topology keys in whose domains a pod does not want another of its namespace."""
+def _anti_affinity_keys(pod: Object, other: Object) -> Iterator[str]:
+    """Yield the topology key of each required anti-affinity term that matches ``other``."""
     if pod["metadata"]["namespace"] != other["metadata"]["namespace"]:
         return
     affinity = (pod["spec"].get("affinity") or {}).get("podAntiAffinity") or {}
@@ -69,7 +75,7 @@ def _avoided(pod: Object, other: Object) -> Iterator[str]:
             yield term["topologyKey"]
 
 
-def _ports(pod: Object) -> set[int]:
+def _host_ports(pod: Object) -> set[int]:
     ports: list[dict[str, Any]] = [
         port for container in pod["spec"]["containers"] for port in container.get("ports") or ()
     ]

@@ -19,7 +19,7 @@ class WatchChecker:
         self._history = history
         self._violations = violations
         self._cursor = 0
-        self._from = 0
+        self._list_revision = 0
         self._waiting: deque[tuple[int, str]] = deque()
 
     def listed(self, revision: int) -> None:
@@ -27,7 +27,7 @@ class WatchChecker:
         self.settle()
         self._waiting.clear()
         self.revision = revision
-        self._from = revision
+        self._list_revision = revision
 
     def saw(self, revision: int, key: str) -> None:
         """Queue a watch event that the client received; an empty ``key`` means a bookmark."""
@@ -36,7 +36,7 @@ class WatchChecker:
         self.revision = max(revision, self.revision)
         self._waiting.append((revision, key))
 
-    def _start(self, revision: int) -> None:
+    def _seek_past(self, revision: int) -> None:
         changes = self._changes
         self._cursor = 0
         while self._cursor < len(changes) and changes[self._cursor].revision <= revision:
@@ -48,23 +48,24 @@ class WatchChecker:
 
     def settle(self) -> None:
         """Check the queued watch events whose revisions the store's history already contains."""
-        if self._history.revision < self._from:
+        if self._history.revision < self._list_revision:
             return
-        if self._from:
-            self._start(self._from)
-            self._from = 0
-        waiting, changes = self._waiting, self._changes
+        if self._list_revision:
+            self._seek_past(self._list_revision)
+            self._list_revision = 0
+        waiting = self._waiting
+        changes = self._changes
         while waiting and waiting[0][0] <= self._history.revision:
             revision, key = waiting.popleft()
             expected = changes[self._cursor] if self._cursor < len(changes) else None
             if not key:
                 if expected is not None and expected.revision <= revision:
-                    self._report(f"a bookmark at {revision} skips {_named(expected)}")
-                    self._start(revision)
+                    self._report(f"a bookmark at {revision} skips {_describe(expected)}")
+                    self._seek_past(revision)
             elif expected is None or (expected.revision, expected.key) != (revision, key):
-                there = _named(expected) if expected else "nothing more"
-                self._report(f"{key} at revision {revision} where the history has {there}")
-                self._start(revision)
+                expected_text = _describe(expected) if expected else "nothing more"
+                self._report(f"{key} at revision {revision} where the history has {expected_text}")
+                self._seek_past(revision)
             else:
                 self._cursor += 1
 
@@ -78,5 +79,5 @@ class WatchChecker:
         self._violations.report("watch-complete", f"{self.name}: {text}", object=self.name)
 
 
-def _named(change: Change) -> str:
+def _describe(change: Change) -> str:
     return f"{change.key} at revision {change.revision}"

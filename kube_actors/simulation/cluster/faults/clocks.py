@@ -37,9 +37,12 @@ class ClockHistory:
         return read_s
 
     def _record(self, handle: FaultHandle) -> None:
-        faults, now_s = self._cluster.faults, self._cluster.system.clock.now()
-        for machine in handle.targets if handle.fault.spec.group == "clock" else ():
-            active = (each.fault for each in faults.active if machine in each.remaining)
-            rate = math.prod(each.rate for each in active if isinstance(each, ClockDrift))
+        faults = self._cluster.faults
+        now_s = self._cluster.system.clock.now()
+        if handle.fault.spec.group != "clock":
+            return
+        for machine in handle.targets:
+            active = (other.fault for other in faults.active if machine in other.remaining)
+            rate = math.prod(fault.rate for fault in active if isinstance(fault, ClockDrift))
             change = (now_s, faults.clocks.at(machine).now(), rate)
             self._changes.setdefault(machine, []).append(change)

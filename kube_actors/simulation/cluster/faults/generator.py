@@ -33,7 +33,7 @@ PATTERNS: Final = {
 }
 """Every pattern. Disks are named ``store/N``, machines ``master/N`` and ``node/node-N``."""
 
-_LINKS = ("partition", "cut", "delay", "drop", "duplicate", "reorder", "corrupt")
+_LINK_PATTERNS = ("partition", "cut", "delay", "drop", "duplicate", "reorder", "corrupt")
 _AMOUNTS = {"delay": (0.01, 1.5), "drop": (0.05, 0.5), "duplicate": (0.05, 0.5)}
 _OTHER_AMOUNTS = {"reorder": (0.05, 0.5), "corrupt": (0.02, 0.3), "disk-slow": (0.02, 1.0)}
 _CLOCK_AMOUNTS = {
@@ -60,23 +60,29 @@ class Shape:
     @property
     def machines(self) -> tuple[str, ...]:
         """The machines that can lose power: the masters, then the nodes."""
-        masters = (f"master/{n}" for n in range(1, self.masters + 1))
-        return (*masters, *(f"node/node-{n}" for n in range(1, self.nodes + 1)))
+        masters = (f"master/{number}" for number in range(1, self.masters + 1))
+        return (*masters, *(f"node/node-{number}" for number in range(1, self.nodes + 1)))
 
     @property
     def actors(self) -> tuple[str, ...]:
         """The addresses of the actors that faults may target: the masters', then the nodes'."""
-        parts = ("store", "apiserver", "controllers", "scheduler")
-        masters = (f"{part}/{n}" for n in range(1, self.masters + 1) for part in parts)
+        components = ("store", "apiserver", "controllers", "scheduler")
+        masters = (
+            f"{component}/{number}"
+            for number in range(1, self.masters + 1)
+            for component in components
+        )
         nodes = (
-            f"{part}/node-{n}" for n in range(1, self.nodes + 1) for part in ("kubelet", "proxy")
+            f"{component}/node-{number}"
+            for number in range(1, self.nodes + 1)
+            for component in ("kubelet", "proxy")
         )
         return (*masters, *nodes)
 
     @property
     def disks(self) -> tuple[str, ...]:
         """The disks of the store's members, one a master."""
-        return tuple(f"store/{n}" for n in range(1, self.masters + 1))
+        return tuple(f"store/{number}" for number in range(1, self.masters + 1))
 
     @property
     def targets(self) -> Collection[str]:
@@ -86,87 +92,91 @@ class Shape:
 
 def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
     """Generate the schedule of a seed, from a random subset of the patterns."""
-    draw = Random(f"{seed}/weather")
-    known = [name for name in shape.verbs if name != "dead" and draw.random() < 0.35]
-    if not known:
-        known = [draw.choice([name for name in shape.verbs if name != "dead"])]
-    lasting_s = draw.choice((1.0, 3.0, 8.0))
+    random = Random(f"{seed}/weather")
+    enabled_patterns = [name for name in shape.verbs if name != "dead" and random.random() < 0.35]
+    if not enabled_patterns:
+        enabled_patterns = [random.choice([name for name in shape.verbs if name != "dead"])]
+    mean_duration_s = random.choice((1.0, 3.0, 8.0))
     # Limit the number of concurrent faults, or the cluster never makes progress.
-    gap_s = max(0.5, lasting_s / draw.choice((0.5, 1.0, 2.0)))
-    masters_only = draw.random() < 0.5
+    gap_s = max(0.5, mean_duration_s / random.choice((0.5, 1.0, 2.0)))
+    masters_only = random.random() < 0.5
     faults: list[CatalogueFault] = []
-    at_s = draw.uniform(0, gap_s)
+    at_s = random.uniform(0, gap_s)
     while at_s < shape.faults_s:
-        name = draw.choice(known)
-        until_s = round(min(at_s + draw.expovariate(1 / lasting_s), shape.faults_s), 3)
-        targets = _targets(draw, name, shape, masters_only)
-        amount = _amount(draw, name)
+        name = random.choice(enabled_patterns)
+        until_s = round(min(at_s + random.expovariate(1 / mean_duration_s), shape.faults_s), 3)
+        targets = _choose_targets(random, name, shape, masters_only)
+        amount = _choose_amount(random, name)
         begin_s = round(at_s, 3)
         end_s = max(until_s, begin_s) if PATTERNS[name].lasting else None
         faults.append(at(begin_s, PATTERNS[name].build(targets, amount), end_s))
-        at_s += draw.uniform(0, 2 * gap_s)
-    faults.extend(_majority_losses(draw, shape))
+        at_s += random.uniform(0, 2 * gap_s)
+    faults.extend(_majority_losses(random, shape))
     if "dead" in shape.verbs:
-        faults.extend(_residual(draw, shape))
+        faults.extend(_permanent_faults(random, shape))
     return FaultSchedule.of(one_drift_at_a_time(faults)).until(shape.faults_s)
 
 
 def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault]:
     """End each drift when the clock's next begins: their product could exceed what leases allow."""
-    found = list(faults)
-    latest: dict[tuple[str, ...], int] = {}
-    for index, scheduled in enumerate(found):
-        if isinstance(drift := scheduled.fault, kinds.ClockDrift):
-            earlier = latest.get(drift.targets)
-            if earlier is not None and found[earlier].entry.end_s > scheduled.at_s:
-                found[earlier] = evolve(found[earlier], until_s=scheduled.at_s)
-            latest[drift.targets] = index
-    return found
+    trimmed = list(faults)
+    latest_index: dict[tuple[str, ...], int] = {}
+    for index, scheduled in enumerate(trimmed):
+        drift = scheduled.fault
+        if isinstance(drift, kinds.ClockDrift):
+            earlier = latest_index.get(drift.targets)
+            if earlier is not None and trimmed[earlier].entry.end_s > scheduled.at_s:
+                trimmed[earlier] = evolve(trimmed[earlier], until_s=scheduled.at_s)
+            latest_index[drift.targets] = index
+    return trimmed
 
 
-def _majority_losses(draw: Random, shape: Shape) -> list[CatalogueFault]:
-    found = []
-    for turn in range(shape.majority_losses):
-        share_s = shape.faults_s / shape.majority_losses
-        at_s = round(turn * share_s + draw.uniform(0, share_s / 4), 3)
-        until_s = round(at_s + draw.uniform(share_s / 2, share_s * 0.7), 3)
-        for number in draw.sample(range(1, shape.masters + 1), shape.masters // 2 + 1):
-            # One goes a little after the other.
-            begin_s = round(at_s + draw.uniform(0, 1), 3)
-            found.append(at(begin_s, kinds.Kill(f"master/{number}"), until_s))
-    return found
+def _majority_losses(random: Random, shape: Shape) -> list[CatalogueFault]:
+    faults = []
+    for outage in range(shape.majority_losses):
+        period_s = shape.faults_s / shape.majority_losses
+        at_s = round(outage * period_s + random.uniform(0, period_s / 4), 3)
+        until_s = round(at_s + random.uniform(period_s / 2, period_s * 0.7), 3)
+        for number in random.sample(range(1, shape.masters + 1), shape.masters // 2 + 1):
+            # Stagger the kills.
+            begin_s = round(at_s + random.uniform(0, 1), 3)
+            faults.append(at(begin_s, kinds.Kill(f"master/{number}"), until_s))
+    return faults
 
 
-def _residual(draw: Random, shape: Shape) -> list[CatalogueFault]:
+def _permanent_faults(random: Random, shape: Shape) -> list[CatalogueFault]:
     """Generate the permanent faults, which affect a minority of the masters and of the nodes."""
-    found = []
-    if draw.random() < 0.3:
-        number = draw.randint(1, shape.masters)
-        found.append(f"master/{number}")
-    if shape.nodes > 2 and draw.random() < 0.3:
-        found.append(f"node/node-{draw.randint(1, shape.nodes)}")
-    return [at(round(draw.uniform(0, shape.faults_s), 3), kinds.Destroy(name)) for name in found]
+    machines = []
+    if random.random() < 0.3:
+        number = random.randint(1, shape.masters)
+        machines.append(f"master/{number}")
+    if shape.nodes > 2 and random.random() < 0.3:
+        machines.append(f"node/node-{random.randint(1, shape.nodes)}")
+    return [
+        at(round(random.uniform(0, shape.faults_s), 3), kinds.Destroy(name)) for name in machines
+    ]
 
 
-def _targets(draw: Random, name: str, shape: Shape, masters_only: bool) -> tuple[str, ...]:
+def _choose_targets(random: Random, name: str, shape: Shape, masters_only: bool) -> tuple[str, ...]:
     if name.startswith("disk-"):
-        return (draw.choice(shape.disks),)
-    actors = shape.actors[: 4 * shape.masters] if masters_only else shape.actors
+        return (random.choice(shape.disks),)
+    actors_per_master = 4
+    actors = shape.actors[: actors_per_master * shape.masters] if masters_only else shape.actors
     machines = shape.machines[: shape.masters] if masters_only else shape.machines
     if name in ("crash", "pause"):
-        return (draw.choice(actors),)
+        return (random.choice(actors),)
     if name.startswith("clock-"):
-        return (draw.choice(machines),)
+        return (random.choice(machines),)
     if name == "kill":
-        return (draw.choice((*machines, *actors)),)
-    if name in _LINKS:
+        return (random.choice((*machines, *actors)),)
+    if name in _LINK_PATTERNS:
         # Machines more often than actors: links between machines are what breaks.
-        ends = machines if draw.random() < 0.7 else actors
-        first, second = draw.sample(ends, 2)
+        endpoints = machines if random.random() < 0.7 else actors
+        first, second = random.sample(endpoints, 2)
         return (first, second)
-    return (draw.choice(machines if draw.random() < 0.7 else actors),)
+    return (random.choice(machines if random.random() < 0.7 else actors),)
 
 
-def _amount(draw: Random, name: str) -> float:
-    span = {**_AMOUNTS, **_OTHER_AMOUNTS, **_CLOCK_AMOUNTS}.get(name)
-    return round(draw.uniform(*span), 3) if span else 0.0
+def _choose_amount(random: Random, name: str) -> float:
+    bounds = {**_AMOUNTS, **_OTHER_AMOUNTS, **_CLOCK_AMOUNTS}.get(name)
+    return round(random.uniform(*bounds), 3) if bounds else 0.0

@@ -61,8 +61,8 @@ class ClusterInjector(ScheduleInjector):
     @property
     def dead(self) -> tuple[str, ...]:
         """The targets that never come back."""
-        destroyed = (each for each in self.active if isinstance(each.fault, faults.Destroy))
-        return tuple(name for each in destroyed for name in each.targets)
+        destroyed = (active for active in self.active if isinstance(active.fault, faults.Destroy))
+        return tuple(name for active in destroyed for name in active.targets)
 
     @property
     def damaged(self) -> tuple[int, ...]:
@@ -71,49 +71,52 @@ class ClusterInjector(ScheduleInjector):
 
     def is_untouched(self, master: int) -> bool:
         """Return True if no active fault affects the master, so that it must serve requests."""
-        names = (name for each in self.active for name in (*each.targets, *each.peers))
+        names = (name for active in self.active for name in (*active.targets, *active.peers))
         return master not in self.damaged and f"master/{master}" not in map(machine_of, names)
 
     def has_majority(self, master: int) -> bool:
         """Return True if ``master`` and the masters not down or isolated form a majority."""
         down = {
-            _master(name)
-            for each in self.active
-            if isinstance(each.fault, _OUT_OF_REACH)
-            or (isinstance(each.fault, faults.Partition) and _isolates(each, each.fault))
-            for name in each.targets
+            _master_number(name)
+            for active in self.active
+            if isinstance(active.fault, _OUT_OF_REACH)
+            or (isinstance(active.fault, faults.Partition) and _isolates(active, active.fault))
+            for name in active.targets
             if name.startswith(("master/", "store/"))
         }
         return 2 * len(down - {master}) < len(self._disks)
 
-    async def _inject(self, each: ActiveFault) -> None:
-        fault, scheduled = each.fault, each.scheduled
+    async def _inject(self, active: ActiveFault) -> None:
+        fault = active.fault
+        scheduled = active.scheduled
         if isinstance(fault, DAMAGING):
-            await self._damage(each, fault)
+            await self._damage(active, fault)
             return
         if isinstance(fault, faults.Destroy):
             # Only a schedule of an earlier release has these targets, which may be actors.
             names = scheduled.targets or self._select(fault, self._faults.machines)
-            self._spend([name for name in names if name.startswith("master/")])
+            self._check_fault_budget([name for name in names if name.startswith("master/")])
             fault = faults.Kill(names)
         elif isinstance(fault, faults.ClockReset):
             fault = faults.Kill(fault.targets)
         elif isinstance(fault, faults.Isolate):
             fault = faults.Partition(",".join(fault.targets))
         handle = self._faults.inject(fault)
-        each.groups, each.peers = handle.groups, handle.peers
-        self._handles[each] = [handle]
-        if isinstance(each.fault, faults.Isolate):
-            self._handles[each].append(self._faults.partition(each.targets, "client"))
-        elif isinstance(each.fault, faults.ClockReset):
-            for name in (name for name in each.targets if name in self._faults.machines):
-                self._faults.clock_skew(name, each.fault.offset_s)
+        active.groups = handle.groups
+        active.peers = handle.peers
+        self._handles[active] = [handle]
+        if isinstance(active.fault, faults.Isolate):
+            self._handles[active].append(self._faults.partition(active.targets, "client"))
+        elif isinstance(active.fault, faults.ClockReset):
+            for name in active.targets:
+                if name in self._faults.machines:
+                    self._faults.clock_skew(name, active.fault.offset_s)
 
-    async def _heal(self, each: ActiveFault) -> None:
-        for handle in self._handles.pop(each, ()):
+    async def _heal(self, active: ActiveFault) -> None:
+        for handle in self._handles.pop(active, ()):
             handle.heal()
-        if isinstance(each.fault, DAMAGING):
-            for master in map(_master, each.targets):
+        if isinstance(active.fault, DAMAGING):
+            for master in map(_master_number, active.targets):
                 if self._disks[master].is_damaged:
                     await self._rebuild(master)
 
@@ -123,25 +126,25 @@ class ClusterInjector(ScheduleInjector):
         for name in names:
             role = ""
             if leader and name.startswith(("master/", "store/")):
-                role = "leader" if _master(name) == leader else "follower"
+                role = "leader" if _master_number(name) == leader else "follower"
             targets.append(faults.Target(name, role=role))
         return faults.select(fault.targets, targets, self._random)
 
-    def _spend(self, names: Iterable[str]) -> None:
+    def _check_fault_budget(self, names: Iterable[str]) -> None:
         """Raise UnsupportedFault unless a majority keeps its data without these masters."""
-        spent = [f"store/{number}" for number in self.damaged]
-        spent += [name for name in self.dead if name.startswith("master/")]
-        more = set(map(_master, names))
-        if more and len(spent) + len(more) > (len(self._disks) - 1) // 2:
-            lost = f" ({', '.join(spent)} already lost)" if spent else ""
-            raise faults.UnsupportedFault(f"a majority must keep its data{lost}")
+        lost_members = [f"store/{number}" for number in self.damaged]
+        lost_members += [name for name in self.dead if name.startswith("master/")]
+        newly_lost = set(map(_master_number, names))
+        if newly_lost and len(lost_members) + len(newly_lost) > (len(self._disks) - 1) // 2:
+            detail = f" ({', '.join(lost_members)} already lost)" if lost_members else ""
+            raise faults.UnsupportedFault(f"a majority must keep its data{detail}")
 
-    async def _damage(self, each: ActiveFault, fault: faults.TargetedFault) -> None:
+    async def _damage(self, active: ActiveFault, fault: faults.TargetedFault) -> None:
         members = [f"{kind}/{number}" for kind in ("master", "store") for number in self._disks]
         names = self._select(fault, members)
-        self._spend(names)
-        each.groups = (names,)
-        for master in dict.fromkeys(map(_master, names)):
+        self._check_fault_budget(names)
+        active.groups = (names,)
+        for master in dict.fromkeys(map(_master_number, names)):
             if isinstance(fault, faults.MisdirectedWrite):
                 self._disks[master].misdirect_next = True
             else:
@@ -150,21 +153,27 @@ class ClusterInjector(ScheduleInjector):
 
     async def _rebuild(self, master: int) -> None:
         """Rebuild a store member, and renew the kills that rebuilding it ends."""
-        before = [(owned, one, one.remaining) for owned in self._handles.values() for one in owned]
+        targets_before = [
+            (handles, handle, handle.remaining)
+            for handles in self._handles.values()
+            for handle in handles
+        ]
         await self._cluster.rebuild_store(master)
-        for owned, handle, names in before:
-            for name in (name for name in names if name not in handle.remaining):
+        for handles, handle, names in targets_before:
+            for name in names:
+                if name in handle.remaining:
+                    continue
                 with suppress(faults.UnknownTarget, faults.UnsupportedFault):
-                    owned.append(self._faults.kill(name))
+                    handles.append(self._faults.kill(name))
 
     def _lanes(self, target: str) -> Iterable[str]:
         machine = self._faults.machines.get(target)
         return map(lane_of, machine.parts() if machine else (target,))
 
 
-def _isolates(each: ActiveFault, partition: faults.Partition) -> bool:
-    return len(each.groups) == 1 and not partition.one_way
+def _isolates(active: ActiveFault, partition: faults.Partition) -> bool:
+    return len(active.groups) == 1 and not partition.one_way
 
 
-def _master(target: str) -> int:
+def _master_number(target: str) -> int:
     return int(target.partition("/")[2])

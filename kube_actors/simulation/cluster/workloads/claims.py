@@ -15,7 +15,8 @@ from kube_actors.simulation.cluster.clients import NAMESPACE
 from kube_actors.simulation.cluster.history import Object
 from kube_actors.simulation.cluster.simulator import ClusterSimulation
 
-USERS, NAMES = 2, 2
+USERS = 2
+NAMES = 2
 
 
 async def claim_and_release(simulation: ClusterSimulation) -> None:
@@ -29,11 +30,11 @@ async def claim_and_release(simulation: ClusterSimulation) -> None:
 async def _run_client(simulation: ClusterSimulation, number: int) -> None:
     client_name = f"client/claimant-{number}"
     async with simulation.client(client_name, number) as client:
-        draw = Random(f"{simulation.seed}/{client_name}")
+        random = Random(f"{simulation.seed}/{client_name}")
         while True:
-            await anyio.sleep(draw.uniform(0.05, 0.3))
+            await anyio.sleep(random.uniform(0.05, 0.3))
             try:
-                await _step(client, f"data-{draw.randrange(NAMES)}", draw.random())
+                await _step(client, f"data-{random.randrange(NAMES)}", random.random())
             except (StatusError, ActorError):
                 # The name is taken or gone, or a fault interfered.
                 continue
@@ -41,8 +42,8 @@ async def _run_client(simulation: ClusterSimulation, number: int) -> None:
 
 async def _step(client: Client, name: str, choice: float) -> None:
     if choice < 0.25:
-        asked = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-        await client.create(_object("PersistentVolumeClaim", name, spec=asked))
+        spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+        await client.create(_object("PersistentVolumeClaim", name, spec=spec))
     elif choice < 0.5:
         await client.create(_pod(name))
     elif choice < 0.6:
@@ -58,9 +59,9 @@ async def _step(client: Client, name: str, choice: float) -> None:
         await client.delete("serviceaccounts", name, NAMESPACE)
 
 
-def _object(kind: str, name: str, **more: Any) -> Object:
+def _object(kind: str, name: str, **fields: Any) -> Object:
     metadata = {"name": name, "namespace": NAMESPACE}
-    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **more}
+    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}
 
 
 def _pod(claim: str) -> Object:

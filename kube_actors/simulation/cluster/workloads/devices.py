@@ -16,7 +16,7 @@ PODS = 5
 GAP_S = 2.0
 
 
-def _offered(nodes: int) -> Iterator[tuple[str, Object, Object]]:
+def _driver_objects(nodes: int) -> Iterator[tuple[str, Object, Object]]:
     request = {"name": "one", "exactly": {"deviceClassName": "any"}}
     yield "DeviceClass", {"name": "any"}, {}
     yield (
@@ -35,7 +35,7 @@ def _offered(nodes: int) -> Iterator[tuple[str, Object, Object]]:
 
 async def offer_devices(simulation: ClusterSimulation) -> None:
     """Give each node one device, as its driver would."""
-    for kind, metadata, spec in _offered(simulation.plan.shape.nodes):
+    for kind, metadata, spec in _driver_objects(simulation.plan.shape.nodes):
         await simulation.cluster.client.create(
             {"apiVersion": "resource.k8s.io/v1", "kind": kind, "metadata": metadata, "spec": spec}
         )
@@ -59,5 +59,5 @@ async def compete_for_devices(simulation: ClusterSimulation) -> None:
 
 async def devices_are_free(simulation: ClusterSimulation) -> None:
     """Raise AssertionError until every pod has run and its claim is gone."""
-    left = list(simulation.history.of("resource.k8s.io/resourceclaims"))
-    assert not left, f"{left[0]} is still there"
+    remaining_claims = list(simulation.history.of("resource.k8s.io/resourceclaims"))
+    assert not remaining_claims, f"{remaining_claims[0]} is still there"

@@ -18,20 +18,21 @@ NODES = 3
 
 async def churn_nodes(simulation: ClusterSimulation) -> None:
     """Add and remove each node repeatedly during the fault phase."""
-    rivals = (name for number in count() if not first_block(name := f"guest-{number}"))
+    names = (f"guest-{number}" for number in count())
+    colliding_names = (name for name in names if first_block(name) == 0)
     with anyio.move_on_after(simulation.plan.shape.faults_s):
         async with anyio.create_task_group() as users:
-            for number, name in enumerate(islice(rivals, NODES), 1):
-                users.start_soon(_own, simulation, name, number)
+            for number, name in enumerate(islice(colliding_names, NODES), 1):
+                users.start_soon(_churn_node, simulation, name, number)
 
 
-async def _own(simulation: ClusterSimulation, name: str, number: int) -> None:
-    draw = Random(f"{simulation.seed}/{name}")
+async def _churn_node(simulation: ClusterSimulation, name: str, number: int) -> None:
+    random = Random(f"{simulation.seed}/{name}")
     async with simulation.client(f"client/{name}", number) as client:
         while True:
-            await anyio.sleep(draw.uniform(0.05, 1.0))
+            await anyio.sleep(random.uniform(0.05, 1.0))
             with suppress(StatusError, ActorError):
-                if draw.random() < 0.4:
+                if random.random() < 0.4:
                     await client.delete("nodes", name)
                 else:
                     await client.create(

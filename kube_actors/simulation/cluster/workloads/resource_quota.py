@@ -15,43 +15,45 @@ from kube_actors.simulation.cluster.simulator import ClusterSimulation
 
 HOARDERS = 3
 SPACE = "hoard"
-_BEAT_S = 0.125
-_NAMES, _LEAST, _MOST = 4, 3, 7
+_PERIOD_S = 0.125
+_NAME_COUNT = 4
+_QUOTA_MIN = 3
+_QUOTA_MAX = 7
 
 
 async def exhaust_resource_quota(simulation: ClusterSimulation) -> None:
     """Run all clients until cancelled."""
-    async with anyio.create_task_group() as hoarders:
+    async with anyio.create_task_group() as clients:
         for number in range(1, HOARDERS + 1):
-            hoarders.start_soon(_run_client, simulation, number)
+            clients.start_soon(_run_client, simulation, number)
 
 
 async def _run_client(simulation: ClusterSimulation, number: int) -> None:
     client_name = f"client/hoarder-{number}"
     async with simulation.client(client_name, number) as client:
-        await _hoard(client, f"h{number}", Random(f"{simulation.seed}/{client_name}"))
+        await _consume_quota(client, f"h{number}", Random(f"{simulation.seed}/{client_name}"))
 
 
-async def _hoard(client: Client, client_name: str, draw: Random) -> None:
+async def _consume_quota(client: Client, client_name: str, random: Random) -> None:
     choice = 1.0
     while True:
         try:
-            await _step(client, f"{client_name}-{draw.randrange(_NAMES)}", choice, draw)
+            await _step(client, f"{client_name}-{random.randrange(_NAME_COUNT)}", choice, random)
         except (StatusError, ActorError):
             # The quota is full, the name is taken, or a fault interfered.
             pass
         # Send at the same instant: at random times, two requests rarely race in the store.
-        await anyio.sleep_until((round(anyio.current_time() / _BEAT_S) + 1) * _BEAT_S)
-        choice = draw.random()
+        await anyio.sleep_until((round(anyio.current_time() / _PERIOD_S) + 1) * _PERIOD_S)
+        choice = random.random()
 
 
-async def _step(client: Client, name: str, choice: float, draw: Random) -> None:
-    hard = {"count/configmaps": str(draw.randint(_LEAST, _MOST)), "requests.cpu": "1"}
+async def _step(client: Client, name: str, choice: float, random: Random) -> None:
+    hard = {"count/configmaps": str(random.randint(_QUOTA_MIN, _QUOTA_MAX)), "requests.cpu": "1"}
     quota = _object("ResourceQuota", "limits", spec={"hard": hard})
     if choice < 0.5:
         await client.create(_object("ConfigMap", name))
     elif choice < 0.65:
-        await client.create(_pod(name, draw.choice((200, 400, 600))))
+        await client.create(_pod(name, random.choice((200, 400, 600))))
     elif choice < 0.8:
         await client.delete("configmaps", name, SPACE)
     elif choice < 0.9:
@@ -65,9 +67,9 @@ async def _step(client: Client, name: str, choice: float, draw: Random) -> None:
         await client.create(quota)
 
 
-def _object(kind: str, name: str, **more: Object) -> Object:
+def _object(kind: str, name: str, **fields: Object) -> Object:
     metadata = {"name": name, "namespace": SPACE}
-    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **more}
+    return {"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields}
 
 
 def _pod(name: str, cpu_m: int) -> Object:

@@ -30,18 +30,18 @@ async def _run_client(simulation: ClusterSimulation, number: int) -> None:
         await _apply(client, f"applier-{number}", Random(f"{simulation.seed}/{client_name}"))
 
 
-async def _apply(client: Client, manager: str, draw: Random) -> None:
+async def _apply(client: Client, manager: str, random: Random) -> None:
     while True:
-        await anyio.sleep(draw.uniform(0.05, 0.4))
-        names = draw.sample(_FIELDS, draw.randint(0, 2))
-        wanted = {
+        await anyio.sleep(random.uniform(0.05, 0.4))
+        names = random.sample(_FIELDS, random.randint(0, 2))
+        configmap = {
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": {"name": "shared"},
-            "data": {name: draw.choice(_VALUES) for name in names},
+            "data": {name: random.choice(_VALUES) for name in names},
         }
         try:
-            await client.patch("configmaps", "shared", wanted, type="apply", manager=manager)
+            await client.patch("configmaps", "shared", configmap, type="apply", manager=manager)
         except (StatusError, ActorError):
             # A conflict, or a fault interfered.
             continue

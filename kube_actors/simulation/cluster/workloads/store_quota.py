@@ -31,9 +31,10 @@ PAUSE_S_MAX = 6.0
 
 async def exhaust_store_quota(simulation: ClusterSimulation) -> None:
     """Fill the store during the fault phase, and free space whenever it is full."""
-    draw, shape = Random(f"{simulation.seed}/filling"), simulation.plan.shape
+    random = Random(f"{simulation.seed}/filling")
+    shape = simulation.plan.shape
     until_s = anyio.current_time() + shape.faults_s
-    due_s = anyio.current_time() + draw.uniform(0, PAUSE_S_MAX / 2)
+    next_fill_s = anyio.current_time() + random.uniform(0, PAUSE_S_MAX / 2)
     members = [member_address(number) for number in range(1, shape.masters + 1)]
     async with simulation.system.client("client/filler") as actor:
         store = StoreClient(actor, members, timeout_s=TIMEOUT_S)
@@ -41,10 +42,10 @@ async def exhaust_store_quota(simulation: ClusterSimulation) -> None:
             await anyio.sleep(POLL_S)
             with suppress(ActorError):
                 if await store.alarms():
-                    await _make_room(store)
-                    due_s = anyio.current_time() + draw.uniform(0, PAUSE_S_MAX)
-                elif due_s <= anyio.current_time() < until_s:
-                    await _fill(store, ttl_s=draw.randint(2, 5))
+                    await _compact_and_disarm(store)
+                    next_fill_s = anyio.current_time() + random.uniform(0, PAUSE_S_MAX)
+                elif next_fill_s <= anyio.current_time() < until_s:
+                    await _fill(store, ttl_s=random.randint(2, 5))
 
 
 async def _fill(store: StoreClient, ttl_s: int) -> None:
@@ -54,11 +55,11 @@ async def _fill(store: StoreClient, ttl_s: int) -> None:
         await store.txn(Txn((), (Put(b"/ballast/%d" % number, BALLAST, lease=lease.id),)))
 
 
-async def _make_room(store: StoreClient) -> None:
+async def _compact_and_disarm(store: StoreClient) -> None:
     """Do what etcd's manual says, once the ballast has expired: compact, then end the alarm."""
-    left = await store.range(Range(b"/ballast/", b"/ballast0", count_only=True))
-    if not left.count:
+    ballast = await store.range(Range(b"/ballast/", b"/ballast0", count_only=True))
+    if not ballast.count:
         # An earlier attempt may have succeeded, with its response lost.
         with suppress(Compacted):
-            await store.compact(left.revision)
+            await store.compact(ballast.revision)
         await store.disarm_alarm(0, AlarmKind.NOSPACE)

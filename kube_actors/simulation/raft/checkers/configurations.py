@@ -48,12 +48,14 @@ class Configurations:
 
     def as_of(self, index: int) -> ConfigState:
         """Return the membership configuration in force at a committed log index."""
-        return next(config for since, config in reversed(self.chosen) if since <= index)
+        return next(
+            config for config_index, config in reversed(self.chosen) if config_index <= index
+        )
 
     def check_commit(self, state: RaftState, commit: int) -> None:
         """Require that a member's configuration at its commit index is the committed one."""
-        for since, config in reversed(state.configs):
-            if since <= commit:
+        for config_index, config in reversed(state.configs):
+            if config_index <= commit:
                 if config.voters and config != self.as_of(commit):
                     self._fail(
                         "the log says who belongs",
@@ -64,22 +66,27 @@ class Configurations:
     def check_newest(self, state: RaftState) -> None:
         """Require that a member computes quorums from the newest configuration in its log."""
         newest = state.configs[-1]
-        before = self._newest.get(state.id)
-        if before == newest:
+        previous = self._newest.get(state.id)
+        if previous == newest:
             return
         self._newest[state.id] = newest
-        if before is not None and before[0] >= newest[0] and before[0] > state.log.committed:
+        if previous is not None and previous[0] >= newest[0] and previous[0] > state.log.committed:
             self.coverage["configuration undone"] += 1
-        since, config = newest
-        log, quorum = state.log, state.quorum
-        counted = (tuple(sorted(config.voters)), tuple(sorted(config.voters_outgoing)))
+        config_index, config = newest
+        log = state.log
+        quorum = state.quorum
+        expected_voters = (tuple(sorted(config.voters)), tuple(sorted(config.voters_outgoing)))
         in_log = [
             (entry.index, decode_config(entry.data)[0])
-            for entry in log.entries[max(since - log.offset - 1, 0) :]
+            for entry in log.entries[max(config_index - log.offset - 1, 0) :]
             if entry.type is EntryType.CONFIG
         ]
-        right = in_log[-1] == newest if in_log else since <= log.offset
-        if not right or (quorum.voters, quorum.outgoing) != counted or state.config_state != config:
+        matches_log = in_log[-1] == newest if in_log else config_index <= log.offset
+        if (
+            not matches_log
+            or (quorum.voters, quorum.outgoing) != expected_voters
+            or state.config_state != config
+        ):
             self._fail(
                 "the log says who belongs",
                 f"{state.id} counts by {quorum} and follows {newest}, its log says {in_log}",

@@ -16,15 +16,15 @@ from kube_actors.simulation.raft.registers import CAS, READ, Operation
 
 def check_history(ledger: Ledger, history: Sequence[Operation]) -> None:
     """Raise InvariantViolation unless the log's order explains every response."""
-    placed: list[tuple[int, int, int, Operation]] = []
+    ordered: list[tuple[int, int, int, Operation]] = []
     for operation in history:
         position = _position(ledger, operation)
         if position is not None:
-            placed.append((*position, operation.invoked_us, operation))
-    placed.sort(key=_order)
+            ordered.append((*position, operation.invoked_us, operation))
+    ordered.sort(key=_sort_key)
     latest_us = -1
     latest: Operation | None = None
-    for _, _, invoked_us, operation in placed:
+    for _, _, invoked_us, operation in ordered:
         if operation.outcome == "ok" and operation.returned_us < latest_us:
             raise violated(
                 "linearizable history",
@@ -32,15 +32,19 @@ def check_history(ledger: Ledger, history: Sequence[Operation]) -> None:
                 f"after {latest!r}, asked at {latest_us} µs",
             )
         if invoked_us > latest_us:
-            latest_us, latest = invoked_us, operation
+            latest_us = invoked_us
+            latest = operation
 
 
-def _order(item: tuple[int, int, int, Operation]) -> tuple[int, int, int]:
+def _sort_key(item: tuple[int, int, int, Operation]) -> tuple[int, int, int]:
     return item[:3]
 
 
 def _position(ledger: Ledger, operation: Operation) -> tuple[int, int] | None:
-    """Check a request's response, and return where it took effect; None if it did not."""
+    """Check a request's response, and return where it took effect; None if it did not.
+
+    The position is a log index, then 0 for a write or 1 for a read, which follows that write.
+    """
     if operation.kind == READ:
         if operation.outcome != "ok":
             return None
@@ -51,18 +55,19 @@ def _position(ledger: Ledger, operation: Operation) -> tuple[int, int] | None:
                 f"{operation!r} saw {operation.result}, at {operation.position} it was {expected}",
             )
         return operation.position, 1
-    done = ledger.executed.get(operation.number)
-    if done is None:
+    execution = ledger.executed.get(operation.number)
+    if execution is None:
         if operation.outcome == "ok":
             raise violated("acknowledged write", f"{operation!r} is not in the log")
         return None
     if operation.outcome == "fail":
         raise violated("linearizable history", f"{operation!r} failed, and took effect")
-    if operation.outcome == "ok" and operation.result != done[1]:
+    index, result = execution
+    if operation.outcome == "ok" and operation.result != result:
         raise violated(
-            "linearizable history", f"{operation!r} got {operation.result}, not {done[1]}"
+            "linearizable history", f"{operation!r} got {operation.result}, not {result}"
         )
-    return done[0], 0
+    return index, 0
 
 
 def value_at(ledger: Ledger, key: int, index: int) -> int:
@@ -82,8 +87,14 @@ def check_linearizable(
     A history that is too hard for ``steps_max`` configurations is let pass.
     """
     model = CasRegister()
-    likely = [o for o in history if o.outcome == "ok" or o.number in executed]
-    judgement = check_operations(to_operations(likely), model, steps_max=steps_max, explain=False)
+    effective = [
+        operation
+        for operation in history
+        if operation.outcome == "ok" or operation.number in executed
+    ]
+    judgement = check_operations(
+        to_operations(effective), model, steps_max=steps_max, explain=False
+    )
     if judgement.verdict is Verdict.NOT:
         judgement = check_operations(to_operations(history), model, steps_max=steps_max)
     if judgement.verdict is Verdict.NOT:
@@ -92,13 +103,19 @@ def check_linearizable(
 
 def to_operations(history: Sequence[Operation]) -> list[CheckedOperation]:
     """Convert requests for the general checker: times become positions, and 0 becomes None."""
-    moments = [(operation.invoked_us, 0, at) for at, operation in enumerate(history)]
-    moments += [(o.returned_us, 1, at) for at, o in enumerate(history) if o.outcome == "ok"]
+    invocation = 0
+    completion = 1
+    events = [(operation.invoked_us, invocation, index) for index, operation in enumerate(history)]
+    events += [
+        (operation.returned_us, completion, index)
+        for index, operation in enumerate(history)
+        if operation.outcome == "ok"
+    ]
     positions: dict[tuple[int, int], int] = {}
-    for position, (_, what, at) in enumerate(sorted(moments)):
-        positions[at, what] = position
-    found = []
-    for at, operation in enumerate(history):
+    for position, (_, event_type, index) in enumerate(sorted(events)):
+        positions[index, event_type] = position
+    converted = []
+    for index, operation in enumerate(history):
         known = operation.outcome == "ok"
         if not known and (operation.kind == READ or operation.outcome == "fail"):
             continue
@@ -107,15 +124,15 @@ def to_operations(history: Sequence[Operation]) -> list[CheckedOperation]:
         if operation.kind == CAS:
             argument = (operation.expected or None, operation.value)
             result = bool(operation.result)
-        found.append(
+        converted.append(
             CheckedOperation(
                 operation.client,
                 operation.kind,
                 None if operation.kind == READ else argument,
                 result if known else None,
-                positions[at, 0],
-                positions[at, 1] if known else None,
+                positions[index, invocation],
+                positions[index, completion] if known else None,
                 operation.key,
             )
         )
-    return sorted(found, key=lambda operation: operation.invoked)
+    return sorted(converted, key=lambda operation: operation.invoked)

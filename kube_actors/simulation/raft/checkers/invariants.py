@@ -47,7 +47,7 @@ from kube_actors.simulation.raft.wal import Durable, WriteAheadLog
 if TYPE_CHECKING:
     from kube_actors.raft import RaftState
 
-_TERM_PROMISED: Final = frozenset(
+_NEEDS_DURABLE_TERM: Final = frozenset(
     (Append, AppendReply, Heartbeat, HeartbeatReply, InstallSnapshot, Vote, VoteReply)
 )
 _LEADER: Final = Role.LEADER
@@ -60,8 +60,8 @@ class ObservedState:
     term: int = 0
     vote: int = 0
     commit: int = 0
-    led_term: int = 0
-    led_last: int = 0
+    leader_term: int = 0
+    leader_last_index: int = 0
     config: tuple[int, ConfigState] | None = None
 
 
@@ -90,11 +90,11 @@ class Ledger:
         self.chosen: list[int] = [0]  # per index: its term
         self.chosen_in: list[int] = [0]  # per index: the term that committed it
         self.digests: list[int] = [0]  # per index: digest of everything applied up to it
-        self.results: list[int] = [0]  # per index: what its request came to
+        self.results: list[int] = [0]  # per index: the outcome of its request
         self.executed: dict[int, tuple[int, int]] = {}  # request: (index, result)
         self.values: dict[int, int] = {}
         self.history: dict[int, list[tuple[int, int]]] = {}  # key: (index, value) …
-        self._seen: dict[int, ObservedState] = {}
+        self._observed: dict[int, ObservedState] = {}
 
     @property
     def last_chosen(self) -> int:
@@ -103,33 +103,35 @@ class Ledger:
 
     def restarted(self, raft: Raft, durable: Durable) -> None:
         """Forget a member's volatile state, and check that it recovered its durable state."""
-        seen = self._seen.get(raft.id) or ObservedState()
-        hard = durable.hard_state
+        observed = self._observed.get(raft.id) or ObservedState()
+        hard_state = durable.hard_state
         self.configurations.forget(raft.id)
-        self._seen[raft.id] = ObservedState(hard.term, hard.vote, 0, seen.led_term)
+        self._observed[raft.id] = ObservedState(
+            hard_state.term, hard_state.vote, 0, observed.leader_term
+        )
         log = raft.log
-        recovered = (raft.vote if raft.term == hard.term else hard.vote, log.last_index)
-        if recovered != (hard.vote, durable.last_index) or log.entries != durable.entries:
+        recovered = (raft.vote if raft.term == hard_state.term else hard_state.vote, log.last_index)
+        if recovered != (hard_state.vote, durable.last_index) or log.entries != durable.entries:
             self._fail(
                 "restart from the disk",
                 f"{raft.id} has vote and last entry {recovered}, "
-                f"its disk {hard.vote} and {durable.last_index}",
+                f"its disk {hard_state.vote} and {durable.last_index}",
             )
 
     # -- after every step ----------------------------------------------------------------
 
     def observe(self, state: "RaftState") -> None:
         """Check one member after one step."""
-        seen = self._seen[state.id]
+        observed = self._observed[state.id]
         log = state.log
         commit = log.committed
-        if state.term != seen.term or state.vote != seen.vote:
-            self._check_vote(state, seen)
-        if commit != seen.commit:
-            self._check_commit(state, seen, commit)
+        if state.term != observed.term or state.vote != observed.vote:
+            self._check_vote(state, observed)
+        if commit != observed.commit:
+            self._check_commit(state, observed, commit)
         configs = state.configs
-        if configs[-1] is not seen.config:
-            seen.config = configs[-1]
+        if configs[-1] is not observed.config:
+            observed.config = configs[-1]
             self.configurations.check_newest(state)
         last_index = log.last_index
         if not log.applied <= commit <= last_index:
@@ -137,27 +139,30 @@ class Ledger:
                 "applied ≤ commit ≤ last", f"{state.id}: {log.applied}, {commit}, {last_index}"
             )
         if state.role is _LEADER:
-            if seen.led_term != state.term:
-                self._check_new_leader(state, seen)
-            elif last_index < seen.led_last:
-                self._fail("leader append-only", f"{state.id}: {seen.led_last} to {last_index}")
-            seen.led_last = last_index
-            # A new leader may not know yet that the one before was committed.
+            if observed.leader_term != state.term:
+                self._check_new_leader(state, observed)
+            elif last_index < observed.leader_last_index:
+                self._fail(
+                    "leader append-only",
+                    f"{state.id}: {observed.leader_last_index} to {last_index}",
+                )
+            observed.leader_last_index = last_index
+            # A new leader may not know yet that the previous configuration was committed.
             if len(configs) > 2 and configs[-2][0] > commit and configs[-2][0] >= len(self.chosen):
                 self._fail("one change at a time", f"{state.id} leads with {configs}")
 
-    def _check_vote(self, state: "RaftState", seen: ObservedState) -> None:
-        if state.term < seen.term:
-            self._fail("monotone term", f"{state.id} went from {seen.term} to {state.term}")
-        if state.term == seen.term and seen.vote:
-            self._fail("one vote per term", f"{state.id} voted {seen.vote}, then {state.vote}")
-        seen.term = state.term
-        seen.vote = state.vote
+    def _check_vote(self, state: "RaftState", observed: ObservedState) -> None:
+        if state.term < observed.term:
+            self._fail("monotone term", f"{state.id} went from {observed.term} to {state.term}")
+        if state.term == observed.term and observed.vote:
+            self._fail("one vote per term", f"{state.id} voted {observed.vote}, then {state.vote}")
+        observed.term = state.term
+        observed.vote = state.vote
 
-    def _check_commit(self, state: "RaftState", seen: ObservedState, commit: int) -> None:
+    def _check_commit(self, state: "RaftState", observed: ObservedState, commit: int) -> None:
         log = state.log
-        if commit < seen.commit:
-            self._fail("monotone commit", f"{state.id} at {seen.commit}, then {commit}")
+        if commit < observed.commit:
+            self._fail("monotone commit", f"{state.id} at {observed.commit}, then {commit}")
         chosen = self.chosen
         last = len(chosen) - 1
         if commit > last:
@@ -176,17 +181,22 @@ class Ledger:
             )
         if len(self.configurations.chosen) > 1:
             self.configurations.check_commit(state, commit)
-        seen.commit = commit
+        observed.commit = commit
 
     def _check_durable(self, state: "RaftState", first: int, index: int, term: int) -> None:
-        # What was on a disk that is lost since did count, and the budget knows of it.
-        holders = [m for m, d in self.disks.items() if d.wiped or d.view.holds(index, term)]
+        """Require that a quorum of disks holds the entry that a leader commits."""
+        # A disk that was wiped since may have held the entry. The fault budget accounts for that.
+        holders = [
+            member
+            for member, disk in self.disks.items()
+            if disk.wiped or disk.view.holds(index, term)
+        ]
         if agree(state.config_state, holders, self.system):
             return
         # A configuration that was committed a moment ago may have been followed by the next one
         # in the same step: the one before it must have agreed.
-        for since, membership in reversed(state.configs[:-1]):
-            if since <= index and agree(membership, holders, self.system):
+        for config_index, membership in reversed(state.configs[:-1]):
+            if config_index <= index and agree(membership, holders, self.system):
                 return
         self._fail(
             "durable on a quorum",
@@ -194,9 +204,10 @@ class Ledger:
             f"held by {holders}",
         )
 
-    def _check_new_leader(self, state: "RaftState", seen: ObservedState) -> None:
+    def _check_new_leader(self, state: "RaftState", observed: ObservedState) -> None:
+        """Check election safety, the quorum of votes and leader completeness."""
         term = state.term
-        seen.led_term = term
+        observed.leader_term = term
         self.coverage["leader elected"] += 1
         if self.leaders.setdefault(term, state.id) != state.id:
             self._fail("election safety", f"{self.leaders[term]} and {state.id} led term {term}")
@@ -242,16 +253,16 @@ class Ledger:
             first = ready.entries[0].index
             if first <= view.last_index:
                 self.coverage["entries replaced"] += 1
-            elif any(before.entries and before.entries[-1].index >= first for before in writing):
+            elif any(pending.entries and pending.entries[-1].index >= first for pending in writing):
                 self.coverage["entries replaced in flight"] += 1
 
     def written(self, member: int, entries: Iterable[Entry], previous_term: int) -> None:
         """Check log matching: one entry per (index, term), with one predecessor."""
-        known = self.entries
+        known_entries = self.entries
         for entry in entries:
             term = entry.term
-            fact = known.setdefault((entry.index, term), (previous_term, entry.data))
-            if fact[0] != previous_term or fact[1] != entry.data:
+            content = (previous_term, entry.data)
+            if known_entries.setdefault((entry.index, term), content) != content:
                 self._fail("log matching", f"{member} holds another {entry.index}@{term}")
             previous_term = term
 
@@ -278,10 +289,11 @@ class Ledger:
         if entry.type is not EntryType.NORMAL or not entry.data:
             return -1
         operation = self.operations[entry.data]
-        turn = self.sessions.take(operation)
-        if turn is not None:
-            return self.executed[turn][1] if turn > 0 else turn
-        key, result = operation.key, 1
+        duplicate_of = self.sessions.take(operation)
+        if duplicate_of is not None:
+            return self.executed[duplicate_of][1] if duplicate_of > 0 else duplicate_of
+        key = operation.key
+        result = 1
         if operation.kind == WRITE or (
             operation.kind == CAS and self.values.get(key, 0) == operation.expected
         ):
@@ -313,19 +325,20 @@ class Ledger:
     def sent(self, message: Message, durable: Durable) -> None:
         """Check that a message promises only what its sender has on disk."""
         kind = type(message)
-        if kind not in _TERM_PROMISED:
+        if kind not in _NEEDS_DURABLE_TERM:
             self._check_unsynced_send(message)
             return
-        hard = durable.hard_state
+        hard_state = durable.hard_state
         term = message.term
-        if term > hard.term:
-            self._fail("persist before send", f"term of {message!r} but {hard!r} is durable")
+        if term > hard_state.term:
+            self._fail("persist before send", f"term of {message!r} but {hard_state!r} is durable")
         if kind is AppendReply:
-            # What was promised in an older term may have been undone in a newer one since, on
-            # disk as well: that is no different from a message that was long under way.
+            # An acknowledgement of an older term may have been overwritten in a newer one. That is
+            # no different from a message that was delayed for long.
             reply: Any = message
-            self.coverage["append refused"] += reply.rejected
-            if term == hard.term and not reply.rejected and reply.index > durable.last_index:
+            if reply.rejected:
+                self.coverage["append refused"] += 1
+            if term == hard_state.term and not reply.rejected and reply.index > durable.last_index:
                 self._fail("persist before send", f"{message!r}, durable to {durable.last_index}")
         elif kind is Vote and message.force:  # type: ignore[union-attr]
             self.leadership.check_forced(message)  # type: ignore[arg-type]
@@ -335,8 +348,8 @@ class Ledger:
             if not message.granted:
                 self.coverage["vote refused"] += 1
                 return
-            if term == hard.term and hard.vote != message.target:
-                self._fail("persist before send", f"{message!r} but {hard!r} is durable")
+            if term == hard_state.term and hard_state.vote != message.target:
+                self._fail("persist before send", f"{message!r} but {hard_state!r} is durable")
             self.votes.setdefault((term, message.target), set()).add(message.source)
 
     def _check_unsynced_send(self, message: Message) -> None:
@@ -357,5 +370,5 @@ class Ledger:
                 f"member {member} answers as of {index}, {floor} was chosen before it was asked",
             )
 
-    def _fail(self, rule: str, text: str) -> None:
-        raise violated(rule, text)
+    def _fail(self, invariant: str, text: str) -> None:
+        raise violated(invariant, text)

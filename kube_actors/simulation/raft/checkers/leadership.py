@@ -50,7 +50,8 @@ class Leadership:
                 state.term, voters, state.ticks, 0, state.reads.round
             )
         elif leader.config != voters:
-            leader.config, leader.since_tick = voters, state.ticks
+            leader.config = voters
+            leader.since_tick = state.ticks
         self._count_coverage(state, leader)
         ticks = state.config.election_ticks
         if not state.config.check_quorum or state.ticks <= leader.since_tick + ticks + 1:
@@ -65,7 +66,9 @@ class Leadership:
             )
 
     def _count_coverage(self, state: RaftState, leader: LeaderState) -> None:
-        coverage, config, reads = self.coverage, state.config, state.reads
+        coverage = self.coverage
+        config = state.config
+        reads = state.reads
         if state.transferee != leader.transferee:
             coverage["transfer begun" if state.transferee else "transfer given up"] += 1
             leader.transferee = state.transferee

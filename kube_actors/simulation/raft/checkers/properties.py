@@ -60,11 +60,14 @@ def agree(
     here, because the checker must not rely on the code that it checks.
     """
     if not system.is_majority:
-        weights = {m: system.weights[m - 1] if system.weights else 1 for m in membership.voters}
-        present = sum(weight for member, weight in weights.items() if member in members)
+        weights = {
+            member: system.weights[member - 1] if system.weights else 1
+            for member in membership.voters
+        }
+        present_weight = sum(weight for member, weight in weights.items() if member in members)
         needed = system.election if election else system.commit
-        return present >= needed if needed else 2 * present > sum(weights.values())
-    for group in (membership.voters, membership.voters_outgoing):
-        if group and 2 * sum([member in members for member in group]) <= len(group):
+        return present_weight >= needed if needed else 2 * present_weight > sum(weights.values())
+    for voters in (membership.voters, membership.voters_outgoing):
+        if voters and 2 * sum([member in members for member in voters]) <= len(voters):
             return False
     return True

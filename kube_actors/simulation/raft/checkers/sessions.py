@@ -15,7 +15,7 @@ class SessionModel:
         self.sessions_max = sessions_max
         self.coverage = coverage
         self._opened: set[int] = set()
-        self._last: dict[int, int] = {}  # By client, the least recently used first.
+        self._last_requests: dict[int, int] = {}  # By client, the least recently used first.
 
     def take(self, operation: Operation) -> int | None:
         """Process a request in log order; return None if it is to be executed.
@@ -23,19 +23,22 @@ class SessionModel:
         Otherwise return the number of the request whose response it gets, 0 if that was discarded,
         or ``NO_SESSION``.
         """
-        client, number, held = operation.client, operation.number, self._last
+        client = operation.client
+        number = operation.number
+        last_requests = self._last_requests
         if client not in self._opened:
             self._opened.add(client)
-            held[client] = -1
-            if len(held) > self.sessions_max:
-                del held[next(iter(held))]
+            last_requests[client] = -1
+            if len(last_requests) > self.sessions_max:
+                least_recently_used = next(iter(last_requests))
+                del last_requests[least_recently_used]
                 self.coverage["session evicted"] += 1
-        last = held.pop(client, None)
-        if last is None:
+        last_number = last_requests.pop(client, None)
+        if last_number is None:
             self.coverage["request without a session"] += 1
             return NO_SESSION
-        held[client] = max(last, number)
-        if last < number:
+        last_requests[client] = max(last_number, number)
+        if last_number < number:
             return None
         self.coverage["request repeated"] += 1
-        return number if last == number else 0
+        return number if last_number == number else 0

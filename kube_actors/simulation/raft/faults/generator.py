@@ -48,95 +48,103 @@ class Pattern:
         if self.at == LINK:
             groups = (*stores(*members[:1]), *stores(*members[1:]))
         elif self.at == INWARD:
-            groups = (*stores(*(n for n in swarm.every_id if n not in members)), *groups)
+            others = [member for member in swarm.every_id if member not in members]
+            groups = (*stores(*others), *groups)
         if self.at != NONE and not all(groups):
             return None
         fault = self.build(groups, amount)
         return None if len(swarm.every_id) == 1 and fault.spec.group == "network" else fault
 
 
-def _plain(kind: Callable[[tuple[str, ...]], kinds.Fault]) -> Build:
+def _without_amount(kind: Callable[[tuple[str, ...]], kinds.Fault]) -> Build:
     return lambda groups, _: kind(groups)
 
 
-def _counted(kind: Callable[[tuple[str, ...], int], kinds.Fault]) -> Build:
+def _with_count(kind: Callable[[tuple[str, ...], int], kinds.Fault]) -> Build:
     return lambda groups, amount: kind(groups, int(amount))
 
 
 def _on_link(build: Build) -> Build:
-    def one_way(ends: tuple[str, ...], amount: float) -> kinds.Fault:
-        fault = build(ends[:1], amount)
+    def one_way(endpoints: tuple[str, ...], amount: float) -> kinds.Fault:
+        fault = build(endpoints[:1], amount)
         assert isinstance(fault, kinds.LinkFault)
-        return evolve(fault, peers=ends[1:], direction="out")
+        return evolve(fault, peers=endpoints[1:], direction="out")
 
     return one_way
 
 
-def _stop(groups: tuple[str, ...], kept: float) -> kinds.Fault:
-    return kinds.PowerLoss(groups, kept) if kept else kinds.Kill(groups)
+def _kill_or_power_loss(groups: tuple[str, ...], kept_share: float) -> kinds.Fault:
+    return kinds.PowerLoss(groups, kept_share) if kept_share else kinds.Kill(groups)
 
 
-_CUT: Final = _plain(partial(kinds.Partition, one_way=True))
+_CUT: Final = _without_amount(partial(kinds.Partition, one_way=True))
 
 NETWORK: Final = {
-    "partition": Pattern(_plain(kinds.Partition), SIDE, (0.1, 1.0)),
+    "partition": Pattern(_without_amount(kinds.Partition), SIDE, (0.1, 1.0)),
     "cut-inward": Pattern(_CUT, INWARD, (0.1, 0.8)),
     "cut-outward": Pattern(_CUT, SIDE, (0.1, 0.8)),
     "isolate-leader": Pattern(lambda *_: ISOLATE_LEADER, NONE, (0.1, 0.5)),
     "mute-leader": Pattern(lambda *_: MUTE_LEADER, NONE, (0.1, 0.5)),
     "clog-leader": Pattern(
-        lambda _, s: kinds.Delay(LEADER, s, direction="in"), NONE, (0.1, 0.8), (0.03, 0.09, 0.3)
+        lambda _, delay_s: kinds.Delay(LEADER, delay_s, direction="in"),
+        NONE,
+        (0.1, 0.8),
+        (0.03, 0.09, 0.3),
     ),
     "cut": Pattern(_CUT, LINK, (0.1, 1.0)),
-    "hold": Pattern(_on_link(_plain(kinds.Hold)), LINK, (0.05, 0.6)),
+    "hold": Pattern(_on_link(_without_amount(kinds.Hold)), LINK, (0.05, 0.6)),
     "clog": Pattern(_on_link(kinds.Delay), LINK, (0.1, 0.8), (0.02, 0.1, 0.4)),
-    "lose": Pattern(lambda _, p: kinds.Loss("store/*", p), NONE, (0.1, 0.6), (0.2, 0.5)),
-    "reorder": Pattern(lambda _, s: kinds.Jitter(s), NONE, (0.1, 0.8), (0.05, 0.3)),
-    "replay": Pattern(_counted(kinds.Redeliver), MEMBER, None, (1, 5, 30)),
-    "full": Pattern(_counted(kinds.InboxLimit), MEMBER, (0.1, 0.5), (0, 1, 3)),
-    "lose-snapshots": Pattern(lambda _, p: kinds.SnapshotLoss(p), NONE, (0.3, 2.0), (0.5, 1.0)),
+    "lose": Pattern(
+        lambda _, probability: kinds.Loss("store/*", probability), NONE, (0.1, 0.6), (0.2, 0.5)
+    ),
+    "reorder": Pattern(lambda _, delay_s: kinds.Jitter(delay_s), NONE, (0.1, 0.8), (0.05, 0.3)),
+    "replay": Pattern(_with_count(kinds.Redeliver), MEMBER, None, (1, 5, 30)),
+    "full": Pattern(_with_count(kinds.InboxLimit), MEMBER, (0.1, 0.5), (0, 1, 3)),
+    "lose-snapshots": Pattern(
+        lambda _, probability: kinds.SnapshotLoss(probability), NONE, (0.3, 2.0), (0.5, 1.0)
+    ),
 }
 PROCESS: Final = {
-    "crash": Pattern(_stop, MEMBER, (0.01, 0.8), (0, 0.5, 1.0)),
+    "crash": Pattern(_kill_or_power_loss, MEMBER, (0.01, 0.8), (0, 0.5, 1.0)),
     "crash-writing": Pattern(kinds.CrashInWrite, MEMBER, (0.05, 0.5), (0.3, 0.6, 1.0)),
-    "pause": Pattern(_plain(kinds.Pause), MEMBER, (0.05, 0.6)),
+    "pause": Pattern(_without_amount(kinds.Pause), MEMBER, (0.05, 0.6)),
 }
 STORAGE: Final = {
     "torn": Pattern(partial(kinds.CrashInWrite, torn=True), MEMBER, (0.01, 0.5), (0, 0.5)),
     "rot": Pattern(kinds.CorruptLog, MEMBER, None, (0.0, 0.5, 1.0)),
-    "rot-on-write": Pattern(_plain(kinds.CorruptWrite), MEMBER),
-    "rot-on-read": Pattern(_plain(kinds.CorruptRead), MEMBER),
+    "rot-on-write": Pattern(_without_amount(kinds.CorruptWrite), MEMBER),
+    "rot-on-read": Pattern(_without_amount(kinds.CorruptRead), MEMBER),
     "misdirected": Pattern(kinds.MisdirectedWrite, MEMBER, None, (0.3, 0.9)),
     "slow-disk": Pattern(kinds.DiskSlow, MEMBER, (0.1, 0.8), (0.02, 0.2)),
-    "io-error": Pattern(_plain(kinds.DiskFailure), MEMBER, (0.05, 0.4)),
-    "no-space": Pattern(_plain(kinds.DiskFull), MEMBER, (0.05, 0.4)),
-    "fsync-failure": Pattern(_plain(kinds.FsyncFailure), MEMBER, (0.05, 0.4)),
+    "io-error": Pattern(_without_amount(kinds.DiskFailure), MEMBER, (0.05, 0.4)),
+    "no-space": Pattern(_without_amount(kinds.DiskFull), MEMBER, (0.05, 0.4)),
+    "fsync-failure": Pattern(_without_amount(kinds.FsyncFailure), MEMBER, (0.05, 0.4)),
 }
 CLOCK: Final = {
-    "clock-step": Pattern(_counted(kinds.ClockJump), MEMBER, None, (3, 10, 30)),
-    "clock-back": Pattern(_plain(kinds.ClockStop), MEMBER, (0.05, 0.4)),
+    "clock-step": Pattern(_with_count(kinds.ClockJump), MEMBER, None, (3, 10, 30)),
+    "clock-back": Pattern(_without_amount(kinds.ClockStop), MEMBER, (0.05, 0.4)),
     "drift": Pattern(
-        lambda on, rate: kinds.ClockDrift(on, max(rate, 0.1)),
+        lambda targets, rate: kinds.ClockDrift(targets, max(rate, 0.1)),
         MEMBER,
         (0.2, 1.5),
         (0.5, 0.8, 1.25, 2.0),
     ),
 }
 LEADERSHIP: Final = {
-    "transfer": Pattern(_plain(kinds.TransferLeader), MEMBER),
-    "campaign": Pattern(_plain(kinds.StartElection), MEMBER),
-    "forget": Pattern(_plain(kinds.ForgetLeader), MEMBER),
-    "unreachable": Pattern(_plain(kinds.ReportUnreachable), MEMBER),
+    "transfer": Pattern(_without_amount(kinds.TransferLeader), MEMBER),
+    "campaign": Pattern(_without_amount(kinds.StartElection), MEMBER),
+    "forget": Pattern(_without_amount(kinds.ForgetLeader), MEMBER),
+    "unreachable": Pattern(_without_amount(kinds.ReportUnreachable), MEMBER),
 }
 MEMBERSHIP: Final = {
-    "add": Pattern(_plain(kinds.AddMember), SPARE),
-    "add-learner": Pattern(_plain(partial(kinds.AddMember, learner=True)), SPARE),
-    "promote": Pattern(_plain(kinds.PromoteMember), MEMBER),
-    "demote": Pattern(_plain(kinds.DemoteMember), MEMBER),
-    "remove": Pattern(_plain(kinds.RemoveMember), MEMBER),
-    "joint": Pattern(_counted(kinds.JointChange), MANY, None, (0, 1, 2)),
+    "add": Pattern(_without_amount(kinds.AddMember), SPARE),
+    "add-learner": Pattern(_without_amount(partial(kinds.AddMember, learner=True)), SPARE),
+    "promote": Pattern(_without_amount(kinds.PromoteMember), MEMBER),
+    "demote": Pattern(_without_amount(kinds.DemoteMember), MEMBER),
+    "remove": Pattern(_without_amount(kinds.RemoveMember), MEMBER),
+    "joint": Pattern(_with_count(kinds.JointChange), MANY, None, (0, 1, 2)),
     "leave-joint": Pattern(lambda *_: kinds.LeaveJoint(), NONE),
-    "lose-disk": Pattern(_plain(kinds.ReplaceMember), MEMBER),
+    "lose-disk": Pattern(_without_amount(kinds.ReplaceMember), MEMBER),
 }
 PATTERNS: Final[Mapping[str, Pattern]] = {
     **NETWORK,
@@ -166,19 +174,19 @@ def draw_schedule(
     for name in patterns:
         if random.random() < share:
             count = random.randint(1, most)
-            faults += filter(None, [_draw(random, swarm, name) for _ in range(count)])
-    faults += _residual(random, swarm)
+            faults += filter(None, [_try_draw_fault(random, swarm, name) for _ in range(count)])
+    faults += _permanent_faults(random, swarm)
     return FaultSchedule.of(faults)
 
 
 def draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault:
     """Draw one fault of a pattern, for a group that has several members."""
-    drawn = _draw(random, swarm, name)
-    assert drawn is not None
-    return drawn
+    fault = _try_draw_fault(random, swarm, name)
+    assert fault is not None
+    return fault
 
 
-def _draw(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault | None:
+def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault | None:
     pattern = PATTERNS[name]
     at_s = round(random.uniform(0.05, swarm.faults_s * 0.95), 3)
     until_s = None
@@ -189,7 +197,7 @@ def _draw(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault | Non
     return at(at_s, fault, until_s) if fault else None
 
 
-def _residual(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
+def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """Draw what stays broken for ever: a minority dead, one link slow, one member hard to reach."""
     at_s = swarm.faults_s
     faults: list[CatalogueFault] = []
@@ -212,7 +220,7 @@ def _residual(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
                 )
             )
     elif swarm.members > 2 and swarm.quiet and random.random() < 0.3:
-        source, target = map(stores, _link(random, swarm))
+        source, target = map(stores, _choose_link(random, swarm))
         faults.append(at(at_s, kinds.ResidualCut(source, peers=target, direction="out")))
     # One entry at a time over a slow network is correct, but exceeds the liveness timeout.
     options = swarm.options
@@ -223,39 +231,39 @@ def _residual(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     if random.random() < 0.15 and pipelined:
         faults.append(at(at_s, kinds.ResidualLatency(random.choice((0.02, 0.03)))))
     elif swarm.members > 1 and random.random() < 0.3:
-        source, target = map(stores, _link(random, swarm))
+        source, target = map(stores, _choose_link(random, swarm))
         faults.append(at(at_s, kinds.ResidualDelay(source, 0.01, peers=target, direction="out")))
     return faults
 
 
-def _member(random: Random, swarm: SwarmConfig) -> list[int]:
+def _choose_member(random: Random, swarm: SwarmConfig) -> list[int]:
     return [random.choice(swarm.every_id)]
 
 
-def _link(random: Random, swarm: SwarmConfig) -> list[int]:
+def _choose_link(random: Random, swarm: SwarmConfig) -> list[int]:
     return random.sample(swarm.every_id, 2) if len(swarm.every_id) > 1 else []
 
 
-def _side(random: Random, swarm: SwarmConfig) -> list[int]:
+def _choose_side(random: Random, swarm: SwarmConfig) -> list[int]:
     ids = swarm.every_id
     return sorted(random.sample(ids, random.randint(1, max(1, len(ids) - 1))))
 
 
-def _spare(random: Random, swarm: SwarmConfig) -> list[int]:
+def _choose_spare(random: Random, swarm: SwarmConfig) -> list[int]:
     return [random.choice(swarm.every_id[swarm.members :] or swarm.ids)]
 
 
-def _many(random: Random, swarm: SwarmConfig) -> list[int]:
+def _choose_several(random: Random, swarm: SwarmConfig) -> list[int]:
     ids = swarm.every_id
     return sorted(random.sample(ids, random.randint(1, min(3, len(ids)))))
 
 
 _TARGETS: Final[dict[str, Callable[[Random, SwarmConfig], list[int]]]] = {
-    MEMBER: _member,
-    LINK: _link,
-    SIDE: _side,
-    SPARE: _spare,
-    MANY: _many,
-    INWARD: _side,
+    MEMBER: _choose_member,
+    LINK: _choose_link,
+    SIDE: _choose_side,
+    SPARE: _choose_spare,
+    MANY: _choose_several,
+    INWARD: _choose_side,
     NONE: lambda *_: [],
 }

@@ -36,9 +36,10 @@ class RaftInjector(Injector):
         self._names = {f"store/{number}": number for number in group.hosts}
         self._permanent: list[faults.Entry] = []
         for scheduled in schedule:
-            fault, entry = scheduled.fault, scheduled.entry
-            is_last = entry.at_s >= group.swarm.faults_s
-            if fault.name in RESIDUAL or (isinstance(fault, faults.Destroy) and is_last):
+            fault = scheduled.fault
+            entry = scheduled.entry
+            is_at_end = entry.at_s >= group.swarm.faults_s
+            if fault.name in RESIDUAL or (isinstance(fault, faults.Destroy) and is_at_end):
                 self._permanent.append(entry)
             elif not isinstance(fault, faults.Operations):
                 self.schedule(entry)
@@ -51,7 +52,9 @@ class RaftInjector(Injector):
 
     def admit(self, active: ActiveFault) -> bool:
         """Narrow a fault to what the budget allows; return False if nothing is left of it."""
-        group, name, spend = self.group, active.fault.name, self.group.budget.spend
+        group = self.group
+        name = active.fault.name
+        spend = self.group.budget.spend
         if name == "residual-cut":
             active.links = [link for link in active.links if spend(link[1], "deaf")]
             return bool(active.links)
@@ -64,7 +67,9 @@ class RaftInjector(Injector):
                 active.nodes = [node for node in active.nodes if group.hosts[node].disk.records]
             active.nodes = [node for node in active.nodes if spend(node, "damaged")]
         elif name == "replace-member":
-            active.nodes = [n for n in active.nodes if group.hosts[n].enabled and spend(n, "wiped")]
+            active.nodes = [
+                node for node in active.nodes if group.hosts[node].enabled and spend(node, "wiped")
+            ]
         elif name in MEMBERSHIP or name in ("joint-change", "leave-joint"):
             return group.administrator.admits(active.fault, active.nodes)
         else:
@@ -74,7 +79,8 @@ class RaftInjector(Injector):
     def record(self, active: ActiveFault) -> None:
         """Count a fault, and add it to the recording."""
         super().record(active)
-        group, fault = self.group, active.fault
+        group = self.group
+        fault = active.fault
         if group.recorder is not None:
             end_s: float | None = min(active.entry.end_s, group.swarm.faults_s)
             if fault.name in ("destroy", *RESIDUAL):
@@ -93,7 +99,8 @@ class RaftInjector(Injector):
 
     def strike(self, active: ActiveFault, host: Host) -> None:
         """Carry out the operations that only Raft has."""
-        group, administrator = self.group, self.group.administrator
+        group = self.group
+        administrator = self.group.administrator
         match active.fault:
             case faults.TransferLeader():
                 administrator.call(group.leader(), lambda raft: raft.transfer_leadership(host.id))
@@ -115,7 +122,8 @@ class RaftInjector(Injector):
 
     def heal(self) -> None:
         """End all faults at once, then apply those that last through the liveness check."""
-        group, (low_us, high_us) = self.group, self.group.swarm.delay_us
+        group = self.group
+        (low_us, high_us) = self.group.swarm.delay_us
         group.healed = True
         group.network.baseline = LinkState()
         group.network.latency_s = uniform_latency(low_us, min(high_us, low_us + 3_000))

@@ -17,10 +17,10 @@ from kube_actors.simulation.schedule import CatalogueFault, at
 
 def transfer_and_isolate(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """Move leadership to another member, and isolate the old leader at that moment."""
-    lead = draw_fault(random, swarm, random.choice(("transfer", "transfer", "campaign")))
-    at_s = round(lead.at_s + random.choice((0.001, 0.002, 0.005)), 4)
+    leader_change = draw_fault(random, swarm, random.choice(("transfer", "transfer", "campaign")))
+    at_s = round(leader_change.at_s + random.choice((0.001, 0.002, 0.005)), 4)
     until_s = round(min(at_s + random.uniform(0.05, 0.3), swarm.faults_s), 3)
-    return [lead, at(at_s, ISOLATE_LEADER, until_s)]
+    return [leader_change, at(at_s, ISOLATE_LEADER, until_s)]
 
 
 def isolate_slow_leader(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
@@ -39,35 +39,35 @@ def delayed_responses(random: Random, swarm: SwarmConfig) -> list[CatalogueFault
     The responses' delay grows in steps; otherwise the leader would take the sudden silence for a
     lost quorum.
     """
-    late_s = round(0.8 * swarm.election_ticks * TICK_US / 1e6, 3)
+    delay_s = round(0.8 * swarm.election_ticks * TICK_US / 1e6, 3)
     steps = random.choice((1, 2, 3, 3))
     at_s = round(random.uniform(0.15, swarm.faults_s - 0.9), 3)
-    mute_s = round(at_s + late_s * (steps + random.uniform(0.2, 1)), 3)
-    until_s = round(min(mute_s + late_s * (steps + random.uniform(1, 3)), swarm.faults_s), 3)
-    late = [
-        at(round(at_s + late_s * step, 3), kinds.Delay(LEADER, late_s, direction="in"), until_s)
+    mute_s = round(at_s + delay_s * (steps + random.uniform(0.2, 1)), 3)
+    until_s = round(min(mute_s + delay_s * (steps + random.uniform(1, 3)), swarm.faults_s), 3)
+    delays = [
+        at(round(at_s + delay_s * step, 3), kinds.Delay(LEADER, delay_s, direction="in"), until_s)
         for step in range(steps)
     ]
-    return [*late, at(min(mute_s, until_s), MUTE_LEADER, until_s)]
+    return [*delays, at(min(mute_s, until_s), MUTE_LEADER, until_s)]
 
 
 def crash_loop(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """A member crashes repeatedly, and each time receives responses to its earlier requests."""
-    one = random.choice(swarm.ids)
+    victim = random.choice(swarm.ids)
     at_s = round(random.uniform(0.1, swarm.faults_s - 1), 3)
-    late_s = random.choice((0.04, 0.08))
+    delay_s = random.choice((0.04, 0.08))
     faults = [
         at(
             at_s,
-            kinds.Delay(stores(other), late_s, peers=stores(one), direction="out"),
+            kinds.Delay(stores(other), delay_s, peers=stores(victim), direction="out"),
             round(at_s + 0.8, 3),
         )
         for other in swarm.every_id
-        if other != one
+        if other != victim
     ]
-    for turn in range(6):
-        crash_s = round(at_s + 0.1 + 0.1 * turn + random.uniform(0, 0.03), 3)
-        faults.append(at(crash_s, kinds.Kill(stores(one)), round(crash_s + 0.005, 3)))
+    for attempt in range(6):
+        crash_s = round(at_s + 0.1 + 0.1 * attempt + random.uniform(0, 0.03), 3)
+        faults.append(at(crash_s, kinds.Kill(stores(victim)), round(crash_s + 0.005, 3)))
     return faults
 
 
@@ -87,14 +87,14 @@ def unreplicated_change(random: Random, swarm: SwarmConfig) -> list[CatalogueFau
     change = draw_fault(random, swarm, random.choice(("remove", "remove", "demote", "joint")))
     at_s = round(change.at_s + random.choice((0.0, 0.001, 0.005)), 4)
     until_s = round(min(at_s + random.uniform(0.05, 0.3), swarm.faults_s), 3)
-    how = random.random()
-    if how < 0.4:
+    choice = random.random()
+    if choice < 0.4:
         assert isinstance(change.fault, kinds.TargetedFault)
-        first = change.fault.targets[0].partition(",")[0]
-        return [change, at(at_s, kinds.PowerLoss(first, 1.0), until_s)]
-    if how < 0.7:
-        gone = draw_fault(random, swarm, "partition")
-        return [change, evolve(gone, at_s=at_s, until_s=until_s)]
+        changed_member = change.fault.targets[0].partition(",")[0]
+        return [change, at(at_s, kinds.PowerLoss(changed_member, 1.0), until_s)]
+    if choice < 0.7:
+        partition = draw_fault(random, swarm, "partition")
+        return [change, evolve(partition, at_s=at_s, until_s=until_s)]
     return [change, at(at_s, ISOLATE_LEADER, until_s)]
 
 
@@ -108,14 +108,15 @@ def concurrent_changes(random: Random, swarm: SwarmConfig) -> list[CatalogueFaul
     at_s = round(random.uniform(0.3, swarm.faults_s - 1), 3)
     ids = random.sample(swarm.ids, len(swarm.ids))
     half = len(ids) // 2
-    side, others = ids[:half], ids[half:]
+    side = ids[:half]
+    others = ids[half:]
     partition_s = round(at_s + random.uniform(0.15, 0.23), 3)
     heal_s = round(partition_s + 0.6, 3)
-    first = at(at_s, kinds.RemoveMember(stores(others[0])))
-    alone = at(at_s, ISOLATE_LEADER, partition_s)
-    second = [
-        at(round(at_s + 0.1 + 0.005 * turn, 3), kinds.RemoveMember(stores(side[0])))
-        for turn in range(50)
+    first_change = at(at_s, kinds.RemoveMember(stores(others[0])))
+    isolation = at(at_s, ISOLATE_LEADER, partition_s)
+    second_change_attempts = [
+        at(round(at_s + 0.1 + 0.005 * attempt, 3), kinds.RemoveMember(stores(side[0])))
+        for attempt in range(50)
     ]
-    apart = at(partition_s, kinds.Partition(stores(*sorted(side))), heal_s)
-    return [first, alone, *second, apart]
+    partition = at(partition_s, kinds.Partition(stores(*sorted(side))), heal_s)
+    return [first_change, isolation, *second_change_attempts, partition]

@@ -32,20 +32,20 @@ def joint_partition(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     outgoing = [member for member in swarm.ids if member != leader]
     incoming = swarm.every_id[swarm.members :]
     at_s = round(random.uniform(0.2, swarm.faults_s - 1.1), 3)
-    learn = [
-        at(round(at_s + 0.02 + 0.04 * n, 3), kinds.AddMember(stores(member), learner=True))
-        for n, member in enumerate(incoming)
+    add_learners = [
+        at(round(at_s + 0.02 + 0.04 * index, 3), kinds.AddMember(stores(member), learner=True))
+        for index, member in enumerate(incoming)
     ]
     joint_s = round(at_s + random.uniform(0.2, 0.3), 3)
     cut_s = round(joint_s + random.choice((-0.001, 0.0, 0.001, 0.004)), 3)
     until_s = round(cut_s + random.uniform(0.4, 0.7), 3)
     changes = stores(*sorted([*outgoing, *incoming]))
-    apart = at(cut_s, kinds.Partition(stores(*sorted(outgoing))), until_s)
+    partition = at(cut_s, kinds.Partition(stores(*sorted(outgoing))), until_s)
     return [
         at(at_s, kinds.TransferLeader(stores(leader))),
-        *learn,
+        *add_learners,
         at(joint_s, kinds.JointChange(changes, random.choice((1, 2)))),
-        apart,
+        partition,
     ]
 
 
@@ -75,16 +75,16 @@ def stale_timeout_now(random: Random, swarm: SwarmConfig) -> list[CatalogueFault
     timeout_s = swarm.election_ticks * TICK_US / 1e6
     at_s = round(random.uniform(0.1, max(0.11, swarm.faults_s - 0.4 - 5 * timeout_s)), 3)
     held_s = round(at_s + 0.12, 3)
-    asked = [
-        at(round(held_s + 0.003 + 0.004 * turn, 3), kinds.TransferLeader(stores(transferee)))
-        for turn in range(3)
+    transfers = [
+        at(round(held_s + 0.003 + 0.004 * attempt, 3), kinds.TransferLeader(stores(transferee)))
+        for attempt in range(3)
     ]
     isolate_s = round(held_s + random.choice((0.03, timeout_s * 1.2)), 3)
     heal_s = round(isolate_s + 2.5 * timeout_s, 3)
     return [
         at(at_s, kinds.TransferLeader(stores(leader))),
         at(held_s, _hold(leader, transferee), round(heal_s + 0.05, 3)),
-        *asked,
+        *transfers,
         at(isolate_s, ISOLATE_LEADER, heal_s),
     ]
 
@@ -107,8 +107,8 @@ def timeout_now_in_lease(random: Random, swarm: SwarmConfig) -> list[CatalogueFa
         at(at_s, kinds.TransferLeader(stores(leader))),
         at(held_s, _hold(leader, transferee), round(partition_s + 0.002, 3)),
         *(
-            at(round(held_s + 0.001 * n, 3), kinds.TransferLeader(stores(transferee)))
-            for n in (1, 3, 5)
+            at(round(held_s + 0.001 * offset_ms, 3), kinds.TransferLeader(stores(transferee)))
+            for offset_ms in (1, 3, 5)
         ),
         *(at(partition_s, _cut(*link), until_s) for link in cut),
     ]
@@ -125,28 +125,28 @@ def overwrite_unsynced(random: Random, swarm: SwarmConfig) -> list[CatalogueFaul
     at_s = round(random.uniform(0.1, swarm.faults_s - 1.3), 3)
     partition_s = round(at_s + 0.15, 3)
     until_s = round(partition_s + 0.8, 3)
-    late_s = random.choice((0.1, 0.2, 0.3))
+    disk_delay_s = random.choice((0.1, 0.2, 0.3))
     transfer_s = partition_s + random.choice((0.18, 0.22, 0.27))
     cuts = [((leader, other), (other, leader)) for other in others]
     transferees = random.sample(others, min(2, len(others)))
     return [
         at(at_s, kinds.TransferLeader(stores(leader))),
-        at(round(partition_s - 0.005, 3), kinds.DiskSlow(stores(follower), late_s), until_s),
+        at(round(partition_s - 0.005, 3), kinds.DiskSlow(stores(follower), disk_delay_s), until_s),
         *(at(partition_s, _cut(*link), until_s) for pair in cuts for link in pair),
         *(
-            at(round(transfer_s + 0.02 * turn, 3), kinds.TransferLeader(stores(transferee)))
-            for turn, transferee in enumerate(transferees)
+            at(round(transfer_s + 0.02 * attempt, 3), kinds.TransferLeader(stores(transferee)))
+            for attempt, transferee in enumerate(transferees)
         ),
     ]
 
 
 def isolated_disk_loss(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
     """An isolated member loses its disk and is replaced."""
-    one = stores(random.choice(swarm.ids))
+    victim = stores(random.choice(swarm.ids))
     at_s = round(random.uniform(0.1, swarm.faults_s - 1.0), 3)
     lost_s = round(at_s + random.uniform(0.02, 0.3), 3)
     heal_s = round(lost_s + random.uniform(0.05, 0.4), 3)
     return [
-        at(at_s, kinds.Partition(one), heal_s),
-        at(lost_s, kinds.ReplaceMember(one)),
+        at(at_s, kinds.Partition(victim), heal_s),
+        at(lost_s, kinds.ReplaceMember(victim)),
     ]

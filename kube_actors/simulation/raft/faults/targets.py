@@ -30,7 +30,8 @@ def stores(*members: int) -> tuple[str, ...]:
 def check_fault(swarm: SwarmConfig, fault: faults.Fault) -> None:
     """Raise UnsupportedFault or UnknownTarget if the group could never have this fault."""
     faults.require_supported(fault, SUPPORTED, _SYSTEM)
-    if (amount := getattr(fault, "delay_s", getattr(fault, "rate", 0))) > _AMOUNT_MAX:
+    amount = getattr(fault, "delay_s", getattr(fault, "rate", 0))
+    if amount > _AMOUNT_MAX:
         raise UnsupportedFault(f"{_SYSTEM} takes 0 to {_AMOUNT_MAX}, not {amount:g}")
     for leader in swarm.ids:  # It is enough that the fault is possible under one of them.
         try:
@@ -54,19 +55,21 @@ def _check_targets(fault: faults.Fault, swarm: SwarmConfig, leader: int) -> None
 
 def select_members(text: str, swarm: SwarmConfig, leader: int, random: Random) -> list[int]:
     """Match a selector. Only a name or ``leader`` matches a spare member."""
-    numbers = {f"store/{member}": member for member in swarm.every_id}
+    ids_by_name = {f"store/{member}": member for member in swarm.every_id}
     names: list[str] = []
     for selector in faults.parse_selectors(text):
-        if selector.text in numbers:
+        if selector.text in ids_by_name:
             names.append(selector.text)
             continue
         if selector.text == "leader" and leader:
             names.append(f"store/{leader}")
             continue
-        targets = [
-            faults.Target(name, role="leader" if n == leader else "follower" if leader else "")
-            for name, n in numbers.items()
-            if n in swarm.ids or selector.is_name or selector.role == "leader"
-        ]
+        targets = []
+        for name, member in ids_by_name.items():
+            if member in swarm.ids or selector.is_name or selector.role == "leader":
+                role = ""
+                if leader:
+                    role = "leader" if member == leader else "follower"
+                targets.append(faults.Target(name, role=role))
         names += faults.select(selector.text, targets, random)
-    return [numbers[name] for name in dict.fromkeys(names)]
+    return [ids_by_name[name] for name in dict.fromkeys(names)]

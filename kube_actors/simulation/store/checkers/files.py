@@ -17,28 +17,29 @@ from kube_actors.store.disk import Recovered, StateSnapshot
 
 SEGMENT_BYTES: Final = (4 << 10, 8 << 10, 32 << 10, *(0,) * 13)
 """The segment sizes to draw from. 0 skips the file check, which takes as long as the run."""
-_MEMORY = "/dev/shm"
+_TMPFS = "/dev/shm"
 
 
 def differs_in_files(operations: Sequence[DiskOperation], segment_bytes: int) -> str:
     """Describe how real files differ, or return "". Raises OSError and DiskFailed."""
     # No power is cut here, and real syncs would take ten times as long as everything else.
-    inside = _MEMORY if os.access(_MEMORY, os.W_OK) else None
-    with tempfile.TemporaryDirectory(prefix="kube-actors-", dir=inside) as directory:
+    parent = _TMPFS if os.access(_TMPFS, os.W_OK) else None
+    with tempfile.TemporaryDirectory(prefix="kube-actors-", dir=parent) as directory:
         try:
-            return anyio.run(_repeat, operations, FileDisk(directory, segment_bytes=segment_bytes))
+            return anyio.run(_replay, operations, FileDisk(directory, segment_bytes=segment_bytes))
         except CorruptLog as error:
             return f"it is refused: {error.reason}"
 
 
-async def _repeat(operations: Sequence[DiskOperation], disk: FileDisk) -> str:
+async def _replay(operations: Sequence[DiskOperation], disk: FileDisk) -> str:
     try:
         for operation in operations:
             if isinstance(operation, Recovered):
                 await disk.close()
-                found, due = _summary(await disk.open()), _summary(operation)
-                if found != due:
-                    return f"it has {found}, not {due}"
+                actual = _summary(await disk.open())
+                expected = _summary(operation)
+                if actual != expected:
+                    return f"it has {actual}, not {expected}"
             elif isinstance(operation, StateSnapshot):
                 await disk.save_snapshot(operation)
             else:
@@ -50,5 +51,5 @@ async def _repeat(operations: Sequence[DiskOperation], disk: FileDisk) -> str:
 
 def _summary(recovered: Recovered) -> str:
     index = recovered.snapshot.metadata.index if recovered.snapshot else 0
-    entries = [f"{one.index}@{one.term}" for one in recovered.entries if one.index > index]
+    entries = [f"{entry.index}@{entry.term}" for entry in recovered.entries if entry.index > index]
     return f"{recovered.hard_state}, a snapshot up to {index} and entries [{' '.join(entries)}]"

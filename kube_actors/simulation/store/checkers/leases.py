@@ -46,7 +46,8 @@ class LeaseChecker:
         key = event.kv.key
         if event.type is not EventType.DELETE or not key.startswith(LEASES):
             return
-        lease, now_s = self.held.pop(key, None), self._now_s()
+        lease = self.held.pop(key, None)
+        now_s = self._now_s()
         if lease is not None and not lease.free and now_s < lease.sure_s:
             text = (
                 f"{key.decode()} of {lease.holder} ended {lease.sure_s - now_s:.3f} s early at"

@@ -37,10 +37,10 @@ _OPERATORS = {
 
 
 @frozen
-class _Answered:
+class _CompletedCall:
     client: str
     request: Txn | Range
-    answer: TxnDone | Ranged
+    response: TxnDone | Ranged
     revision: int
 
 
@@ -56,126 +56,133 @@ class ResponseChecker:
         self.count = 0
         self._history = history
         self._violations = violations
-        self._waiting: list[_Answered] = []
+        self._waiting: list[_CompletedCall] = []
 
     def note(self, client: str, request: Txn | Range, answer: TxnDone | Ranged, floor: int) -> None:
         """Queue a response until the history reaches it; ``floor`` is from before the request."""
         self.count += 1
-        stale = isinstance(request, Range) and request.serializable
+        may_be_stale = isinstance(request, Range) and request.serializable
         wrote = isinstance(answer, TxnDone) and wrote_something(answer)
-        if not stale and answer.revision < floor + wrote:
+        min_revision = floor + 1 if wrote else floor
+        if not may_be_stale and answer.revision < min_revision:
             text = f"{client} was answered at revision {answer.revision}, when {floor} was known"
             self._violations.report("answers-fresh", text, object=client)
-        if not stale:
+        if not may_be_stale:
             self.floor = max(self.floor, answer.revision)
-        self._waiting.append(_Answered(client, request, answer, answer.revision))
+        self._waiting.append(_CompletedCall(client, request, answer, answer.revision))
 
     def settle(self, *, final: bool = False) -> None:
         """Check the responses whose revisions are in the store's history; with ``final``, all."""
-        waiting, self._waiting = self._waiting, []
-        for one in waiting:
-            if one.revision > self._history.revision:
+        waiting = self._waiting
+        self._waiting = []
+        for call in waiting:
+            if call.revision > self._history.revision:
                 if final:
-                    text = f"revision {one.revision}, and the store is at {self._history.revision}"
+                    text = f"revision {call.revision}, and the store is at {self._history.revision}"
                     self._violations.report(
                         "write-kept",
-                        f"{one.client} got {text}",
-                        object=one.client,
+                        f"{call.client} got {text}",
+                        object=call.client,
                     )
-                self._waiting.append(one)
-            elif isinstance(one.request, Txn):
-                assert isinstance(one.answer, TxnDone)
-                self._check_txn(one, one.request, one.answer)
+                self._waiting.append(call)
+            elif isinstance(call.request, Txn):
+                assert isinstance(call.response, TxnDone)
+                self._check_txn(call, call.request, call.response)
             else:
-                assert isinstance(one.answer, Ranged)
-                self._check_range(one.client, one.request, one.answer, one.revision)
+                assert isinstance(call.response, Ranged)
+                self._check_range(call.client, call.request, call.response, call.revision)
 
-    def _check_range(self, client: str, request: Range, answer: Ranged, revision: int) -> None:
-        then = request.revision or revision
-        expected = self._history.within(request.key, request.range_end, then)
-        if answer.kvs != expected or answer.count != len(expected):
-            text = (
-                f"{client} read {_shown(answer.kvs)} at revision {then}: it had {_shown(expected)}"
-            )
+    def _check_range(self, client: str, request: Range, response: Ranged, revision: int) -> None:
+        read_revision = request.revision or revision
+        expected = self._history.within(request.key, request.range_end, read_revision)
+        if response.kvs != expected or response.count != len(expected):
+            text = f"{client} read {_format_kvs(response.kvs)} at revision {read_revision}"
+            text += f": it had {_format_kvs(expected)}"
             self._violations.report("answers-right", text, object=client)
 
-    def _check_txn(self, one: _Answered, request: Txn, answer: TxnDone) -> None:
-        wrote = wrote_something(answer)
-        before = one.revision - wrote
-        holds = all(self._holds(compare, before) for compare in request.compare)
-        if holds is not answer.succeeded:
-            text = f"{one.client} wrongly got {answer.succeeded} at revision {one.revision}"
-            self._violations.report("answers-right", text, object=one.client)
+    def _check_txn(self, call: _CompletedCall, request: Txn, response: TxnDone) -> None:
+        wrote = wrote_something(response)
+        base_revision = call.revision - 1 if wrote else call.revision
+        should_succeed = all(
+            self._evaluate_compare(compare, base_revision) for compare in request.compare
+        )
+        if should_succeed is not response.succeeded:
+            text = f"{call.client} wrongly got {response.succeeded} at revision {call.revision}"
+            self._violations.report("answers-right", text, object=call.client)
             return
-        operations = request.success if answer.succeeded else request.failure
+        operations = request.success if response.succeeded else request.failure
         written: dict[bytes, bytes | None] = {}
-        for operation, done in zip(operations, answer.responses, strict=True):
+        for operation, result in zip(operations, response.responses, strict=True):
             if isinstance(operation, Range):
-                assert isinstance(done, Ranged)
-                self._check_range(one.client, operation, done, before)
+                assert isinstance(result, Ranged)
+                self._check_range(call.client, operation, result, base_revision)
             elif isinstance(operation, Put):
                 written[operation.key] = bytes(operation.value)
                 if operation.prev_kv:
-                    assert isinstance(done, PutDone)
-                    self._compare_before(one, (done.prev_kv,), (operation.key, b""), before)
+                    assert isinstance(result, PutDone)
+                    self._check_prev_kvs(
+                        call, (result.prev_kv,), (operation.key, b""), base_revision
+                    )
             elif isinstance(operation, DeleteRange):
-                assert isinstance(done, DeleteDone)
-                ends = (operation.key, operation.range_end)
-                written.update(dict.fromkeys(kv.key for kv in self._history.within(*ends, before)))
-                self._compare_before(one, done.prev_kvs, ends, before)
+                assert isinstance(result, DeleteDone)
+                key_range = (operation.key, operation.range_end)
+                written.update(
+                    dict.fromkeys(kv.key for kv in self._history.within(*key_range, base_revision))
+                )
+                self._check_prev_kvs(call, result.prev_kvs, key_range, base_revision)
         if wrote:
-            self._check_written(one, written)
+            self._check_written(call, written)
 
-    def _compare_before(
+    def _check_prev_kvs(
         self,
-        one: _Answered,
+        call: _CompletedCall,
         returned: tuple[KeyValue | None, ...],
-        ends: tuple[bytes, bytes],
+        key_range: tuple[bytes, bytes],
         revision: int,
     ) -> None:
-        there = self._history.within(*ends, revision)
-        found = tuple(kv for kv in returned if kv is not None)
-        if found != there:
-            text = f"{one.client} replaced {_shown(found)} at revision {one.revision}"
+        stored = self._history.within(*key_range, revision)
+        prev_kvs = tuple(kv for kv in returned if kv is not None)
+        if prev_kvs != stored:
+            text = f"{call.client} replaced {_format_kvs(prev_kvs)} at revision {call.revision}"
             self._violations.report(
-                "answers-right", f"{text}: it was {_shown(there)}", object=one.client
+                "answers-right", f"{text}: it was {_format_kvs(stored)}", object=call.client
             )
 
-    def _check_written(self, one: _Answered, written: dict[bytes, bytes | None]) -> None:
-        events = self._history.events.get(one.revision, ())
-        there = {
+    def _check_written(self, call: _CompletedCall, written: dict[bytes, bytes | None]) -> None:
+        events = self._history.events.get(call.revision, ())
+        stored = {
             event.kv.key: bytes(event.kv.value) if event.type is EventType.PUT else None
             for event in events
         }
-        if there != written:
+        if stored != written:
             keys = b", ".join(written).decode()
-            text = f"{one.client} got {keys} at revision {one.revision}"
+            text = f"{call.client} got {keys} at revision {call.revision}"
             text += f", which changed {described(events)}"
-            self._violations.report("write-kept", text, object=one.client)
+            self._violations.report("write-kept", text, object=call.client)
 
-    def _holds(self, compare: Compare, revision: int) -> bool:
+    def _evaluate_compare(self, compare: Compare, revision: int) -> bool:
         kv = self._history.at(compare.key, revision)
-        decide = _OPERATORS[compare.result]
+        operator = _OPERATORS[compare.result]
         if compare.target is CompareTarget.VALUE:
-            return kv is not None and bool(decide(bytes(kv.value), compare.value))
-        found = {
+            return kv is not None and bool(operator(bytes(kv.value), compare.value))
+        fields = {
             CompareTarget.MOD: kv.mod_revision if kv else 0,
             CompareTarget.CREATE: kv.create_revision if kv else 0,
             CompareTarget.VERSION: kv.version if kv else 0,
             CompareTarget.LEASE: kv.lease if kv else 0,
         }
-        return bool(decide(found[compare.target], compare.number))
+        return bool(operator(fields[compare.target], compare.number))
 
 
 def wrote_something(done: TxnDone) -> bool:
     """Return True if a transaction created a revision."""
     return any(
-        isinstance(one, PutDone) or (isinstance(one, DeleteDone) and one.deleted > 0)
-        for one in done.responses
+        isinstance(response, PutDone) or (isinstance(response, DeleteDone) and response.deleted > 0)
+        for response in done.responses
     )
 
 
-def _shown(kvs: tuple[KeyValue, ...]) -> str:
+def _format_kvs(kvs: tuple[KeyValue, ...]) -> str:
     def lines() -> Iterator[str]:
         for kv in kvs:
             yield f"{kv.key.decode()}={bytes(kv.value)[:12].decode()}@{kv.mod_revision}"

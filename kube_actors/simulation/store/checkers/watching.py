@@ -25,7 +25,7 @@ class WatchChecker:
         self.revision = 1
         self._history = history
         self._violations = violations
-        self._shown: deque[tuple[int, int, tuple[Event, ...]]] = deque()
+        self._unchecked: deque[tuple[int, int, tuple[Event, ...]]] = deque()
 
     def skipped_to(self, revision: int) -> None:
         """Note that the client has listed again, and resumes after that revision."""
@@ -36,15 +36,17 @@ class WatchChecker:
         if revision < self.revision and not events:
             # A progress notice from another member, which lags behind.
             return
-        self._shown.append((self.revision, revision, events))
+        self._unchecked.append((self.revision, revision, events))
         self.revision = max(self.revision, revision)
 
     def settle(self) -> None:
         """Check the queued watch events whose revisions the store's history already contains."""
-        while self._shown and self._shown[0][1] <= self._history.revision:
-            after, revision, events = self._shown.popleft()
+        while self._unchecked and self._unchecked[0][1] <= self._history.revision:
+            after, revision, events = self._unchecked.popleft()
             expected = self._history.between(after, revision, self.key, self.end)
-            if [(e.type, e.kv) for e in events] != [(e.type, e.kv) for e in expected]:
+            if [(event.type, event.kv) for event in events] != [
+                (event.type, event.kv) for event in expected
+            ]:
                 text = f"{self.name} was shown {described(events)} after revision {after}, up to"
                 text += f" {revision}: there was {described(expected)}"
                 self._violations.report("watch-complete", text, object=self.name)
@@ -54,6 +56,6 @@ class WatchChecker:
         self.settle()
         return any(
             covers(self.key, self.end, event.kv.key)
-            for number in range(self.revision + 1, revision + 1)
-            for event in self._history.events.get(number, ())
+            for pending_revision in range(self.revision + 1, revision + 1)
+            for event in self._history.events.get(pending_revision, ())
         )

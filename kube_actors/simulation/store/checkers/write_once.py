@@ -15,12 +15,12 @@ class WriteOnceChecker:
     def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
         self._violations = violations
-        self._refused: dict[bytes, str] = {}
+        self._rejected: dict[bytes, str] = {}
         self.unknown = 0
 
     def refused(self, value: bytes, client_name: str, why: str) -> None:
         """Note that the write of this value was rejected as certainly not applied."""
-        self._refused[value] = (
+        self._rejected[value] = (
             f"{client_name} had its write of {value[:12].decode()} rejected ({why})"
         )
 
@@ -32,8 +32,8 @@ class WriteOnceChecker:
                 if event.type is not EventType.PUT:
                     continue
                 value = bytes(event.kv.value)
-                if value in self._refused:
-                    text = f"{self._refused[value]}, and it stands at revision {revision}"
+                if value in self._rejected:
+                    text = f"{self._rejected[value]}, and it stands at revision {revision}"
                     self._violations.report("write-once", text)
                 counts[event.kv.key, value] += 1
         for (key, value), count in counts.items():

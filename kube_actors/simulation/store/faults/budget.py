@@ -13,20 +13,22 @@ from kube_actors.simulation.store.group import MemberSlot, StoreGroup
 def spares(group: StoreGroup, *slots: MemberSlot, gone: Iterable[int] = ()) -> bool:
     """Return True if a quorum remains after losing these slots' disks and the members ``gone``."""
     lost = {slot.at for slot in slots}
-    whole = [
+    intact_members = [
         slot.member
         for slot in group.occupied
         if slot.at not in lost and slot.disk.is_intact and slot.member not in gone
     ]
-    return all(Quorum.of(config).is_met(whole) for config in configurations(group))
+    return all(Quorum.of(config).is_met(intact_members) for config in configurations(group))
 
 
 def configurations(group: StoreGroup) -> list[ConfigState]:
     """List every configuration on any disk, starting at each disk's newest committed one."""
-    founding = ConfigState(tuple(range(1, group.swarm.members + 1)))
-    found: dict[ConfigState, None] = {}
+    initial_config = ConfigState(tuple(range(1, group.swarm.members + 1)))
+    configs: dict[ConfigState, None] = {}
     for slot in group.slots.values():
         if slot.number:
-            began = ConfigState() if slot.joining or slot.disk.load().member else founding
-            found.update(dict.fromkeys(slot.disk.configurations(began)))
-    return [config for config in found if config.voters]
+            base_config = (
+                ConfigState() if slot.joining or slot.disk.load().member else initial_config
+            )
+            configs.update(dict.fromkeys(slot.disk.configurations(base_config)))
+    return [config for config in configs if config.voters]

@@ -60,13 +60,17 @@ def draw_schedule(
     turns: int = 1,
 ) -> FaultSchedule:
     """Generate a schedule from a random subset of the patterns; ``turns`` multiplies the rate."""
-    known = [name for name in patterns if random.random() < share] or [random.choice(patterns)]
-    lasting_s = random.choice((0.3, 1.0, 3.0))
-    gap_s = max(0.15, lasting_s / random.choice((0.5, 1.0, 2.0))) / turns
+    enabled_patterns = [name for name in patterns if random.random() < share] or [
+        random.choice(patterns)
+    ]
+    mean_duration_s = random.choice((0.3, 1.0, 3.0))
+    gap_s = max(0.15, mean_duration_s / random.choice((0.5, 1.0, 2.0))) / turns
     faults = []
     at_s = random.uniform(0, gap_s)
     while at_s < swarm.faults_s:
-        faults.append(draw_fault(random, swarm, random.choice(known), at_s, lasting_s))
+        faults.append(
+            draw_fault(random, swarm, random.choice(enabled_patterns), at_s, mean_duration_s)
+        )
         at_s += random.uniform(0, 2 * gap_s)
     if random.random() < 0.15:
         at_s = random.uniform(0, swarm.faults_s)

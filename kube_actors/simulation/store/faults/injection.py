@@ -74,27 +74,30 @@ class StoreInjector(ScheduleInjector):
     def _select(self, fault: faults.Fault, text: str) -> tuple[str, ...]:
         """Match a selector. A name may be any slot; a glob matches those that suit the fault."""
         names = [*self._slots, CLIENTS]
-        if not all(each.is_name for each in faults.parse_selectors(text)):
-            adds = isinstance(fault, faults.AddMember)
-            names = [n for n, slot in self._slots.items() if bool(slot.number) is not adds]
+        if not all(selector.is_name for selector in faults.parse_selectors(text)):
+            if isinstance(fault, faults.AddMember):
+                names = [name for name, slot in self._slots.items() if not slot.number]
+            else:
+                names = [name for name, slot in self._slots.items() if slot.number]
         return faults.select(text, [faults.Target(name) for name in names], self._random)
 
-    async def _inject(self, each: ActiveFault) -> None:
-        fault, group = each.fault, self._group
+    async def _inject(self, active: ActiveFault) -> None:
+        fault = active.fault
+        group = self._group
         if isinstance(fault, faults.TargetedFault):
-            each.groups = tuple(self._select(fault, text) for text in fault.targets)
+            active.groups = tuple(self._select(fault, text) for text in fault.targets)
         if isinstance(fault, faults.LinkFault):
-            each.peers = tuple(n for text in fault.peers for n in self._select(fault, text))
+            active.peers = tuple(name for text in fault.peers for name in self._select(fault, text))
         if fault.spec.group == "network":
             self._apply_links()
             return
-        slots = [self._slots[name] for name in each.targets]
+        slots = [self._slots[name] for name in active.targets]
         if isinstance(fault, OPERATIONS):
             self._operator.begin(fault, slots)
             return
-        self._check_budget(each, slots)
+        self._check_budget(active, slots)
         if isinstance(fault, faults.DiskSwap):
-            await self._swap(slots)
+            await self._swap_disks(slots)
         for slot in slots:
             if isinstance(fault, faults.Kill | faults.Destroy):
                 group.kill(slot)
@@ -111,30 +114,30 @@ class StoreInjector(ScheduleInjector):
                 self._apply_power(slot)
         self._apply_disks()
 
-    async def _heal(self, each: ActiveFault) -> None:
-        fault = each.fault
+    async def _heal(self, active: ActiveFault) -> None:
+        fault = active.fault
         if fault.spec.group == "network":
             self._apply_links()
             return
-        slots = [self._slots[name] for name in each.targets]
+        slots = [self._slots[name] for name in active.targets]
         if isinstance(fault, faults.DiskSwap):
-            await self._swap(slots)
+            await self._swap_disks(slots)
         self._apply_disks()
         for slot in slots:
             if isinstance(fault, faults.Kill):
                 self._apply_power(slot)
-            elif isinstance(fault, faults.Pause) and not self._on(slot, faults.Pause):
+            elif isinstance(fault, faults.Pause) and not self._faults_on(slot, faults.Pause):
                 self._group.resume(slot)
             elif isinstance(fault, DAMAGING):
                 await self._rebuild(slot)
 
-    def _check_budget(self, each: ActiveFault, slots: list[MemberSlot]) -> None:
+    def _check_budget(self, active: ActiveFault, slots: list[MemberSlot]) -> None:
         """Raise UnsupportedFault if the fault has no target, or could destroy committed data."""
-        fault = each.fault
+        fault = active.fault
         for slot in slots:
             if not slot.number:
                 raise faults.UnsupportedFault(f"{slot.address} has no member")
-            swaps = [one for one in self._on(slot, faults.DiskSwap) if one is not fault]
+            swaps = [swap for swap in self._faults_on(slot, faults.DiskSwap) if swap is not fault]
             if swaps and isinstance(fault, (*DAMAGING, faults.DiskSwap)):
                 raise faults.UnsupportedFault(f"{slot.address} has another member's disk")
         if isinstance(fault, faults.DiskSwap):
@@ -143,28 +146,29 @@ class StoreInjector(ScheduleInjector):
         elif isinstance(fault, (*DAMAGING, faults.Destroy)) and not spares(self._group, *slots):
             raise faults.UnsupportedFault("a majority must keep its data")
 
-    def _on(self, slot: MemberSlot, kind: type[faults.Fault]) -> list[faults.Fault]:
+    def _faults_on(self, slot: MemberSlot, kind: type[faults.Fault]) -> list[faults.Fault]:
         """Return a slot's active faults of one kind."""
-        chosen = (each for each in self.active if isinstance(each.fault, kind))
-        return [each.fault for each in chosen if slot.address in each.targets]
+        matching = (active for active in self.active if isinstance(active.fault, kind))
+        return [active.fault for active in matching if slot.address in active.targets]
 
     def _apply_links(self) -> None:
-        active = [each for each in self.active if each.fault.spec.group == "network"]
-        self._network.set_policy(partial(_link_state, active) if active else None)
+        network_faults = [active for active in self.active if active.fault.spec.group == "network"]
+        self._network.set_policy(partial(_link_state, network_faults) if network_faults else None)
 
     def _apply_disks(self) -> None:
         for slot in self._slots.values():
-            disk, slow = slot.disk, self._on(slot, faults.DiskSlow)
-            delays_s = (each.delay_s for each in slow if isinstance(each, faults.DiskSlow))
-            disk.sync_s = sum(delays_s) if slow else disk.usual_sync_s
-            disk.full = bool(self._on(slot, faults.DiskFull))
-            if self._on(slot, faults.DiskFailure):
+            disk = slot.disk
+            slowdowns = self._faults_on(slot, faults.DiskSlow)
+            delays_s = (fault.delay_s for fault in slowdowns if isinstance(fault, faults.DiskSlow))
+            disk.sync_s = sum(delays_s) if slowdowns else disk.usual_sync_s
+            disk.full = bool(self._faults_on(slot, faults.DiskFull))
+            if self._faults_on(slot, faults.DiskFailure):
                 disk.fail_syncs()
             else:
                 disk.repair()
 
     def _apply_power(self, slot: MemberSlot) -> None:
-        if slot.dead or self._on(slot, faults.Kill):
+        if slot.dead or self._faults_on(slot, faults.Kill):
             self._group.kill(slot)
         else:
             self._group.revive(slot)
@@ -178,10 +182,10 @@ class StoreInjector(ScheduleInjector):
             and (disk.is_damaged or (disk.may_be_rejected and slot.error_text))
         ):
             await self._group.rebuild(slot)
-            if self._on(slot, faults.Kill):
+            if self._faults_on(slot, faults.Kill):
                 self._group.kill(slot)
 
-    async def _swap(self, slots: list[MemberSlot]) -> None:
+    async def _swap_disks(self, slots: list[MemberSlot]) -> None:
         for slot in slots:
             self._group.kill(slot)
         await anyio.sleep(POWER_OFF_S)
@@ -192,10 +196,10 @@ class StoreInjector(ScheduleInjector):
 
 
 def _link_state(active: list[ActiveFault], source: str, target: str) -> tuple[bool, LinkQuality]:
-    return faults.link_between(active, _end(source), _end(target))
+    return faults.link_between(active, _link_end(source), _link_end(target))
 
 
 @lru_cache(maxsize=256)
-def _end(address: str) -> faults.LinkEnd:
+def _link_end(address: str) -> faults.LinkEnd:
     is_member = address.startswith("store/")
     return faults.LinkEnd(frozenset(covering(address)), not is_member, is_member)

@@ -39,16 +39,16 @@ class Holder:
         while True:
             await anyio.sleep(self._random.uniform(0, 0.5))
             try:
-                await self._hold()
+                await self._hold_one_lease()
             except ActorError:
                 continue
 
-    async def _hold(self) -> None:
-        began_s = self._now_s()
+    async def _hold_one_lease(self) -> None:
+        requested_s = self._now_s()
         granted = await self._client.lease(LeaseGrant(self._random.choice((1, 2, 3))))
         key = LEASES + b"%d" % granted.id
-        held = Held(self._client_name, granted.ttl_s, began_s + granted.ttl_s, began_s)
-        self._checker.held[key] = held
+        lease = Held(self._client_name, granted.ttl_s, requested_s + granted.ttl_s, requested_s)
+        self._checker.held[key] = lease
         try:
             await self._client.txn(Txn((), (Put(key, Blob(key), granted.id),)))
         except ActorError:
@@ -58,24 +58,24 @@ class Holder:
         renewals = self._random.choice((0, 3, 12))
         try:
             for _ in range(renewals):
-                if not await self._keep(held, granted.id):
+                if not await self._renew(lease, granted.id):
                     break
-                await anyio.sleep(held.ttl_s / self._random.choice((2, 3, 5)))
+                await anyio.sleep(lease.ttl_s / self._random.choice((2, 3, 5)))
             if self._random.random() < 0.5:
-                held.free = True
+                lease.free = True
                 await self._client.lease(LeaseRevoke(granted.id))
         finally:
-            held.abandoned = True
+            lease.abandoned = True
 
-    async def _keep(self, held: Held, lease: int) -> bool:
+    async def _renew(self, lease: Held, lease_id: int) -> bool:
         """Renew the lease; return False if it no longer exists."""
-        asked_s = self._now_s()
+        sent_s = self._now_s()
         try:
-            state = await self._client.lease(LeaseKeepAlive(lease))
+            state = await self._client.lease(LeaseKeepAlive(lease_id))
         except ActorError:
-            held.last_s = self._now_s()
+            lease.last_s = self._now_s()
             return True
-        held.last_s = self._now_s()
+        lease.last_s = self._now_s()
         if state.ttl_s > 0:
-            held.sure_s = max(held.sure_s, asked_s + held.ttl_s)
+            lease.sure_s = max(lease.sure_s, sent_s + lease.ttl_s)
         return state.ttl_s > 0

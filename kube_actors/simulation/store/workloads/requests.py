@@ -42,36 +42,37 @@ class RequestRecorder:
         """The newest revision known to be compacted; all older ones are gone."""
         self._violations = violations
         self._network = network
-        self._turns = 0
+        self._process_count = 0
 
     async def txn(self, client: StoreClient, client_name: str, request: Txn) -> TxnDone | None:
         """Send a transaction; return None if it is rejected. Raises OutcomeUnknown."""
         floor = self.responses.floor
         try:
-            done = await client.txn(request)
+            response = await client.txn(request)
         except OutcomeUnknown:
             self.write_once.unknown += 1
             raise
         except ActorError as error:
             self.full = self.full or isinstance(error, NoSpace)
-            self._hear(client_name, error)
+            self._report_if_corrupt(client_name, error)
             for operation in (*request.success, *request.failure):
                 if isinstance(operation, Put):
                     self.write_once.refused(
                         bytes(operation.value), client_name, type(error).__name__
                     )
             return None
-        self.responses.note(client_name, request, done, floor)
-        return done
+        self.responses.note(client_name, request, response, floor)
+        return response
 
     async def range(self, client: StoreClient, client_name: str, request: Range) -> Ranged | None:
         """Send a range request and check its response; return None if it fails.
 
         A compaction error for a revision that is not compacted is reported as a violation.
         """
-        floor, let_go = self.responses.floor, self.let_go
+        floor = self.responses.floor
+        compacted = self.let_go
         try:
-            found = await client.range(request)
+            response = await client.range(request)
         except Compacted as error:
             if not 0 < request.revision < error.compact_revision:
                 text = f"{client_name} asked for revision {request.revision} and got: {error}"
@@ -83,15 +84,15 @@ class RequestRecorder:
                 self._violations.report("answers-fresh", text, object=client_name)
             return None
         except ActorError as error:
-            self._hear(client_name, error)
+            self._report_if_corrupt(client_name, error)
             return None
-        if 0 < request.revision < let_go and not request.serializable:
-            text = f"{client_name} read revision {request.revision}, when {let_go} was compacted"
+        if 0 < request.revision < compacted and not request.serializable:
+            text = f"{client_name} read revision {request.revision}, when {compacted} was compacted"
             self._violations.report("compaction-honest", text, object=client_name)
-        self.responses.note(client_name, request, found, floor)
-        return found
+        self.responses.note(client_name, request, response, floor)
+        return response
 
-    def _hear(self, client_name: str, error: ActorError) -> None:
+    def _report_if_corrupt(self, client_name: str, error: ActorError) -> None:
         if isinstance(error, Corrupt):
             self._violations.report(
                 "members-equal", f"{client_name} got: {error}", object=client_name
@@ -99,8 +100,8 @@ class RequestRecorder:
 
     def process(self, client_name: str) -> str:
         """Return a new Jepsen-style process name, so none is reused after an unknown outcome."""
-        self._turns += 1
-        return f"{client_name}.{self._turns}"
+        self._process_count += 1
+        return f"{client_name}.{self._process_count}"
 
     def note(self, process: str, type: str, function: str, value: Any, key: bytes) -> None:
         """Record one event of a register."""

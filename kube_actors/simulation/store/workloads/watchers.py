@@ -9,7 +9,7 @@ from kube_actors.invariants import Violations
 from kube_actors.simulation.store.checkers import WatchChecker
 from kube_actors.store import Compacted, Event, SessionKind, StoreClient, Watch
 
-AGAIN_S = 0.1
+RETRY_S = 0.1
 
 
 async def watch_for_ever(
@@ -26,10 +26,10 @@ async def watch_for_ever(
                     async for item in items:
                         checker.saw(item.revision, item.events)
         except Compacted as error:
-            _listed(checker, start, error.compact_revision, violations)
+            _resume_after_compaction(checker, start, error.compact_revision, violations)
         except ActorError:
             pass
-        await anyio.sleep(AGAIN_S)
+        await anyio.sleep(RETRY_S)
 
 
 async def watch_in_a_session(
@@ -43,10 +43,10 @@ async def watch_in_a_session(
             with anyio.move_on_after(random.choice((1.0, 5.0, 100.0))):
                 async with client.watch_session() as session:
                     await session.open(Watch(b"nobody writes this"))
-                    own = await session.open(request)
+                    watch_id = await session.open(request)
                     events: tuple[Event, ...] = ()
                     async for item in session:
-                        if item.watch_id != own:
+                        if item.watch_id != watch_id:
                             continue
                         if item.kind is SessionKind.EVENTS:
                             events += item.events
@@ -54,14 +54,18 @@ async def watch_in_a_session(
                                 checker.saw(item.revision, events)
                                 events = ()
                         elif item.kind is SessionKind.CANCELED:
-                            _listed(checker, start, item.compact_revision, violations)
+                            _resume_after_compaction(
+                                checker, start, item.compact_revision, violations
+                            )
                             break
         except ActorError:
             pass
-        await anyio.sleep(AGAIN_S)
+        await anyio.sleep(RETRY_S)
 
 
-def _listed(checker: WatchChecker, start: int, compacted: int, violations: Violations) -> None:
+def _resume_after_compaction(
+    checker: WatchChecker, start: int, compacted: int, violations: Violations
+) -> None:
     """Resume after a compaction, as a client does that lists again."""
     if start >= compacted:
         text = (

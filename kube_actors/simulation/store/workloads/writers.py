@@ -21,7 +21,7 @@ from kube_actors.store import (
 )
 
 REGISTERS = 3
-TOGETHER = (b"t/", b"t0")
+TXN_RANGE = (b"t/", b"t0")
 """The keys that transactions change together."""
 
 
@@ -46,119 +46,128 @@ class Writer:
         self._history = history
         self._think_s = think_s
         self._pad_bytes = pad_bytes
-        self._number = 0
-        self._seen: dict[bytes, KeyValue] = {}
+        self._write_count = 0
+        self._last_read: dict[bytes, KeyValue] = {}
 
     async def run(self) -> None:
         """Use the store until cancelled."""
-        draw = self._random
-        doings = (
+        random = self._random
+        weighted_operations = (
             (self._read_register, 25),
             (self._write_register, 20),
             (self._swap_register, 20),
-            (self._write_together, 15),
+            (self._write_two_keys, 15),
             (self._scan, 10),
             (self._delete, 4),
-            (self._look_back, 6),
+            (self._read_old_revision, 6),
         )
-        todo, weights = zip(*doings, strict=True)
+        operations, weights = zip(*weighted_operations, strict=True)
         while True:
-            await anyio.sleep(draw.uniform(0, 2 * self._think_s))
+            await anyio.sleep(random.uniform(0, 2 * self._think_s))
+            operation = random.choices(operations, weights)[0]
             try:
-                await draw.choices(todo, weights)[0]()
+                await operation()
             except OutcomeUnknown:
                 continue
 
-    def _value(self) -> bytes:
-        self._number += 1
+    def _next_value(self) -> bytes:
+        self._write_count += 1
         pad = self._random.randint(0, self._pad_bytes) if self._pad_bytes else 0
-        return b"%s/%d" % (self._client_name.rpartition("/")[2].encode(), self._number) + b"." * pad
+        client = self._client_name.rpartition("/")[2].encode()
+        return b"%s/%d" % (client, self._write_count) + b"." * pad
 
-    def _register(self) -> bytes:
+    def _random_register(self) -> bytes:
         return b"r/%d" % self._random.randrange(REGISTERS)
 
     async def _read_register(self) -> None:
-        key, requests = self._register(), self._requests
+        key = self._random_register()
+        requests = self._requests
         process = requests.process(self._client_name)
         requests.note(process, "invoke", "read", None, key)
-        found = await requests.range(self._client, self._client_name, Range(key))
-        if found is None:
+        response = await requests.range(self._client, self._client_name, Range(key))
+        if response is None:
             requests.note(process, "fail", "read", None, key)
             return
         value = None
-        if found.kvs:
-            self._seen[key] = found.kvs[0]
-            value = _short(bytes(found.kvs[0].value))
+        if response.kvs:
+            self._last_read[key] = response.kvs[0]
+            value = _without_padding(bytes(response.kvs[0].value))
         requests.note(process, "ok", "read", value, key)
 
     async def _write_register(self) -> None:
-        key, value = self._register(), self._value()
+        key = self._random_register()
+        value = self._next_value()
         await self._put(
-            Txn((), (Put(key, Blob(value), prev_kv=True),)), "write", _short(value), key
+            Txn((), (Put(key, Blob(value), prev_kv=True),)), "write", _without_padding(value), key
         )
 
     async def _swap_register(self) -> None:
         """Compare-and-swap against the last value seen."""
-        key = self._register()
-        seen = self._seen.pop(key, None)
-        if seen is None:
+        key = self._random_register()
+        last_read = self._last_read.pop(key, None)
+        if last_read is None:
             await self._read_register()
             return
-        value = self._value()
-        guard = Compare(key, CompareTarget.MOD, CompareResult.EQUAL, seen.mod_revision)
-        change = (_short(bytes(seen.value)), _short(value))
-        await self._put(Txn((guard,), (Put(key, Blob(value)),), (Range(key),)), "cas", change, key)
+        value = self._next_value()
+        guard = Compare(key, CompareTarget.MOD, CompareResult.EQUAL, last_read.mod_revision)
+        old_and_new = (_without_padding(bytes(last_read.value)), _without_padding(value))
+        await self._put(
+            Txn((guard,), (Put(key, Blob(value)),), (Range(key),)), "cas", old_and_new, key
+        )
 
     async def _put(self, request: Txn, function: str, value: object, key: bytes) -> None:
         requests = self._requests
         process = requests.process(self._client_name)
         requests.note(process, "invoke", function, value, key)
         try:
-            done = await requests.txn(self._client, self._client_name, request)
+            response = await requests.txn(self._client, self._client_name, request)
         except OutcomeUnknown:
             requests.note(process, "info", function, value, key)
             raise
-        outcome = "ok" if done is not None and done.succeeded else "fail"
+        outcome = "ok" if response is not None and response.succeeded else "fail"
         requests.note(process, outcome, function, value, key)
 
-    async def _write_together(self) -> None:
+    async def _write_two_keys(self) -> None:
         """Change two keys, if one of them is still as it was seen."""
         first, second = (b"t/%d" % number for number in self._random.sample(range(5), 2))
-        seen = self._seen.get(first)
+        last_read = self._last_read.get(first)
         guard = Compare(
-            first, CompareTarget.MOD, CompareResult.EQUAL, seen.mod_revision if seen else 0
+            first,
+            CompareTarget.MOD,
+            CompareResult.EQUAL,
+            last_read.mod_revision if last_read else 0,
         )
-        value = self._value()
+        value = self._next_value()
         puts = (Put(first, Blob(value)), Put(second, Blob(value), prev_kv=True))
-        request = Txn((guard,), puts, (Range(*TOGETHER),))
-        done = await self._requests.txn(self._client, self._client_name, request)
-        if done is not None and not done.succeeded:
-            self._look_at(done.responses[0].kvs)  # type: ignore[union-attr]
+        request = Txn((guard,), puts, (Range(*TXN_RANGE),))
+        response = await self._requests.txn(self._client, self._client_name, request)
+        if response is not None and not response.succeeded:
+            self._remember_range(response.responses[0].kvs)  # type: ignore[union-attr]
 
     async def _scan(self) -> None:
         serializable = self._random.random() < 0.5
-        request = Range(*TOGETHER, serializable=serializable)
-        found = await self._requests.range(self._client, self._client_name, request)
-        if found is not None:
-            self._look_at(found.kvs)
+        request = Range(*TXN_RANGE, serializable=serializable)
+        response = await self._requests.range(self._client, self._client_name, request)
+        if response is not None:
+            self._remember_range(response.kvs)
 
-    def _look_at(self, kvs: tuple[KeyValue, ...]) -> None:
+    def _remember_range(self, kvs: tuple[KeyValue, ...]) -> None:
         for number in range(5):
-            self._seen.pop(b"t/%d" % number, None)
-        self._seen.update((kv.key, kv) for kv in kvs)
+            self._last_read.pop(b"t/%d" % number, None)
+        self._last_read.update((kv.key, kv) for kv in kvs)
 
     async def _delete(self) -> None:
         first = self._random.randrange(5)
-        gone = DeleteRange(b"t/%d" % first, b"t/%d" % (first + 2), prev_kv=True)
-        await self._requests.txn(self._client, self._client_name, Txn((), (gone,)))
+        delete = DeleteRange(b"t/%d" % first, b"t/%d" % (first + 2), prev_kv=True)
+        await self._requests.txn(self._client, self._client_name, Txn((), (delete,)))
 
-    async def _look_back(self) -> None:
+    async def _read_old_revision(self) -> None:
         """Read at an old revision that has not been compacted."""
         revision = max(1, self._history.revision - self._random.choice((0, 5, 30)))
         serializable = self._random.random() < 0.3
-        request = Range(*TOGETHER, revision=revision, serializable=serializable)
+        request = Range(*TXN_RANGE, revision=revision, serializable=serializable)
         await self._requests.range(self._client, self._client_name, request)
 
 
-def _short(value: bytes) -> str:
+def _without_padding(value: bytes) -> str:
     return value.rstrip(b".").decode()
