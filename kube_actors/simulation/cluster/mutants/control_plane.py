@@ -100,7 +100,7 @@ def ignores_anti_affinity(patch: Patch) -> None:
 
 def ignores_apply_conflicts(patch: Patch) -> None:
     """An apply takes the fields that it changes from their managers without a conflict."""
-    patch.setattr(apply_ownership, "paths", lambda fields: ())
+    patch.setattr(apply_ownership, "paths", lambda *_: ())
 
 
 def skips_cluster_ip_reservation(patch: Patch) -> None:

@@ -159,10 +159,10 @@ def skips_joint_consensus(patch: Patch) -> None:
 def counts_learners(patch: Patch) -> None:
     """A learner is counted as a voter."""
 
-    def of(config: ConfigState) -> Quorum:
-        return Quorum((*config.voters, *config.learners), config.voters_outgoing)
+    def of(cls: type[Quorum], config: ConfigState) -> Quorum:
+        return cls((*config.voters, *config.learners), config.voters_outgoing)
 
-    patch.setattr(Quorum, "of", of)
+    patch.setattr(Quorum, "of", classmethod(of))
 
 
 def uses_fixed_election_timeout(patch: Patch) -> None:

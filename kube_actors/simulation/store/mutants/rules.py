@@ -17,6 +17,7 @@ proposals = inside("kube_actors.store.member.proposals")
 requests = inside("kube_actors.store.member.requests")
 sessions = inside("kube_actors.store.state.sessions")
 leases = inside("kube_actors.store.state.leases")
+replicated = inside("kube_actors.store.state.replicated")
 
 
 def serves_stale_local_reads(patch: Patch) -> None:
@@ -125,12 +126,14 @@ def new_leader_ignores_existing_leases(patch: Patch) -> None:
 
 def restores_leases_without_keys(patch: Patch) -> None:
     """A lease that came with a snapshot does not know its keys."""
-    original = leases.Leases.restore.__func__
+    original = replicated.State.restoring.__func__
 
-    def restore(cls: Any, frozen: Any, attached: Any) -> Any:
-        return original(cls, frozen, ())
+    def restoring(cls: Any, frozen: Any) -> Any:
+        state = yield from original(cls, frozen)
+        state.leases = leases.Leases.restore(frozen.leases)
+        return state
 
-    patch.setattr(leases.Leases, "restore", classmethod(restore))
+    patch.setattr(replicated.State, "restoring", classmethod(restoring))
 
 
 def never_disarms_alarm(patch: Patch) -> None:
