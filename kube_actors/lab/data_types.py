@@ -19,15 +19,18 @@ def _increment(count: int | None, delta: int) -> tuple[int, None]:
 
 
 def _generate(issued: int | None, _: None) -> tuple[int, int]:
-    return (issued or 0) + 1, issued or 0
+    next_id = issued or 0
+    return next_id + 1, next_id
 
 
 def _send(log: Any, message: Any) -> tuple[Any, int]:
-    return (*(log or ()), message), len(log or ())
+    log = log or ()
+    return (*log, message), len(log)
 
 
 def _poll(log: Any, offset: int) -> tuple[Any, Any]:
-    return log, tuple(enumerate((log or ())[offset : offset + _POLL_RECORDS_MAX], offset))
+    records = (log or ())[offset : offset + _POLL_RECORDS_MAX]
+    return log, tuple(enumerate(records, offset))
 
 
 def _acquire(holder: int | None, token: int) -> tuple[int | None, bool]:
@@ -35,16 +38,18 @@ def _acquire(holder: int | None, token: int) -> tuple[int | None, bool]:
 
 
 def _release(holder: int | None, token: int) -> tuple[int | None, None]:
-    return None if holder == token else holder, None
+    new_holder = None if holder == token else holder
+    return new_holder, None
 
 
 def _transact(state: Any, steps: Any) -> tuple[Any, Any]:
-    lists, done = dict(state or ()), []
+    lists = dict(state or ())
+    results = []
     for function, key, element in steps:
         if function == "append":
             lists[key] = (*lists.get(key, ()), element)
-        done.append((function, key, lists.get(key, ()) if function == "r" else element))
-    return tuple(lists.items()), tuple(done)
+        results.append((function, key, lists.get(key, ()) if function == "r" else element))
+    return tuple(lists.items()), tuple(results)
 
 
 TRANSITIONS: Final[dict[str, Callable[[Any, Any], tuple[Any, Any]]]] = {

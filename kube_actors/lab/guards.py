@@ -45,7 +45,9 @@ def handler_watchdog(node: type[Node]) -> Iterator[None]:
     samples: deque[FrameType | None] = deque(maxlen=_SAMPLES)
 
     def sample(number: int, frame: FrameType | None) -> None:
-        codes = {getattr(f, "__code__", None) for f in (*_methods(node), *node.invariants)}
+        codes = {
+            getattr(function, "__code__", None) for function in (*_methods(node), *node.invariants)
+        }
         stack = []
         while frame is not None:
             if frame.f_code in codes:
@@ -79,12 +81,15 @@ def no_shared_state(node: type[Node]) -> Iterator[None]:
     for (owner, name), value in _class_state(node).items():
         if value == before.get((owner, name), ...):
             continue
-        if isinstance(member := vars(owner)[name], FunctionType):
+        member = vars(owner)[name]
+        if isinstance(member, FunctionType):
             raise LabError(f"{locate(member)} changed one of its default arguments; {_ADVICE}")
         method = next(_methods(owner), None) or next(_methods(node))
-        where = _assignment(method.__code__.co_filename, name, rf"\s*class {owner.__name__}\b")
+        location = _locate_assignment(
+            method.__code__.co_filename, name, rf"\s*class {owner.__name__}\b"
+        )
         raise LabError(
-            f"{where}: a handler changed the class attribute {owner.__name__}.{name}; {_ADVICE}"
+            f"{location}: a handler changed the class attribute {owner.__name__}.{name}; {_ADVICE}"
         )
 
 
@@ -117,9 +122,10 @@ class ModuleState:
         current = [(scope, name, scope.get(name)) for scope, name, _, _ in self._saved]
         problem = ""
         if current:
-            where = _assignment(current[0][0].get("__file__", "?"), current[0][1])
+            scope, name, _ = current[0]
+            location = _locate_assignment(scope.get("__file__", "?"), name)
             names = " or ".join(name for _, name, _ in current)
-            problem = f"{where}: handlers keep state in the global variable {names}; {_ADVICE}"
+            problem = f"{location}: handlers keep state in the global variable {names}; {_ADVICE}"
         self.reset()
         try:
             yield problem
@@ -144,15 +150,17 @@ def _class_state(node: type[Node]) -> dict[tuple[type, str], object]:
     scope = next(_methods(node)).__globals__
     classes = (value for value in scope.values() if isinstance(value, type))
     owners += [owner for owner in classes if owner.__module__ == scope.get("__name__")]
-    return {
-        (owner, name): _snapshot(
-            (value.__defaults__, value.__kwdefaults__) if isinstance(value, FunctionType) else value
-        )
-        for owner in owners
-        if not issubclass(owner, Enum)
-        for name, value in vars(owner).items()
-        if name == "__init__" or not (name.startswith("__") or name == "workload")
-    }
+    state = {}
+    for owner in owners:
+        if issubclass(owner, Enum):
+            continue
+        for name, value in vars(owner).items():
+            if name == "workload" or (name.startswith("__") and name != "__init__"):
+                continue
+            if isinstance(value, FunctionType):
+                value = (value.__defaults__, value.__kwdefaults__)
+            state[owner, name] = _snapshot(value)
+    return state
 
 
 def _is_data(value: object) -> bool:
@@ -172,9 +180,11 @@ def _snapshot(value: Any, depth: int = _DEPTH_MAX) -> object:
     return _snapshot(vars(value), depth - 1) if hasattr(value, "__dict__") else repr(value)
 
 
-def _assignment(path: str, name: str, after: str = "") -> str:
+def _locate_assignment(path: str, name: str, after: str = "") -> str:
     """Locate the first assignment to a name, from the line that matches ``after``."""
     lines = list(enumerate(linecache.getlines(path), 1))
     first = next((number for number, line in lines if re.match(after, line)), 1)
-    assigns = re.compile(rf"\b{re.escape(name)}\s*[:=,]").search
-    return f"{path}:{next((n for n, line in lines[first - 1 :] if assigns(line)), first)}"
+    for number, line in lines[first - 1 :]:
+        if re.search(rf"\b{re.escape(name)}\s*[:=,]", line):
+            return f"{path}:{number}"
+    return f"{path}:{first}"

@@ -65,9 +65,9 @@ def describe_error(error: Exception) -> str:
     if isinstance(error, SyntaxError):
         return f"{error.filename}:{error.lineno}: {type(error).__name__}: {error.msg}"
     frames = traceback.extract_tb(error.__traceback__)
-    own = [each for each in frames if not each.filename.startswith(_LIBRARIES)]
-    where = (own or frames)[-1]
-    return f"{where.filename}:{where.lineno}: {type(error).__name__}: {error}"
+    user_frames = [frame for frame in frames if not frame.filename.startswith(_LIBRARIES)]
+    innermost = (user_frames or frames)[-1]
+    return f"{innermost.filename}:{innermost.lineno}: {type(error).__name__}: {error}"
 
 
 def locate(function: Any) -> str:
@@ -105,16 +105,16 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
 def _find(source: str) -> type[Node]:
     path, _, name = SHIPPED.get(source, source).rpartition(":")
     if source in SHIPPED:
-        found = getattr(import_module(f"kube_actors.lab.protocols.{path}"), name)
+        node_class = getattr(import_module(f"kube_actors.lab.protocols.{path}"), name)
     elif not path:
         raise LabError(f"unknown protocol {source!r}; use file.py:Class or {', '.join(SHIPPED)}")
     elif not Path(path).is_file():
         raise LabError(f"{path}: no such file")
     else:
         try:
-            found = runpy.run_path(path).get(name)
+            node_class = runpy.run_path(path).get(name)
         except Exception as error:
             raise LabError(describe_error(error)) from error
-    if isinstance(found, type) and issubclass(found, Node):
-        return found
+    if isinstance(node_class, type) and issubclass(node_class, Node):
+        return node_class
     raise LabError(f"{path} has no subclass of kube_actors.lab.Node named {name!r}")

@@ -18,7 +18,7 @@ def read_accepted(path: str | Path | None) -> frozenset[str]:
     """Return the identifiers in a file, or none without a file. Raises InvalidTest."""
     if path is None:
         return frozenset()
-    found = set()
+    identifiers = set()
     try:
         for number, line in enumerate(re.split(r"\r\n?|\n", read_text(Path(path))), 1):
             if not (entry := line.partition("#")[0].strip()):
@@ -27,10 +27,10 @@ def read_accepted(path: str | Path | None) -> frozenset[str]:
             if not match or match[2] not in INVARIANTS:
                 expected = "the id of one finding, such as final-state-1a2b3c4d, or a # comment"
                 raise InputError(path, f"expected {expected}, not {shown(entry)}", number)
-            found.add(match[1])
+            identifiers.add(match[1])
     except InputError as error:
         raise InvalidTest(f"accepted: {error}") from None
-    return frozenset(found)
+    return frozenset(identifiers)
 
 
 def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
@@ -39,7 +39,11 @@ def add_accepted(path: str | Path, findings: Iterable[Diagnosis]) -> int:
     The file is created if it does not exist. Raises InvalidTest or OSError.
     """
     path = Path(path)
-    known, text = (read_accepted(path), read_text(path)) if path.exists() else ((), _HEADER)
+    known: frozenset[str] = frozenset()
+    text = _HEADER
+    if path.exists():
+        known = read_accepted(path)
+        text = read_text(path)
     lines = {
         identifier: f"{identifier}  # {printable(' '.join(finding.text.split()))}\n"
         for finding in findings
@@ -76,20 +80,25 @@ def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, search
     Unless the operator could be ``searched``, nothing is accepted: such a pass would be empty.
     """
     if strict:
-        verdict.findings, verdict.warnings = verdict.findings + verdict.warnings, []
+        verdict.findings = verdict.findings + verdict.warnings
+        verdict.warnings = []
     if not accepted:
         return
     if not searched:
         verdict.notes.append("no finding is accepted while one prevents the search")
         return
     findings = verdict.findings
-    new = [n for n, finding in enumerate(findings) if not is_accepted(finding, accepted)]
-    verdict.accepted = [finding for n, finding in enumerate(findings) if n not in new]
-    verdict.findings = [findings[n] for n in new]
-    indexes: dict[int | None, int] = {old: index for index, old in enumerate(new)}
-    revealed = {finding.run: index for index, finding in enumerate(verdict.findings)}
+    unaccepted = [
+        index for index, finding in enumerate(findings) if not is_accepted(finding, accepted)
+    ]
+    verdict.accepted = [
+        finding for index, finding in enumerate(findings) if index not in unaccepted
+    ]
+    verdict.findings = [findings[index] for index in unaccepted]
+    new_index_by_old: dict[int | None, int] = {old: index for index, old in enumerate(unaccepted)}
+    new_index_by_run = {finding.run: index for index, finding in enumerate(verdict.findings)}
     verdict.results = [
-        run._replace(finding=indexes.get(run.finding, revealed.get(number)))
+        run._replace(finding=new_index_by_old.get(run.finding, new_index_by_run.get(number)))
         for number, run in enumerate(verdict.results, 1)
     ]
     failed = (run.finding for run in verdict.results if run.finding is not None)
@@ -100,5 +109,6 @@ def conclude(verdict: Verdict, accepted: frozenset[str], *, strict: bool, search
         if finding.id in accepted
         for cause in _new_causes(finding, accepted)
     ]
-    if unseen := accepted.difference(*(f.ids for f in (*findings, *verdict.warnings))):
+    seen = {identifier for finding in findings + verdict.warnings for identifier in finding.ids}
+    if unseen := accepted - seen:
         verdict.notes.append(f"accepted, but not seen in these runs: {', '.join(sorted(unseen))}")

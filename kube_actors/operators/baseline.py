@@ -52,57 +52,63 @@ class Baseline:
     def __init__(self, test: OperatorTest, jobs: int, cache: Cache | None = None) -> None:
         self.cache = cache or Cache()
         self._establish(test, jobs)
-        if self.cache.reused and not (self.usable and self._still_holds()):
+        if self.cache.reused and not (self.usable and self._cache_is_valid()):
             self.cache.clear()
             self._establish(test, jobs)
 
-    def _still_holds(self) -> bool:
+    def _cache_is_valid(self) -> bool:
         """Check the cached runs against a new one, as an operator may have inputs that we miss."""
-        kept, mask = self.verdict.fault_free, self.verdict.mask
-        new = run_once(self.test, 0, mask=mask, timing=self._timing)
-        same_writes = any(_writes(new) == _writes(run) for run in self._runs)
-        same_leaks = new.leaks <= mask.leaks
-        return same_writes and same_leaks and not (_failures(new) or self.differences(new, kept))
+        cached, mask = self.verdict.fault_free, self.verdict.mask
+        fresh = run_once(self.test, 0, mask=mask, timing=self._timing)
+        same_writes = any(_writes(fresh) == _writes(run) for run in self._runs)
+        same_leaks = fresh.leaks <= mask.leaks
+        return (
+            same_writes and same_leaks and not (_failures(fresh) or self.differences(fresh, cached))
+        )
 
     def _establish(self, test: OperatorTest, jobs: int) -> None:
-        self.test, self.jobs = test, jobs
-        self._failed: list[Record] = []
-        self._begin()
+        self.test = test
+        self.jobs = jobs
+        self._failed_runs: list[Record] = []
+        self._run_fault_free()
         while not self.usable and self._relax():
             pass
         self.verdict.test = test
         if not self.usable:
             self.verdict.notes.append("no fault was injected: there is no final state to compare")
-        elif failed := sorted({name for run in self._failed for name in _failures(run)}):
+        elif failed := sorted({name for run in self._failed_runs for name in _failures(run)}):
             skipped = ", ".join(sorted(self.test.without - test.without))
-            self.verdict.notes.append(
-                f"the other runs tolerate what fails without faults ({', '.join(failed)})"
-                + (skipped and f", and do not check {skipped}")
-            )
+            note = f"the other runs tolerate what fails without faults ({', '.join(failed)})"
+            if skipped:
+                note += f", and do not check {skipped}"
+            self.verdict.notes.append(note)
 
     def _relax(self) -> bool:
         """Begin again without the check that failed, and keep its finding; False if impossible."""
         earlier = self.verdict
-        if len(self._failed) == _RELAXATIONS_MAX:
+        if len(self._failed_runs) == _RELAXATIONS_MAX:
             return False
         if (test := relaxed(self.test, earlier.fault_free)) is None:
             return False
         self.test = test
-        self._failed.append(earlier.fault_free)
+        self._failed_runs.append(earlier.fault_free)
         try:
-            self._begin()
+            self._run_fault_free()
         except StepRejected:  # The step may depend on what has failed.
-            self.verdict, self.usable = earlier, False
+            self.verdict = earlier
+            self.usable = False
             return False
         known = {finding.cause for finding in earlier.findings}
         new = [finding for finding in self.verdict.findings if finding.cause not in known]
         self.verdict.findings = earlier.findings + new
         return True
 
-    def _begin(self) -> None:
+    def _run_fault_free(self) -> None:
+        """Start a new verdict with the first run, and make the other runs if that one passes."""
         test = self.test
-        self._long: Record | None = None
-        self._widened, self._long_s = False, 0.0
+        self._long_run: Record | None = None
+        self._tried_more_schedules = False
+        self._long_run_wait_s = 0.0
         # Seed 0 comes later: the first run of a process is that in which libraries are imported.
         first = _first_run(self.cache, test)
         idle = test.steps and not first.wrote and "progress" not in test.without
@@ -112,7 +118,8 @@ class Baseline:
         mask = Mask(test.ignore, given=test.given).learn_standing(first)
         if first.leaks and not _failures(first):
             first, mask = _without_standing_objects(self.cache, test, first, mask)
-        if "idempotent" in first.violations and _is_due_anyway(self.cache, test, first, mask):
+        restart_changed_state = "idempotent" in first.violations
+        if restart_changed_state and _change_is_time_driven(self.cache, test, first, mask):
             del first.violations["idempotent"]
         self._runs = [first]
         self.verdict = Verdict(first, mask, test=test, fault_free_runs=1)
@@ -125,6 +132,7 @@ class Baseline:
             self._learn(first)
 
     def _learn(self, first: Record) -> None:
+        """Learn the timing and the mask from the first run, then run the other schedules."""
         test, verdict = self.test, self.verdict
         verdict.mask = evolve(verdict.mask.learn_volatile([first]), leaks=first.leaks)
         self._timing = learn_timing(test, first, verdict.mask)
@@ -134,12 +142,14 @@ class Baseline:
             verdict.warnings.append(_finding("goal", "; ".join(goals[:_GOALS_MAX]) + more, first))
         seeds = [0, *range(2, test.schedules + 1)]
         runs = self._run(seeds, self._timing)
-        if self.jobs > 1 and test.operator.real_time and any(_collided(r, first) for r in runs):
-            self.jobs, runs = 1, []
+        if self.jobs > 1 and test.operator.real_time and any(_collided(run, first) for run in runs):
+            self.jobs = 1
+            runs = []
             verdict.notes.append("runs did not overlap: two instances of the operator collide")
             runs = self._run(seeds, self._timing)
-        runs = [self._confirmed(run) for run in runs]
-        verdict.fault_free, self.usable = runs[0], not _failures(runs[0])
+        runs = [self._confirm_and_report(run) for run in runs]
+        verdict.fault_free = runs[0]
+        self.usable = not _failures(runs[0])
         if self.usable:
             self._compare(runs)
 
@@ -157,18 +167,20 @@ class Baseline:
         step, a fault-free run gets as much time, since the change may be due in any case.
         """
         test, verdict = self.test, self.verdict
-        if not self._widened:
-            self._widened = True
+        if not self._tried_more_schedules:
+            self._tried_more_schedules = True
             seeds = range(test.schedules + 1, 2 * test.schedules)
-            self._compare([self._confirmed(run) for run in self._run(seeds, self._timing)])
+            self._compare([self._confirm_and_report(run) for run in self._run(seeds, self._timing)])
         late_s = last_change_s(test, record, verdict.mask)
-        if late_s > max(self._long_s, self._timing.linger_s):
+        if late_s > max(self._long_run_wait_s, self._timing.linger_s):
             self._run_long([0], 2 * late_s)
-        return any(not self.differences(record, r) for r in (verdict.fault_free, self._long) if r)
+        return any(
+            not self.differences(record, run) for run in (verdict.fault_free, self._long_run) if run
+        )
 
     def ends_as_long_run(self, record: Record) -> bool:
         """Check, without a further run, whether a run ends as a longer fault-free one has."""
-        return self._long is not None and not self.differences(record, self._long)
+        return self._long_run is not None and not self.differences(record, self._long_run)
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
         """Blame the fault-free run for the fields in which ``record`` ends as direct creation does.
@@ -176,8 +188,9 @@ class Baseline:
         A fault can hide a step from the operator, which must then reach the same state without it.
         Returns the finding and the warning, if any, and masks their fields.
         """
-        verdict, fault_free = self.verdict, self.verdict.fault_free
-        if ORACLE in self.test.without or (direct := self._direct) is None:
+        verdict = self.verdict
+        fault_free = self.verdict.fault_free
+        if ORACLE in self.test.without or (direct := self._direct_creation_run) is None:
             return None, None
         fields = {difference[:2] for difference in self.differences(record, fault_free)}
         fields -= {difference[:2] for difference in self.differences(record, direct)}
@@ -188,12 +201,12 @@ class Baseline:
         verdict.mask = verdict.mask.hide(fields.union(difference[:2] for difference in differences))
         if not differences:
             return None, None
-        found = _finding(ORACLE, f"{differences[0]} as after direct creation", fault_free)
-        found = evolve(found, differences=differences, reference=direct)
-        return (found, None) if errors else (None, found)
+        finding = _finding(ORACLE, f"{differences[0]} as after direct creation", fault_free)
+        finding = evolve(finding, differences=differences, reference=direct)
+        return (finding, None) if errors else (None, finding)
 
     @cached_property
-    def _direct(self) -> Record | None:
+    def _direct_creation_run(self) -> Record | None:
         if (steps := direct_steps(self.test.steps)) is None:
             return None
         slowest_s = max(self._timing.steps_s, default=0.0)
@@ -209,7 +222,7 @@ class Baseline:
         return self.verdict.mask.compare(record, expected)
 
     def _run(self, seeds: Iterable[int], timing: Timing) -> list[Record]:
-        def one(seed: int) -> Record:
+        def run_seed(seed: int) -> Record:
             schedule = seed if seed > 1 else 0
             return run_once(
                 self.test, seed, mask=self.verdict.mask, timing=timing, schedule=schedule
@@ -217,24 +230,28 @@ class Baseline:
 
         slots = {seed: _slot(self.cache, self.test, seed, timing) for seed in seeds}
         runs = {seed: run for seed, slot in slots.items() if (run := self.cache.load(slot))}
-        new = [seed for seed in slots if seed not in runs]
-        with closing(run_in_order(one, new, jobs=max(1, min(self.jobs, len(new))))) as results:
-            for seed, result in zip(new, results, strict=True):
-                runs[seed] = _record(result)
+        uncached = [seed for seed in slots if seed not in runs]
+        with closing(
+            run_in_order(run_seed, uncached, jobs=max(1, min(self.jobs, len(uncached))))
+        ) as results:
+            for seed, result in zip(uncached, results, strict=True):
+                runs[seed] = _require_record(result)
                 if not _failures(runs[seed]):
                     self.cache.save(slots[seed], runs[seed])
         return [runs[seed] for seed in slots]
 
     def _run_long(self, seeds: Sequence[int], wait_s: float = inf) -> list[Record]:
+        """Run the seeds with extended timeouts and a final wait of up to ``wait_s``."""
         timing = extended(self.test, self._timing)
         runs = self._run(seeds, evolve(timing, final_wait_s=min(wait_s, timing.settle_s)))
-        self._long = next((run for run in runs if not run.seed), self._long)
-        self._long_s = wait_s
+        self._long_run = next((run for run in runs if not run.seed), self._long_run)
+        self._long_run_wait_s = wait_s
         for run in runs:
             self.verdict.mask = self.verdict.mask.learn_volatile([run])
         return runs
 
-    def _confirmed(self, record: Record) -> Record:
+    def _confirm_and_report(self, record: Record) -> Record:
+        """Report a run's violations. Unless they are of safety, retry it with more time first."""
         if _failures(record) - set(SAFETY):
             (record,) = self._run([record.seed], extended(self.test, self._timing))
         self.verdict.fault_free_runs += 1
@@ -245,14 +262,15 @@ class Baseline:
     def _report(self, record: Record) -> None:
         verdict = self.verdict
         for name in record.violations:
-            found = verdict.warnings if name in WARNINGS else verdict.findings
-            if all(finding.invariant != name for finding in found):
+            diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
+            if all(finding.invariant != name for finding in diagnoses):
                 text = record.violations[name].text
                 if record is not self._runs[0] and name not in WARNINGS:
                     text += "; another fault-free schedule passed, so this is a race"
-                found.append(_finding(name, text, record))
+                diagnoses.append(_finding(name, text, record))
 
     def _compare(self, runs: list[Record]) -> None:
+        """Mask the fields that vary between the passing runs, and report those that are races."""
         verdict = self.verdict
         self._runs += [run for run in runs if not _failures(run)]
         verdict.mask = verdict.mask.learn_volatile(self._runs)
@@ -265,17 +283,19 @@ class Baseline:
 
     def _report_race(self, racy: dict[Field, list[str]]) -> None:
         """Repeat the runs that disagree with a much longer wait, in case one was only slow."""
-        values = racy[min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))]
-        others = [
-            r for r, value in zip(self._runs[2:], values[2:], strict=True) if value != values[1]
+        main_field = min(racy, key=lambda field: (field_rank(field[1]), field[1] != COUNT))
+        values = racy[main_field]
+        # Run 0 is the first, which waits longer. Run 1 is the reference.
+        disagreeing = [
+            run for run, value in zip(self._runs[2:], values[2:], strict=True) if value != values[1]
         ]
         real_time = self.test.operator.real_time
-        seeds = [run.seed for run in (self._runs[1:] if real_time else others[:1])]
+        seeds = [run.seed for run in (self._runs[1:] if real_time else disagreeing[:1])]
         runs = self._run_long(sorted({0, *seeds}))
         reference = runs[0]
-        repeated = next((run for run in runs if self._racy(run, reference, racy)), None)
-        record, expected = (repeated, reference) if repeated else (others[0], self._runs[1])
-        differences = self._racy(record, expected, racy)
+        repeated = next((run for run in runs if self._racy_differences(run, reference, racy)), None)
+        record, expected = (repeated, reference) if repeated else (disagreeing[0], self._runs[1])
+        differences = self._racy_differences(record, expected, racy)
         if not differences or not (repeated or real_time):
             return
         key, path, *_ = differences[0]
@@ -285,11 +305,13 @@ class Baseline:
             f"{key}: {'the count' if path == COUNT else path} is {outcomes} of the fault-free runs"
         )
         race = partial(evolve, _finding("race", text, record), differences=tuple(differences))
-        found = self.verdict.findings if repeated else self.verdict.warnings
+        diagnoses = self.verdict.findings if repeated else self.verdict.warnings
         divergence = self.verdict.mask.divergence(record, expected, differences)
-        found.append(race(repeats=bool(repeated), divergence=divergence, reference=expected))
+        diagnoses.append(race(repeats=bool(repeated), divergence=divergence, reference=expected))
 
-    def _racy(self, record: Record, expected: Record, racy: Iterable[Field]) -> list[Difference]:
+    def _racy_differences(
+        self, record: Record, expected: Record, racy: Iterable[Field]
+    ) -> list[Difference]:
         return [
             difference
             for difference in self.differences(record, expected)
@@ -323,16 +345,20 @@ def _without_standing_objects(
 ) -> tuple[Record, Mask]:
     """Repeat the first run, if what it left behind is also created when the user does nothing."""
     timing = first.timing or initial_timing(test)
-    steps_s = max(m.at_s for m in first.moments if m.step <= len(test.steps)) / test.operator.pace
+    steps_s = (
+        max(moment.at_s for moment in first.moments if moment.step <= len(test.steps))
+        / test.operator.pace
+    )
     timing = evolve(timing, learned=True, steps_s=(steps_s,))
     idle = _first_run(cache, variant(test, ()), timing=timing)
-    known, mask = mask.standing, mask.learn_standing(idle)
+    known = mask.standing
+    mask = mask.learn_standing(idle)
     if any(key.resource in first.leaks for key in mask.standing - known):
         first = _first_run(cache, test, mask=mask, timing=first.timing)
     return first, mask
 
 
-def _is_due_anyway(cache: Cache, test: OperatorTest, first: Record, mask: Mask) -> bool:
+def _change_is_time_driven(cache: Cache, test: OperatorTest, first: Record, mask: Mask) -> bool:
     """Check whether a later restart changes nothing: then time caused the change, as by a TTL."""
     timing = first.timing or initial_timing(test)
     later = _first_run(cache, test, mask=mask, timing=evolve(timing, final_wait_s=test.settle_s))
@@ -340,13 +366,16 @@ def _is_due_anyway(cache: Cache, test: OperatorTest, first: Record, mask: Mask) 
 
 
 def _is_race(field: Field, values: list[str]) -> bool:
-    """The first run waits longer than the others, so it alone proves nothing."""
+    """Check whether a field ends with one of a few values, which the operator chooses.
+
+    The first run waits longer than the others, so it alone proves nothing.
+    """
     key, path = field
     # The cluster's own controllers write the status of built-in objects.
-    foreign = path.startswith(".status.") and not is_custom(key)
+    builtin_status = path.startswith(".status.") and not is_custom(key)
     bookkeeping = "kopf" in path and field_rank(path) == 2
-    few = len(set(values)) <= max(2, len(values) // 2)
-    return few and len(set(values[1:])) > 1 and not (foreign or bookkeeping)
+    few_outcomes = len(set(values)) <= max(2, len(values) // 2)
+    return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
 
 
 def _failures(record: Record) -> set[str]:
@@ -365,7 +394,7 @@ def _finding(invariant: str, text: str, record: Record) -> Diagnosis:
     return Diagnosis(invariant, (), record)
 
 
-def _record(result: Record | Lost) -> Record:
+def _require_record(result: Record | Lost) -> Record:
     if isinstance(result, Lost):
         raise InvalidTest(f"a fault-free run was lost: {result.reason}")
     return result

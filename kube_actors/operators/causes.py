@@ -78,22 +78,32 @@ class Cause:
     def explains(self, other: "Cause") -> bool:
         """Check whether another failed run, which may have more faults, has this cause."""
 
-        def alike(mine: InjectionPoint, its: InjectionPoint) -> bool:
-            both = mine.fault in _UNACKNOWLEDGED and its.fault in _UNACKNOWLEDGED
-            same = self._situation(mine) == other._situation(its)
-            same |= any({mine.fault, its.fault} <= faults for faults in _SAME_EFFECT)
-            return same or (both and _request(mine) == _request(its))
+        def alike(point: InjectionPoint, other_point: InjectionPoint) -> bool:
+            both_unacknowledged = (
+                point.fault in _UNACKNOWLEDGED and other_point.fault in _UNACKNOWLEDGED
+            )
+            same_situation = self._situation(point) == other._situation(other_point)
+            same_situation |= any(
+                {point.fault, other_point.fault} <= faults for faults in _SAME_EFFECT
+            )
+            return same_situation or (
+                both_unacknowledged and _request(point) == _request(other_point)
+            )
 
         if self.same_symptom(other):
             if self.interrupted and self.interrupted == other.interrupted:
                 return True
-            return all(any(alike(mine, its) for its in other.faults) for mine in self.faults)
+            return all(
+                any(alike(point, other_point) for other_point in other.faults)
+                for point in self.faults
+            )
         if not self.subject or self.subject != other.subject:
             return False
         if not len(self.faults) == len(other.faults) == 1:
             return False
-        mine, its = self.faults[0], other.faults[0]
-        return alike(mine, its) and _request(mine) == _request(its)
+        point = self.faults[0]
+        other_point = other.faults[0]
+        return alike(point, other_point) and _request(point) == _request(other_point)
 
     def _situation(self, point: InjectionPoint) -> str:
         return "a restart" if self.exited else _SITUATIONS[point.fault]
@@ -122,13 +132,15 @@ def _interrupted(record: Record, point: InjectionPoint) -> str:
     """Describe the last write that took effect in the step in which a fault failed a request."""
     if point.fault in _UNACKNOWLEDGED:
         return " ".join(_request(point))
-    last, last_step = "", -1
+    last_write = ""
+    last_step = -1
     if point.verb and _SITUATIONS[point.fault] in ("a restart", "a failed request"):
-        for _, step, what in record.moments:
-            if isinstance(what, Remark) and what.who == "fault":
-                return last if step == last_step else ""
-            if isinstance(what, Traced) and is_write(what) and what.code < 300:
-                last, last_step = f"{what.verb} {what.resource}", step
+        for _, step, event in record.moments:
+            if isinstance(event, Remark) and event.who == "fault":
+                return last_write if step == last_step else ""
+            if isinstance(event, Traced) and is_write(event) and event.code < 300:
+                last_write = f"{event.verb} {event.resource}"
+                last_step = step
     return ""
 
 

@@ -43,7 +43,9 @@ class Checkpoints(runner.Forks[Record]):
         mask: Mask,
         steps: Collection[int],
     ) -> None:
-        self._test, self._fault_free, self._mask = test, fault_free, mask
+        self._test = test
+        self._fault_free = fault_free
+        self._mask = mask
         points = {0, *steps} if steps and can_fork(test) else ()
         super().__init__(lambda: OperatorRun(copy(test), SEED, (), fault_free, mask), points)
 
@@ -61,11 +63,12 @@ class Checkpoints(runner.Forks[Record]):
         timing = timing or (fault_free.timing if fault_free else None)
         if seed == SEED and mask and timing:
             variant = None
-            own = test is self._test and fault_free is self._fault_free
-            if not (own and mask == self._mask and timing == self._fault_free.timing):
+            same_test = test is self._test and fault_free is self._fault_free
+            if not (same_test and mask == self._mask and timing == self._fault_free.timing):
                 steps = None if test is self._test else test.steps
                 variant = Variant(steps, fault_free, mask, timing)
-            if record := self.fork((faults, variant), 0 if variant else _first_step(faults)):
+            fork_step = 0 if variant else _first_step(faults)
+            if record := self.fork((faults, variant), fork_step):
                 return record
         return run_once(test, seed, faults, fault_free, mask, timing=timing)
 
@@ -83,8 +86,10 @@ def can_fork(test: OperatorTest) -> bool:
         return False
     # What the caller's functions do to the caller's variables would stay in the child.
     modules = (getattr(check, "__module__", "") or "" for check in (*test.expect, *test.always))
-    own_checks = not all(module.startswith(("kube_actors.", "<run_path>")) for module in modules)
-    if own_checks or any(step.done for step in test.steps):
+    has_caller_checks = not all(
+        module.startswith(("kube_actors.", "<run_path>")) for module in modules
+    )
+    if has_caller_checks or any(step.done for step in test.steps):
         return False
     return runner.can_fork()
 

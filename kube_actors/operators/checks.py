@@ -5,6 +5,7 @@ import runpy
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -48,7 +49,10 @@ class _Objects(dict[str, list[Object]]):
         return []
 
     def problem(self) -> str:
-        return next(filter(None, (resource_problem(key, self) for key in self.absent)), "")
+        for resource in self.absent:
+            if problem := resource_problem(resource, self):
+                return problem
+        return ""
 
 
 def read_checks(given: Any) -> tuple[Check, ...]:
@@ -65,16 +69,18 @@ def read_checks(given: Any) -> tuple[Check, ...]:
     Raises ValueError, naming file and line; also for a file or text that holds no check.
     """
     if callable(given):
-        return (_function(given),)
+        return (_require_plain_function(given),)
     if isinstance(given, str) and given.strip() and "\n" not in given:
         given = Path(given) if has_suffix(given, _SUFFIXES) or ":" not in given else given
     if isinstance(given, Path):
-        return tuple(check for file in list_files(given, _SUFFIXES) for check in _file(file))
+        return tuple(
+            check for file in list_files(given, _SUFFIXES) for check in _read_check_file(file)
+        )
     if isinstance(given, str):
-        return _documents(parse_documents(given), "")
+        return _parse_checks(parse_documents(given), "")
     if isinstance(given, Sequence) and not isinstance(given, bytes):
-        return tuple(check for each in given for check in read_checks(each))
-    return (_document(Document(given, "", 0, "")),)
+        return tuple(check for source in given for check in read_checks(source))
+    return (_parse_check(Document(given, "", 0, "")),)
 
 
 def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False) -> str:
@@ -141,48 +147,50 @@ def _by_resource(state: State) -> _Objects:
     return objects
 
 
-def _function(check: Check) -> Check:
+def _require_plain_function(check: Check) -> Check:
     lazy = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
     if any(is_lazy(check) for is_lazy in lazy):
         raise ValueError("a check must be a plain function: with async or yield it would never run")
     return check
 
 
-def _file(path: Path) -> tuple[Check, ...]:
+def _read_check_file(path: Path) -> tuple[Check, ...]:
     if not has_suffix(path, [".py"]):
-        return _documents(read_documents(path), path)
+        return _parse_checks(read_documents(path), path)
     try:
         check = runpy.run_path(str(path)).get("check")
         if callable(check):
-            return (_function(check),)
+            return (_require_plain_function(check),)
     except SyntaxError as error:
         raise InputError(path, f"SyntaxError: {error.msg}", error.lineno or 0) from None
     except (Exception, SystemExit) as error:
         frames = traceback.extract_tb(error.__traceback__)
-        line = next((f.lineno for f in reversed(frames) if f.filename == str(path)), 0)
+        line = next((frame.lineno for frame in reversed(frames) if frame.filename == str(path)), 0)
         raise InputError(path, f"{type(error).__name__}: {error}", line or 0) from None
     raise ValueError(f"{path} has no function check(objects)")
 
 
-def _documents(documents: list[Document], source: str | Path) -> tuple[Check, ...]:
-    if checks := tuple(_document(document) for document in documents if document.value is not None):
+def _parse_checks(documents: list[Document], source: str | Path) -> tuple[Check, ...]:
+    checks = tuple(_parse_check(document) for document in documents if document.value is not None)
+    if checks:
         return checks
     raise InputError(source, "there is no check in it, so it could never fail")
 
 
-def _document(document: Document) -> Check:
-    said = document.value
-    if isinstance(said, dict) and set(said) == {"cel"}:
-        return _expression(document)
-    if not isinstance(said, dict) or not isinstance(said.get("kind"), str):
+def _parse_check(document: Document) -> Check:
+    spec = document.value
+    if isinstance(spec, dict) and set(spec) == {"cel"}:
+        return _compile_cel_check(document)
+    if not isinstance(spec, dict) or not isinstance(spec.get("kind"), str):
         raise document.error(
-            f"say cel, or a kind with some fields and perhaps a count, not {shown(said)}"
+            f"say cel, or a kind with some fields and perhaps a count, not {shown(spec)}"
         )
-    pattern = dict(said)
+    pattern = dict(spec)
     count, wait = pattern.pop("count", None), pattern.pop("for", "create")
-    if "count" in said and (type(count) is not int or count < 0):
+    if "count" in spec and (type(count) is not int or count < 0):
         raise document.error(f"count: expected 0 or more, got {shown(count)}", "count")
-    if not isinstance(metadata := pattern.get("metadata") or {}, dict):
+    metadata = pattern.get("metadata") or {}
+    if not isinstance(metadata, dict):
         raise document.error(f"metadata: expected an object, got {shown(metadata)}", "metadata")
     if wait == "delete":
         raise document.error("for: no object that exists is deleted; say count: 0 instead", "for")
@@ -191,23 +199,32 @@ def _document(document: Document) -> Check:
     except (ValueError, TypeError) as error:
         raise document.error(f"for: {error}", "for") from None
     name = metadata.get("name", "*")
-    which = {"kind": pattern["kind"], "metadata": {"name": name}}
+    identity = {"kind": pattern["kind"], "metadata": {"name": name}}
 
     def check(objects: Objects) -> None:
         if problem := pattern_problem(pattern, objects):
-            raise UnknownName(document.error(problem[1], *problem[0]))
-        meant = [o for some in objects.values() for o in some if not any(_lacks(which, o, ""))]
-        unmet = f"{condition.text} does not hold"
-        lacks = [next(_lacks(pattern, o, ""), "" if condition.holds(o) else unmet) for o in meant]
-        if count is None and all(lacks):
-            raise AssertionError(f"{said['kind']} {name}: {next(iter(lacks), 'there is none')}")
-        if count not in (None, lacks.count("")):
-            raise AssertionError(f"{said['kind']} {name}: {lacks.count('')} fit, not {count}")
+            path, message = problem
+            raise UnknownName(document.error(message, *path))
+        failures = []
+        matches = 0
+        for obj in chain.from_iterable(objects.values()):
+            if any(_mismatches(identity, obj, "")):
+                continue
+            unmet = "" if condition.holds(obj) else f"{condition.text} does not hold"
+            if mismatch := next(_mismatches(pattern, obj, ""), unmet):
+                failures.append(mismatch)
+            else:
+                matches += 1
+        if count is None and not matches:
+            reason = failures[0] if failures else "there is none"
+            raise AssertionError(f"{spec['kind']} {name}: {reason}")
+        if count is not None and matches != count:
+            raise AssertionError(f"{spec['kind']} {name}: {matches} fit, not {count}")
 
     return check
 
 
-def _expression(document: Document) -> Check:
+def _compile_cel_check(document: Document) -> Check:
     text = document.value["cel"]
     if not isinstance(text, str):
         raise document.error(f"cel: expected an expression as a string, got {shown(text)}")
@@ -217,8 +234,9 @@ def _expression(document: Document) -> Check:
         raise document.error(str(error), "cel") from None
 
     def check(objects: Objects) -> None:
-        outcome = program.evaluate({"objects": (asked := _Objects(objects))})
-        if problem := asked.problem():
+        tracked_objects = _Objects(objects)
+        outcome = program.evaluate({"objects": tracked_objects})
+        if problem := tracked_objects.problem():
             raise UnknownName(document.error(problem, "cel"))
         if outcome.value is not True:
             raise AssertionError(f"{text.strip()}: {outcome.error or 'it is not true'}")
@@ -226,15 +244,16 @@ def _expression(document: Document) -> Check:
     return check
 
 
-def _lacks(wanted: Any, found: Any, path: str) -> Iterator[str]:
-    if isinstance(wanted, dict) and isinstance(found, dict | None):
-        for name, expected in wanted.items():
-            yield from _lacks(expected, (found or {}).get(name), f"{path}.{name}")
-    elif isinstance(wanted, list) and wanted and isinstance(found, list):
-        for expected in wanted:
-            if all(any(_lacks(expected, item, path)) for item in found):
+def _mismatches(pattern: Any, actual: Any, path: str) -> Iterator[str]:
+    """Describe each way in which a value does not match a partial manifest."""
+    if isinstance(pattern, dict) and isinstance(actual, dict | None):
+        for name, expected in pattern.items():
+            yield from _mismatches(expected, (actual or {}).get(name), f"{path}.{name}")
+    elif isinstance(pattern, list) and pattern and isinstance(actual, list):
+        for expected in pattern:
+            if all(any(_mismatches(expected, item, path)) for item in actual):
                 yield f"{path} has no {expected!r}"
-    elif wanted != found and not (
-        isinstance(wanted, str) and found is not None and fnmatchcase(str(found), wanted)
-    ):
-        yield f"{path} is {found!r}, not {wanted!r}"
+    elif pattern != actual:
+        is_glob = isinstance(pattern, str) and actual is not None
+        if not (is_glob and fnmatchcase(str(actual), pattern)):
+            yield f"{path} is {actual!r}, not {pattern!r}"

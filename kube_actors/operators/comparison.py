@@ -85,15 +85,19 @@ class Mask:
     def learn_volatile(self, records: Sequence[Record]) -> "Mask":
         """Add generated names and map keys, and the fields that a timer keeps changing."""
         mask = evolve(self, names=self.names.learn([record.objects for record in records]))
-        mask = mask.hide([field for record in records for field in mask._periodic(record)])
+        mask = mask.hide([field for record in records for field in mask._periodic_fields(record)])
         return mask.hide(_generated_keys(mask.variations(records)))
 
     def learn_standing(self, record: Record) -> "Mask":
         """Add the objects that were created in a run before its first step."""
         aliases = self.names.aliases(record.objects)
-        early = (m.what for m in record.moments if m.step == 0 and isinstance(m.what, Change))
-        made = (aliases[change.key] for change in early if change.before is None)
-        return evolve(self, standing=self.standing.union(made))
+        startup_changes = (
+            moment.what
+            for moment in record.moments
+            if moment.step == 0 and isinstance(moment.what, Change)
+        )
+        created = (aliases[change.key] for change in startup_changes if change.before is None)
+        return evolve(self, standing=self.standing.union(created))
 
     def may_remain(self, key: Key, state: State) -> bool:
         """Check whether an object is one that outlives the user's objects without faults too."""
@@ -107,26 +111,30 @@ class Mask:
         """Return the fields that end differently, with each run's value; "" if it is absent."""
         resources = {resource for record in records for resource in written(record)}
         histories = find_histories(records, resources, self.given)
-        ends = [self._grouped(record.end, resources, histories) for record in records]
+        final_states = [
+            self._fields_by_alias(record.end, resources, histories) for record in records
+        ]
         issued = [Issued(record, self.names) for record in records]
-        found = {}
-        for key in sorted({key for end in ends for key in end}):
-            if len({len(end[key]) for end in ends}) > 1:
-                found[key, COUNT] = [str(len(end[key])) for end in ends]
+        varying = {}
+        for key in sorted({key for state in final_states for key in state}):
+            if len({len(state[key]) for state in final_states}) > 1:
+                varying[key, COUNT] = [str(len(state[key])) for state in final_states]
                 continue
             paths = {
                 difference.path
-                for end, its in zip(ends[1:], issued[1:], strict=True)
-                for difference in self._unexplained(key, end[key], ends[0][key], its, issued[0])
+                for state, run_issued in zip(final_states[1:], issued[1:], strict=True)
+                for difference in self._unexplained_differences(
+                    key, state[key], final_states[0][key], run_issued, issued[0]
+                )
             }
             for path in sorted(paths):
                 values = [
-                    ", ".join(sorted(repr(fields[path]) for fields in end[key] if path in fields))
-                    for end in ends
+                    ", ".join(sorted(repr(fields[path]) for fields in state[key] if path in fields))
+                    for state in final_states
                 ]
                 if len(set(values)) > 1:
-                    found[key, path] = values
-        return found
+                    varying[key, path] = values
+        return varying
 
     def differences(
         self, state: State, wanted: State, resources: Collection[str]
@@ -144,18 +152,31 @@ class Mask:
         """List the ``differences`` between two runs' ends that their records do not explain."""
         runs = record, expected
         histories = find_histories(runs, resources, self.given)
-        mine, theirs = (self._grouped(run.end, resources, histories) for run in runs)
+        actual_objects, expected_objects = (
+            self._fields_by_alias(run.end, resources, histories) for run in runs
+        )
         issued = [Issued(run, self.names) for run in runs]
-        found: list[tuple[bool, Difference]] = []
-        for key in sorted(mine | theirs):
-            kind = (mine[key] or theirs[key])[0].get(".metadata.ownerReferences[0].kind")
-            if len(mine[key]) != len(theirs[key]):
-                some = [Difference(key, COUNT, len(mine[key]), len(theirs[key]))]
+        ranked = []
+        for key in sorted(actual_objects | expected_objects):
+            owner_kind = (actual_objects[key] or expected_objects[key])[0].get(
+                ".metadata.ownerReferences[0].kind"
+            )
+            if len(actual_objects[key]) != len(expected_objects[key]):
+                differences = [
+                    Difference(key, COUNT, len(actual_objects[key]), len(expected_objects[key]))
+                ]
             else:
-                some = list(self._unexplained(key, mine[key], theirs[key], *issued))
-            found += [(kind in _WORKLOADS, difference) for difference in some]
-        found.sort(key=lambda pair: (field_rank(pair[1].path), pair[0], pair[1].path != COUNT))
-        return [difference for _, difference in found]
+                differences = list(
+                    self._unexplained_differences(
+                        key, actual_objects[key], expected_objects[key], *issued
+                    )
+                )
+            for difference in differences:
+                path = difference.path
+                rank = (field_rank(path), owner_kind in _WORKLOADS, path != COUNT)
+                ranked.append((rank, difference))
+        ranked.sort(key=lambda pair: pair[0])
+        return [difference for _, difference in ranked]
 
     def compare(self, record: Record, expected: Record) -> list[Difference]:
         """List the ``differences`` between the ends of two runs.
@@ -163,13 +184,17 @@ class Mask:
         kopf stores a handler's result in the status. If the runs did not call the same handlers,
         because one saw two changes at once or was restarted, these results are not comparable.
         """
-        found = self.between(record, expected, written(record) | written(expected))
-        mine, theirs = (set(_KOPF_HANDLER.findall(run.log)) for run in (record, expected))
-        results = tuple(f".status.{name}." for name in mine | theirs if mine != theirs)
+        differences = self.between(record, expected, written(record) | written(expected))
+        handlers, expected_handlers = (
+            set(_KOPF_HANDLER.findall(run.log)) for run in (record, expected)
+        )
+        if handlers == expected_handlers:
+            return differences
+        result_paths = tuple(f".status.{name}." for name in handlers | expected_handlers)
         return [
             difference
-            for difference in found
-            if not f"{difference.path}.".replace("[", ".").startswith(results)
+            for difference in differences
+            if not f"{difference.path}.".replace("[", ".").startswith(result_paths)
         ]
 
     def difference(self, state: State, wanted: State, resources: Collection[str]) -> str:
@@ -198,64 +223,72 @@ class Mask:
 
         def effect(view: _View, key: Key, obj: Object | None) -> Fields:
             fields = view.fields(key, obj) | {COUNT: 1} if obj else {}
-            wanted = paths[view.aliases[key]] if differences else fields
-            return {path: value for path, value in fields.items() if path in wanted}
+            compared = paths[view.aliases[key]] if differences else fields
+            return {path: value for path, value in fields.items() if path in compared}
 
         def changes(run: Record) -> Iterator[tuple[Change, str]]:
             view = _View(self, run.objects)
             for change in run.changes:
-                if _counts(change.key, resources):
+                if _is_compared(change.key, resources):
                     after = effect(view, change.key, change.after)
                     if after != effect(view, change.key, change.before):
                         yield change, repr((view.aliases[change.key], after))
 
-        left = Counter(text for _, text in changes(fault_free))
+        unmatched = Counter(text for _, text in changes(fault_free))
         for change, text in changes(record):
-            left[text] -= 1
-            if left[text] < 0:
+            unmatched[text] -= 1
+            if unmatched[text] < 0:
                 return change
         return None
 
-    def _unexplained(
-        self, key: Key, mine: list[Fields], theirs: list[Fields], issued: Issued, its: Issued
+    def _unexplained_differences(
+        self,
+        key: Key,
+        actual: list[Fields],
+        expected: list[Fields],
+        issued: Issued,
+        expected_issued: Issued,
     ) -> Iterator[Difference]:
-        for fields, other in _pairs(mine, theirs):
-            for path in differing(fields, other):
-                difference = Difference(key, path, fields.get(path), other.get(path))
-                lapsed = _is_lapsed_condition(path, fields, other)
-                if not (lapsed or issued.explains(difference, its, self.given)):
+        for fields, expected_fields in _match_objects(actual, expected):
+            for path in differing(fields, expected_fields):
+                difference = Difference(key, path, fields.get(path), expected_fields.get(path))
+                lapsed = _is_lapsed_condition(path, fields, expected_fields)
+                if not (lapsed or issued.explains(difference, expected_issued, self.given)):
                     yield difference
 
-    def _grouped(
+    def _fields_by_alias(
         self, state: State, resources: Collection[str], histories: Histories
     ) -> dict[Key, list[Fields]]:
-        view, found = _View(self, state, histories), defaultdict(list)
+        view = _View(self, state, histories)
+        by_alias = defaultdict(list)
         for key, obj in state.items():
             alias = view.aliases[key]
-            if _counts(key, resources) and f"{alias} {COUNT}" not in self.learned:
-                found[alias].append(view.fields(key, obj))
-        return found
+            if _is_compared(key, resources) and f"{alias} {COUNT}" not in self.learned:
+                by_alias[alias].append(view.fields(key, obj))
+        return by_alias
 
-    def _periodic(self, record: Record) -> Iterator[tuple[Key, str]]:
+    def _periodic_fields(self, record: Record) -> Iterator[tuple[Key, str]]:
         """Yield the fields that changed repeatedly in a step, and had not stopped at its end."""
-        view, resources = _View(self, record.objects), written(record)
-        times: dict[tuple[int, Key, str], list[float]] = defaultdict(list)
-        ends_s: dict[int, float] = defaultdict(lambda: record.moments[-1].at_s)
-        for earlier, (at_s, step, what) in pairwise(record.moments):
+        view = _View(self, record.objects)
+        resources = written(record)
+        change_times: dict[tuple[int, Key, str], list[float]] = defaultdict(list)
+        step_ends_s: dict[int, float] = defaultdict(lambda: record.moments[-1].at_s)
+        for earlier, (at_s, step, event) in pairwise(record.moments):
             if step != earlier.step:
-                ends_s[earlier.step] = at_s
-            if not isinstance(what, Change) or not _counts(what.key, resources):
+                step_ends_s[earlier.step] = at_s
+            if not isinstance(event, Change) or not _is_compared(event.key, resources):
                 continue
-            if what.before and what.after:
-                old, new = (view.fields(what.key, obj) for obj in (what.before, what.after))
+            if event.before and event.after:
+                old, new = (view.fields(event.key, obj) for obj in (event.before, event.after))
                 for path in differing(old, new):
-                    times[step, what.key, path].append(at_s)
-        for (step, key, path), at in times.items():
-            if len(at) < 3:
+                    change_times[step, event.key, path].append(at_s)
+        for (step, key, path), times_s in change_times.items():
+            if len(times_s) < 3:
                 continue
             # The factors allow for exponential back-off, but not for a burst and one late write.
-            gap_s, previous_gap_s = at[-1] - at[-2], at[-2] - at[-3]
-            if ends_s[step] - at[-1] < 2.1 * gap_s and 3 * previous_gap_s > gap_s:
+            gap_s = times_s[-1] - times_s[-2]
+            previous_gap_s = times_s[-2] - times_s[-3]
+            if step_ends_s[step] - times_s[-1] < 2.1 * gap_s and 3 * previous_gap_s > gap_s:
                 yield view.aliases[key], path
 
 
@@ -263,7 +296,8 @@ class _View:
     """One run's objects, without the names and fields that a ``Mask`` ignores."""
 
     def __init__(self, mask: Mask, objects: State, histories: Histories | None = None) -> None:
-        self._mask, self._histories = mask, histories or {}
+        self._mask = mask
+        self._histories = histories or {}
         self.aliases = {
             key: alias._replace(name="*") if key.resource in mask.nameless else alias
             for key, alias in mask.names.aliases(objects).items()
@@ -279,38 +313,42 @@ class _View:
         self._texts: dict[str, str] = {}
 
     def fields(self, key: Key, obj: Object) -> Fields:
-        mask, alias = self._mask, self.aliases[key]
-        normal = self._normal(obj, key.resource, "")
-        return {
-            path: value
-            for path, value in sorted(fields_of(normal), key=lambda field: field[0])
-            if not (is_assigned(key, path) or _FRAMEWORK_FIELDS.search(path))
-            and (field := f"{alias} {path}") not in mask.learned
-            and not field.startswith(self._maps)
-            and not any(fnmatchcase(key.resource + path, pattern) for pattern in mask.ignored)
-        }
+        mask = self._mask
+        alias = self.aliases[key]
+        normal = self._normalize(obj, key.resource, "")
+        compared = {}
+        for path, value in sorted(fields_of(normal), key=lambda field: field[0]):
+            if is_assigned(key, path) or _FRAMEWORK_FIELDS.search(path):
+                continue
+            field = f"{alias} {path}"
+            if field in mask.learned or field.startswith(self._maps):
+                continue
+            if not any(fnmatchcase(key.resource + path, pattern) for pattern in mask.ignored):
+                compared[path] = value
+        return compared
 
-    def _normal(self, value: Any, resource: str, path: str) -> Any:
+    def _normalize(self, value: Any, resource: str, path: str) -> Any:
+        """Replace volatile values with ``*``, and sort the lists whose order has no meaning."""
         if history := self._histories.get((resource, path)):
             value = history.latest(value)
         if isinstance(value, dict):
             normal: dict[str, Any] = {}
             for name, item in value.items():
-                alias = self._normal(name, "", "")
+                alias = self._normalize(name, "", "")
                 while alias in normal:  # Several generated keys have the same alias.
                     alias += "'"
-                normal[alias] = self._normal(item, resource, f"{path}.{name}")
+                normal[alias] = self._normalize(item, resource, f"{path}.{name}")
             return normal
         if isinstance(value, list):
             if value and all(isinstance(item, str) and _LOG_LINE.search(item) for item in value):
                 return "*"
-            items = [self._normal(item, resource, f"{path}[]") for item in value]
+            items = [self._normalize(item, resource, f"{path}[]") for item in value]
             return sorted(items, key=_sort_key) if _UNORDERED.search(path) else items
         if isinstance(value, str):
-            return self._normal_text(value)
+            return self._normalize_text(value)
         return "*" if mask_volatile(str(value), self._mask.given) == "*" else value
 
-    def _normal_text(self, text: str) -> str:
+    def _normalize_text(self, text: str) -> str:
         if text not in self._texts:
             normal = _KOPF_RETRIES.sub("*", text)
             normal = self._generated.sub(lambda match: self._renamed[match[0]], normal)
@@ -322,49 +360,54 @@ def _sort_key(item: Any) -> tuple[str, str]:
     return _UNSORTABLE.sub("", repr(item)), repr(item)
 
 
-def _is_lapsed_condition(path: str, one: Fields, other: Fields) -> bool:
+def _is_lapsed_condition(path: str, fields: Fields, other: Fields) -> bool:
     """A condition such as Progressing is False if the operator saw it true, and else absent."""
     condition = re.match(r"\.status\.conditions\[\w+\]", path)
     status = f"{condition[0]}.status" if condition else ""
-    return {one.get(status), other.get(status)} == {"False", None}
+    return {fields.get(status), other.get(status)} == {"False", None}
 
 
-def _pairs(mine: list[Fields], theirs: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
+def _match_objects(actual: list[Fields], expected: list[Fields]) -> Iterator[tuple[Fields, Fields]]:
     """Match the objects of one alias: equal ones first, then by owner, then by similarity."""
-    left, unmatched = list(theirs), []
-    for fields in mine:
-        if fields in left:
-            left.remove(fields)
+    candidates = list(expected)
+    unmatched = []
+    for fields in actual:
+        if fields in candidates:
+            candidates.remove(fields)
         else:
             unmatched.append(fields)
     for fields in unmatched:
-        distances = [_distance(fields, other) for other in left]
-        yield fields, left.pop(distances.index(min(distances)))
+        distances = [_distance(fields, other) for other in candidates]
+        yield fields, candidates.pop(distances.index(min(distances)))
 
 
-def _distance(one: Fields, other: Fields) -> tuple[bool, int]:
-    paths = differing(one, other)
+def _distance(fields: Fields, other: Fields) -> tuple[bool, int]:
+    paths = differing(fields, other)
     return any(path.startswith(".metadata.ownerReferences") for path in paths), len(paths)
 
 
 def _generated_keys(variations: Mapping[tuple[Key, str], list[str]]) -> list[tuple[Key, str]]:
     """Find the maps in which every run has a key that no other run has."""
-    runs: dict[tuple[Key, str], set[int]] = defaultdict(set)
-    total = 0
+    runs_by_map: dict[tuple[Key, str], set[int]] = defaultdict(set)
+    run_count = 0
     for (key, path), values in variations.items():
-        total = len(values)
-        if len(present := [n for n, value in enumerate(values) if value]) == 1:
+        run_count = len(values)
+        present = [run for run, value in enumerate(values) if value]
+        if len(present) == 1:
             for dot in re.finditer(r"(?<=.)\.", path):
-                runs[key, path[: dot.end()]].update(present)
-    full = [field for field, seen in runs.items() if len(seen) == total]
+                runs_by_map[key, path[: dot.end()]].update(present)
+    maps = [field for field, runs in runs_by_map.items() if len(runs) == run_count]
     return [
         (key, f"{path}*")
-        for key, path in full
-        if not any(k == key and p != path and p.startswith(path) for k, p in full)
+        for key, path in maps
+        if not any(
+            other_key == key and other_path != path and other_path.startswith(path)
+            for other_key, other_path in maps
+        )
     ]
 
 
-def _counts(key: Key, resources: Collection[str]) -> bool:
+def _is_compared(key: Key, resources: Collection[str]) -> bool:
     return key.resource in resources and key.name not in _AUTHORITIES
 
 
@@ -377,17 +420,17 @@ def written(record: Record) -> set[str]:
 def loss(record: Record, fault_free: Record, steps: int) -> str:
     """Name an object that the operator deleted and recreated more often than without faults."""
     allowed = Counter(
-        what.key
-        for _, step, what in fault_free.moments
-        if isinstance(what, Change) and what.after is None and step <= steps
+        event.key
+        for _, step, event in fault_free.moments
+        if isinstance(event, Change) and event.after is None and step <= steps
     )
-    gone = Counter(change.key for change in record.changes if change.after is None)
-    asked = Counter(key_of(line) for line in record.lines if _deletes(line))
-    for key, times in (gone & asked).items():
+    deletions = Counter(change.key for change in record.changes if change.after is None)
+    delete_requests = Counter(key_of(line) for line in record.lines if _is_successful_delete(line))
+    for key, times in (deletions & delete_requests).items():
         if times > allowed[key] and key in fault_free.end:
             return f"{key} was deleted {times} times, not {allowed[key]}: what it held is lost"
     return ""
 
 
-def _deletes(line: Traced) -> bool:
+def _is_successful_delete(line: Traced) -> bool:
     return is_write(line) and line.verb == "delete" and line.code < 300

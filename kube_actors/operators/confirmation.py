@@ -59,33 +59,42 @@ class Attempt:
     def confirm(self, plan: Plan, record: Record, known: Sequence[Cause]) -> Outcome:
         """Confirm the violations of a plan's run, unless ``known`` causes explain them all."""
         findings = list(self.findings(record, plan.faults))
-        new = [f for f in findings if not any(cause.explains(f.cause) for cause in known)]
-        if not new:
+        unexplained = [
+            finding
+            for finding in findings
+            if not any(cause.explains(finding.cause) for cause in known)
+        ]
+        if not unexplained:
             return Outcome(record)
-        invariant, faults = new[0].invariant, new[0].faults
+        invariant, faults = unexplained[0].invariant, unexplained[0].faults
         smallest = self._shrink(record, invariant, faults)
         # A real-time run may miss by chance; a shrunk one may have kept a fault that is only slow.
-        tries = [smallest, smallest] if self.test.operator.real_time else [smallest]
+        candidates = [smallest, smallest] if self.test.operator.real_time else [smallest]
         if smallest != faults:
-            tries.append(faults)
-        safety = [evolve(finding, repeats=False) for finding in new if finding.invariant in SAFETY]
+            candidates.append(faults)
+        safety = [
+            evolve(finding, repeats=False) for finding in unexplained if finding.invariant in SAFETY
+        ]
         recovery_s = 0.0
-        for index, candidate in enumerate(tries):
+        for index, candidate in enumerate(candidates):
             if recovery_s and candidate == smallest:
                 continue
-            again = self._run(plan.seed, candidate, longer=True)
-            if again.violations:
-                repeated = list(self.findings(again, candidate))
+            rerun = self._run(plan.seed, candidate, longer=True)
+            if rerun.violations:
+                repeated = list(self.findings(rerun, candidate))
                 if self.test.operator.real_time:
-                    repeated = self._counted(
-                        repeated, candidate, tries[: index + 1].count(candidate)
-                    )
-                rest = (f for f in safety if f.invariant not in again.violations)
-                return Outcome(record, [*repeated, *rest])
-            if again.lasted_s > record.lasted_s or not self.test.operator.real_time:
-                recovery_s = _recovery_s(again, len(self.test.steps)) / self.test.operator.pace
+                    reruns = candidates[: index + 1].count(candidate)
+                    repeated = self._with_recurrence(repeated, candidate, reruns)
+                unrepeated = (
+                    finding for finding in safety if finding.invariant not in rerun.violations
+                )
+                return Outcome(record, [*repeated, *unrepeated])
+            if rerun.lasted_s > record.lasted_s or not self.test.operator.real_time:
+                recovery_s = _recovery_s(rerun, len(self.test.steps)) / self.test.operator.pace
         flaky = [
-            evolve(finding, repeats=False) for finding in new if finding.invariant not in SAFETY
+            evolve(finding, repeats=False)
+            for finding in unexplained
+            if finding.invariant not in SAFETY
         ]
         return Outcome(record, safety, () if recovery_s else flaky, recovery_s)
 
@@ -96,21 +105,22 @@ class Attempt:
             if invariant != "final-state":
                 yield Diagnosis(invariant, injected, record)
                 continue
-            if found := self.mask.compare(record, self.fault_free):
-                violation = evolve(record.violations[invariant], text=str(found[0]))
+            if differences := self.mask.compare(record, self.fault_free):
+                violation = evolve(record.violations[invariant], text=str(differences[0]))
                 current = evolve(record, violations=record.violations | {invariant: violation})
-                yield Diagnosis(invariant, injected, current, differences=tuple(found))
+                yield Diagnosis(invariant, injected, current, differences=tuple(differences))
 
-    def _counted(self, repeated: list[Diagnosis], faults: Faults, made: int) -> list[Diagnosis]:
-        """Say how often each violation recurs. It showed in the last of ``made`` repetitions."""
-        is_cheap = repeated and getattr(self.test.operator, "skips_idle", False)
-        more = [
-            self._run(repeated[0].record.seed, faults)
-            for _ in range(_REPETITIONS - made if is_cheap else 0)
-        ]
-        counts = Counter(invariant for record in more for invariant in record.violations)
+    def _with_recurrence(
+        self, repeated: list[Diagnosis], faults: Faults, reruns: int
+    ) -> list[Diagnosis]:
+        """Count how often each violation recurs. It showed in the last of the ``reruns`` so far."""
+        extra_runs = []
+        if repeated and getattr(self.test.operator, "skips_idle", False):  # Such runs are cheap.
+            seed = repeated[0].record.seed
+            extra_runs = [self._run(seed, faults) for _ in range(_REPETITIONS - reruns)]
+        counts = Counter(invariant for record in extra_runs for invariant in record.violations)
         return [
-            evolve(finding, recurrence=(1 + counts[finding.invariant], made + len(more)))
+            evolve(finding, recurrence=(1 + counts[finding.invariant], reruns + len(extra_runs)))
             for finding in repeated
         ]
 
@@ -120,11 +130,11 @@ class Attempt:
         return run_once(self.test, seed, faults, self.fault_free, self.mask, timing=timing)
 
     def _shrink(self, record: Record, invariant: str, faults: Faults) -> Faults:
-        def reproduce(fewer: Faults) -> Record | None:
-            if not fewer and record.seed == self.fault_free.seed:
+        def reproduce(subset: Faults) -> Record | None:
+            if not subset and record.seed == self.fault_free.seed:
                 return None  # That is the fault-free run.
-            again = self._run(record.seed, fewer)
-            return again if invariant in again.violations else None
+            rerun = self._run(record.seed, subset)
+            return rerun if invariant in rerun.violations else None
 
         return minimize(faults, record, reproduce).faults
 
@@ -132,9 +142,9 @@ class Attempt:
 def _recovery_s(record: Record, steps: int) -> float:
     """Return the time from the last fault or step to the last change of the scenario."""
     began_s = ended_s = 0.0
-    for at_s, step, what in record.moments:
-        if step <= steps and isinstance(what, Remark) and what.who in ("fault", "user"):
+    for at_s, step, event in record.moments:
+        if step <= steps and isinstance(event, Remark) and event.who in ("fault", "user"):
             began_s = at_s
-        elif step <= steps and isinstance(what, Change):
+        elif step <= steps and isinstance(event, Change):
             ended_s = at_s
     return max(ended_s - began_s, 1.0)

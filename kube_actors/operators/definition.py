@@ -127,48 +127,61 @@ class OperatorTest:
             raise InvalidTest(f"schedules takes 1 or more, not {schedules}")
         if schedules > 10_000:
             raise InvalidTest(f"schedules takes at most 10,000, not {schedules:,}")
-        self.deployment, self.schedules = deployment, schedules
+        self.deployment = deployment
+        self.schedules = schedules
         self.namespace = deployment.namespace if deployment else "default"
         account = account or (deployment.account if deployment else "")
-        self.operator, self.masters, self.nodes, self.account = operator, masters, nodes, account
+        self.operator = operator
+        self.masters = masters
+        self.nodes = nodes
+        self.account = account
         self.quiet_s = operator.quiet_s if quiet_s is None else quiet_s
         self.settle_s = operator.settle_s if settle_s is None else settle_s
         if not 0 < self.quiet_s < self.settle_s:
             raise InvalidTest("the time of quiet must be above 0, and below the time to settle")
         if account and account.count("/") != 1:
             raise InvalidTest(f"account takes NAMESPACE/NAME, not {account!r}")
-        self.faults = _among("faults", faults, FAULTS)
-        self.without = _among("without", without, INVARIANTS)
-        patterns = tuple(_several(ignore))
+        self.faults = _select_names("faults", faults, FAULTS)
+        self.without = _select_names("without", without, INVARIANTS)
+        patterns = tuple(_as_iterable(ignore))
         files = [glob for glob in patterns if glob.startswith(f"{VOLUME_FILES}/")]
         self.ignore = tuple(glob for glob in patterns if glob not in files)
         self.ignored_files = [glob.removeprefix(VOLUME_FILES) for glob in files]
-        self.expect = _read("expect", read_checks, expect)
-        self.always = _read("always", read_checks, always)
-        self.stand_ins = None if stand_ins is None else _read("stand-ins", read_script, stand_ins)
-        self.images: dict[str, Any] = _read("images", _read_images, images or {})
+        self.expect = _read_argument("expect", read_checks, expect)
+        self.always = _read_argument("always", read_checks, always)
+        self.stand_ins = (
+            None if stand_ins is None else _read_argument("stand-ins", read_script, stand_ins)
+        )
+        self.images: dict[str, Any] = _read_argument("images", _read_images, images or {})
         self.drafts_stand_ins = False
         self._plan(list(deployment.objects) if deployment else [], setup, steps, example)
 
     def _plan(self, installed: list[Object], setup: Any, steps: Any, example: Any) -> None:
         """Divide the objects between the set-up and the steps."""
-        own = _read("setup", partial(render, namespace=self.namespace, installed=installed), setup)
+        setup_objects = _read_argument(
+            "setup", partial(render, namespace=self.namespace, installed=installed), setup
+        )
         # Webhooks come last, as they reject requests until the operator runs.
         webhooks = [obj for obj in installed if obj["kind"].endswith("WebhookConfiguration")]
-        objects = [*(obj for obj in installed if obj not in webhooks), *own, *webhooks]
+        objects = [*(obj for obj in installed if obj not in webhooks), *setup_objects, *webhooks]
         definitions = [obj for obj in objects if obj["kind"] == "CustomResourceDefinition"]
         groups = {crd.get("spec", {}).get("group") for crd in definitions}
         custom = [obj for obj in objects if _group(obj) in groups or has_custom_group(obj)]
-        self.example = None if example is None else _read("example", _applying, example)
+        self.example = None if example is None else _read_argument("example", _apply_step, example)
         if steps or self.example:
             # Those of the deployment configure the operator, which may read them as it starts.
             custom = [obj for obj in custom if obj not in installed]
-        scenario = [*([custom] if custom else ()), *filter(None, [self.example]), *_several(steps)]
-        self.steps: list[Step] = [_read("steps", _step, step) for step in scenario]
-        first = [*custom, *(self.example.applied if self.example else ())]
-        named = [(obj.get("metadata") or {}).get("namespace") for obj in first]
+        scenario: list[Any] = []
+        if custom:
+            scenario.append(custom)
+        if self.example:
+            scenario.append(self.example)
+        scenario += _as_iterable(steps)
+        self.steps: list[Step] = [_read_argument("steps", _parse_step, step) for step in scenario]
+        initial_objects = [*custom, *(self.example.applied if self.example else ())]
+        namespaces = [(obj.get("metadata") or {}).get("namespace") for obj in initial_objects]
         objects = [obj for obj in objects if obj not in custom]
-        self.setup = Step("setup", with_namespaces(objects, named))
+        self.setup = Step("setup", with_namespaces(objects, namespaces))
         self.given = given_values(obj for step in (self.setup, *self.steps) for obj in step.applied)
         self.logged_keys: frozenset[str] = frozenset()
         """The keys of Secrets that the operator is already known to log."""
@@ -182,7 +195,8 @@ def variant(test: OperatorTest, steps: Sequence[Step]) -> OperatorTest:
     if steps == test.steps:
         return test
     other = copy(test)
-    other.steps, other.expect = list(steps), ()
+    other.steps = list(steps)
+    other.expect = ()
     return other
 
 
@@ -195,51 +209,53 @@ def _group(obj: Object) -> str:
     return str(obj["apiVersion"]).rpartition("/")[0]
 
 
-def _several(given: Any) -> Iterable[Any]:
-    return [given] if isinstance(given, str | Path | dict) or callable(given) else given
+def _as_iterable(value: Any) -> Iterable[Any]:
+    return [value] if isinstance(value, str | Path | dict) or callable(value) else value
 
 
-def _among(name: str, given: Iterable[str], known: Collection[str]) -> frozenset[str]:
-    words = {current_word(known, item) for item in _several(given)}
+def _select_names(name: str, value: Iterable[str], known: Collection[str]) -> frozenset[str]:
+    """Validate the names in an argument. A name without a colon selects all its variants."""
+    words = {current_word(known, item) for item in _as_iterable(value)}
     variants = {name for name in known if name.partition(":")[0] in words}
-    chosen = frozenset(variants | words - {name.partition(":")[0] for name in variants})
+    expanded = {name.partition(":")[0] for name in variants}
+    chosen = frozenset(variants | (words - expanded))
     if unknown := sorted(chosen.difference(known)):
         hint = suggestion(unknown[0], known)
         raise InvalidTest(f"{name} takes some of {', '.join(known)}, not {unknown[0]!r}{hint}")
     return chosen
 
 
-def _read(name: str, read: Callable[[Any], Any], given: Any) -> Any:
+def _read_argument(name: str, read: Callable[[Any], Any], value: Any) -> Any:
     try:
-        return read(given)
+        return read(value)
     except (ValueError, TypeError, OSError, StatusError) as error:
         raise InvalidTest(f"{name}: {error}") from None
 
 
-def _read_images(given: Any) -> dict[str, Any]:
-    if isinstance(given, str | Path):
-        given = read_document(Path(given)).convert(partial(parse_images, base=Path(given).parent))
-    for name, image in dict(given).items():
+def _read_images(value: Any) -> dict[str, Any]:
+    if isinstance(value, str | Path):
+        value = read_document(Path(value)).convert(partial(parse_images, base=Path(value).parent))
+    for name, image in dict(value).items():
         if not (callable(image) or isinstance(image, PythonImage)):
             raise ValueError(f"{name}: simulated nodes run only Python: give `python: DIRECTORY`")
-    return dict(given)
+    return dict(value)
 
 
-def _step(given: Any) -> Step:
-    if isinstance(given, Step):
-        return given
-    if callable(given):
-        return Step(getattr(given, "__name__", "a function"), done=given)
-    if isinstance(given, str) and given.startswith("delete "):
-        if not (match := _DELETE.fullmatch(given)):
-            raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {given!r}")
-        return Step(given, deleted=(match[1], match[2], match[3]))
-    if isinstance(given, str) and given.partition(" ")[0] == "wait" and not Path(given).exists():
-        return _waiting(" ".join(given.split()))
-    return _applying(given)
+def _parse_step(value: Any) -> Step:
+    if isinstance(value, Step):
+        return value
+    if callable(value):
+        return Step(getattr(value, "__name__", "a function"), done=value)
+    if isinstance(value, str) and value.startswith("delete "):
+        if not (match := _DELETE.fullmatch(value)):
+            raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {value!r}")
+        return Step(value, deleted=(match[1], match[2], match[3]))
+    if isinstance(value, str) and value.partition(" ")[0] == "wait" and not Path(value).exists():
+        return _wait_step(" ".join(value.split()))
+    return _apply_step(value)
 
 
-def _waiting(text: str) -> Step:
+def _wait_step(text: str) -> Step:
     if match := _WAIT_FOR.fullmatch(text):
         return Step(text, awaited=(match[1], match[2], match[3]))
     duration = text.removeprefix("wait ")
@@ -253,7 +269,9 @@ def _waiting(text: str) -> Step:
     )
 
 
-def _applying(given: Any) -> Step:
-    objects = objects_of(given)
-    names = (f"{o['kind'].lower()}/{(o.get('metadata') or {}).get('name', '')}" for o in objects)
+def _apply_step(value: Any) -> Step:
+    objects = objects_of(value)
+    names = (
+        f"{obj['kind'].lower()}/{(obj.get('metadata') or {}).get('name', '')}" for obj in objects
+    )
     return Step(f"apply {', '.join(names)}", objects)

@@ -33,12 +33,14 @@ def field_rank(path: str) -> int:
     """Rank a field for sorting differences: 0 for spec, status etc., 1 metadata, 2 annotations."""
     if ".annotations." in path or path.startswith(".status.kopf."):
         return 2
-    return int(path.startswith(".metadata."))
+    return 1 if path.startswith(".metadata.") else 0
 
 
 def differing(one: Fields, other: Fields) -> list[str]:
     """Return the field paths whose values differ, with metadata and annotations last."""
-    return sorted((p for p in one | other if one.get(p) != other.get(p)), key=field_rank)
+    return sorted(
+        (path for path in one | other if one.get(path) != other.get(path)), key=field_rank
+    )
 
 
 class Difference(NamedTuple):
@@ -78,31 +80,35 @@ def collapse(differences: Sequence[Difference], actual: State, expected: State) 
     """Replace the differences below a path that one of the states lacks with a single one."""
     groups: dict[tuple[Key, str, bool], list[Difference]] = {}
     for difference in differences:
-        key, path, *values = difference
-        if None in values:
-            path = _absent_root(key, path, actual if values[0] is None else expected)
-        groups.setdefault((key, path, values[0] is None), []).append(difference)
+        key, path = difference.key, difference.path
+        is_missing = difference.actual is None
+        if is_missing:
+            path = _absent_root(key, path, actual)
+        elif difference.expected is None:
+            path = _absent_root(key, path, expected)
+        groups.setdefault((key, path, is_missing), []).append(difference)
     rows = []
     for (key, path, is_missing), group in groups.items():
         if len(group) == 1 or path == group[0].path:
             rows += group
+        elif is_missing:
+            rows.append(Difference(key, path, None, Subtree(len(group))))
         else:
-            subtree = Subtree(len(group))
-            rows.append(
-                Difference(key, path, *((None, subtree) if is_missing else (subtree, None)))
-            )
+            rows.append(Difference(key, path, Subtree(len(group)), None))
     return rows
 
 
 def _absent_root(alias: Key, path: str, state: State) -> str:
     """Return the shortest prefix of a path that no object with this alias has."""
     objects = [obj for key, obj in state.items() if all(map(fnmatchcase, key, alias))]
-    present = {root for obj in objects for field, _ in fields_of(obj) for root in _roots(field)}
+    fields = [field for obj in objects for field, _ in fields_of(obj)]
+    present = {root for field in fields for root in _roots(field)}
     return next((root for root in _roots(path) if objects and root not in present), path)
 
 
 def _roots(path: str) -> Iterator[str]:
     for separator in re.finditer(r"(?<=.)[.\[]", path):
-        yield (root := path[: separator.start()])
+        root = path[: separator.start()]
+        yield root
         if root.endswith((".annotations", ".labels", ".data")):
             return  # Their keys contain dots.

@@ -4,6 +4,7 @@ Such an operator ends in the same unfinished state with and without faults, so a
 """
 
 import re
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
@@ -31,22 +32,24 @@ _OWNERS_MAX = 4
 def unmet_goals(record: Record, steps: int) -> list[str]:
     """Describe what is unfinished at the end of a scenario of so many ``steps``."""
     changed = {change.key for change in record.changes} - _bystanders(record)
-    found = [
+    problems = [
         f"{key} {problem}"
         for key, obj in sorted(record.end.items())
         if key in changed
-        for problem in (*_failing_handlers(obj), *_unready(key, obj))
+        for problem in (*_failing_handlers(obj), *_readiness_problems(key, obj))
     ]
-    found += _failing_requests(record, steps)
+    problems += _failing_requests(record, steps)
     if steps and not record.wrote:
-        found.append("it writes nothing, so there is no final state to compare")
-    ended = next((n for n, moment in enumerate(record.moments) if moment.step > steps), 1 << 62)
-    lines = [line for line in record.output if line.position <= ended]
-    found += [_brief(line.text) for line in lines if _GAVE_UP.search(line.text)][-1:]
-    writes = [at_s for at_s, _, what in record.moments[:ended] if _succeeded(what)]
-    if not found and (error := last_error(lines, max(writes, default=0) + 1e-3)):
-        found.append(f"its last action was to log {_brief(error.text)}")
-    return found
+        problems.append("it writes nothing, so there is no final state to compare")
+    after_scenario = (index for index, moment in enumerate(record.moments) if moment.step > steps)
+    end = next(after_scenario, sys.maxsize)
+    lines = [line for line in record.output if line.position <= end]
+    if permanent_failures := [line for line in lines if _GAVE_UP.search(line.text)]:
+        problems.append(_shorten(permanent_failures[-1].text))
+    writes = [at_s for at_s, _, event in record.moments[:end] if _is_successful_write(event)]
+    if not problems and (error := last_error(lines, max(writes, default=0) + 1e-3)):
+        problems.append(f"its last action was to log {_shorten(error.text)}")
+    return problems
 
 
 def unfinished_work(record: Record, steps: int) -> list[str]:
@@ -54,12 +57,12 @@ def unfinished_work(record: Record, steps: int) -> list[str]:
 
     They do not count if every custom object says that it is ready: what fails is then optional.
     """
-    found = unmet_goals(record, steps)
+    problems = unmet_goals(record, steps)
     statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
-    if found or not (statuses and all(map(_is_ready, statuses))):
-        found += endless_retries(record, steps)[:1]
-    found += (f"`{about}` is forbidden to it" for about in forbidden_at_start(record))
-    return list(dict.fromkeys(found))
+    if problems or not (statuses and all(map(_is_ready, statuses))):
+        problems += endless_retries(record, steps)[:1]
+    problems += (f"`{request}` is forbidden to it" for request in forbidden_at_start(record))
+    return list(dict.fromkeys(problems))
 
 
 def forbidden_at_start(record: Record) -> list[str]:
@@ -68,10 +71,10 @@ def forbidden_at_start(record: Record) -> list[str]:
     An operator for one namespace may try to register a webhook, and do without if it cannot.
     """
     denied: dict[int, set[str]] = {0: set(), 1: set()}
-    for _, step, what in record.moments:
-        if step in denied and isinstance(what, Traced) and is_write(what) and what.code == 403:
-            denied[step].add(what.about)
-    worked = any(step == 1 and _succeeded(what) for _, step, what in record.moments)
+    for _, step, event in record.moments:
+        if step in denied and isinstance(event, Traced) and is_write(event) and event.code == 403:
+            denied[step].add(event.about)
+    worked = any(step == 1 and _is_successful_write(event) for _, step, event in record.moments)
     return sorted(denied[0] - denied[1]) if worked else []
 
 
@@ -90,13 +93,14 @@ def wrote_lately(record: Record, steps: int) -> bool:
     ended_s = next(
         (moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s
     )
-    late = (m.what for m in record.moments if m.step == steps and 2 * m.at_s > began_s + ended_s)
+    middle_s = (began_s + ended_s) / 2
+    late = (event for at_s, step, event in record.moments if step == steps and at_s > middle_s)
     return any(isinstance(event, Traced) and is_write(event) for event in late)
 
 
 def outside_calls(record: Record) -> set[str]:
     """Describe the operator's attempts to reach a pod or another server, which are not real."""
-    notes = (m.what.text for m in record.moments if isinstance(m.what, Remark))
+    notes = (moment.what.text for moment in record.moments if isinstance(moment.what, Remark))
     dialled = {match[0] for note in notes if (match := _DIALLED.search(note))}
     if not dialled and (record.refusals or UNREACHABLE.search(record.log)):
         dialled = {"a connection that fails"}
@@ -105,24 +109,26 @@ def outside_calls(record: Record) -> set[str]:
 
 def _bystanders(record: Record) -> set[Key]:
     """Return the setup's built-in objects that the operator never wrote, and their dependents."""
-    born = {change.key for change in record.changes if change.before is None}
+    created = {change.key for change in record.changes if change.before is None}
     by_uid = {obj["metadata"].get("uid"): key for key, obj in record.end.items()}
 
-    def root(key: Key) -> Key:
+    def root_owner(key: Key) -> Key:
         for _ in range(_OWNERS_MAX):
             owners = record.end[key]["metadata"].get("ownerReferences") or [{}]
             key = by_uid.get(owners[0].get("uid", ""), key)
         return key
 
-    roots = {key: root(key) for key in record.end}
+    roots = {key: root_owner(key) for key in record.end}
     written = {roots.get(key_of(line)) for line in record.lines if is_write(line)}
     return {
-        key for key, top in roots.items() if not (top in born or top in written or is_custom(top))
+        key
+        for key, owner in roots.items()
+        if not (owner in created or owner in written or is_custom(owner))
     }
 
 
-def _succeeded(what: object) -> bool:
-    return isinstance(what, Traced) and is_write(what) and what.code < 300
+def _is_successful_write(event: object) -> bool:
+    return isinstance(event, Traced) and is_write(event) and event.code < 300
 
 
 def _failing_handlers(obj: Object) -> Iterator[str]:
@@ -135,44 +141,54 @@ def _failing_handlers(obj: Object) -> Iterator[str]:
         stored = obj["status"]["kopf"]["progress"] | stored
     for name, progress in stored.items():
         if isinstance(progress, dict) and progress.get("retries") and "success" in progress:
-            message = _brief(progress.get("message") or "no message")
+            message = _shorten(progress.get("message") or "no message")
             if not progress["success"]:
                 yield f"{FAILING}, {name}: {message}"
 
 
-def _unready(key: Key, obj: Object) -> Iterator[str]:
+def _readiness_problems(key: Key, obj: Object) -> Iterator[str]:
     status = obj.get("status")
     if not isinstance(status, dict) or "deletionTimestamp" in obj["metadata"]:
         return
-    listed = status.get("conditions")
-    conditions = [c for c in (listed if isinstance(listed, list) else ()) if isinstance(c, dict)]
+    conditions = status.get("conditions")
+    if not isinstance(conditions, list):
+        conditions = []
     good = _GOOD_CONDITIONS if is_custom(key) else ("PodScheduled",)
     for condition in conditions:
+        if not isinstance(condition, dict):
+            continue
         kind, value = condition.get("type"), condition.get("status")
         if (kind in good and value == "False") or (kind in _BAD_CONDITIONS and value == "True"):
-            why = _brief(condition.get("message") or condition.get("reason") or "no reason")
+            reason = _shorten(condition.get("message") or condition.get("reason") or "no reason")
             yield (
-                f"is unschedulable: {why}"
+                f"is unschedulable: {reason}"
                 if kind == "PodScheduled"
-                else f"has {kind}={value}: {why}"
+                else f"has {kind}={value}: {reason}"
             )
             return
-    for container in status.get("containerStatuses", ()) if key[:2] == ("", "pods") else ():
-        if waiting := container.get("state", {}).get("waiting"):
-            yield f"does not start: {_brief(waiting.get('message') or waiting.get('reason'))}"
-            return
-    if str(phase := status.get("phase") or status.get("state")).lower() in _BAD_PHASES:
+    if (key.group, key.resource) == ("", "pods"):
+        for container in status.get("containerStatuses", ()):
+            if waiting := container.get("state", {}).get("waiting"):
+                yield f"does not start: {_shorten(waiting.get('message') or waiting.get('reason'))}"
+                return
+    phase = status.get("phase") or status.get("state")
+    if str(phase).lower() in _BAD_PHASES:
         yield f"is still {phase}"
 
 
 def _failing_requests(record: Record, steps: int) -> Iterator[str]:
     """Name the writes that were rejected in the last step, and did not succeed later."""
-    writes = [m.what for m in record.moments if m.step == steps and isinstance(m.what, Traced)]
-    for line in {line.about: line for line in writes if is_write(line)}.values():
+    requests = [
+        moment.what
+        for moment in record.moments
+        if moment.step == steps and isinstance(moment.what, Traced)
+    ]
+    last_writes = {line.about: line for line in requests if is_write(line)}
+    for line in last_writes.values():
         if line.code >= 400 and line.code not in (404, 409):
             yield f"`{line.about}` still fails with {line.code}"
 
 
-def _brief(text: object) -> str:
+def _shorten(text: object) -> str:
     line = " ".join(str(text).split())
     return line if len(line) <= _MESSAGE_MAX else f"{line[:_MESSAGE_MAX]}…"

@@ -25,7 +25,8 @@ class History(NamedTuple):
         """Return the part of a history that is compared."""
         if not (entries := _entries(value)):
             return value
-        if isinstance(entry := entries[self.newest], dict):
+        entry = entries[self.newest]
+        if isinstance(entry, dict):
             entry = {name: part for name, part in entry.items() if name not in self.relative}
         return [entry]
 
@@ -43,7 +44,7 @@ def find_histories(
     records: Iterable[Record], resources: Collection[str], given: Collection[str]
 ) -> Histories:
     """Find the fields that grew as a history in one of the runs, and were rewritten in none."""
-    found: dict[tuple[str, str], History] = {}
+    histories: dict[tuple[str, str], History] = {}
     rewritten = set()
     for record in records:
         names = {change.key.name for change in record.changes}
@@ -57,9 +58,11 @@ def find_histories(
                     if not _is_amended(old.entries, new.entries):
                         rewritten.add(field)
                 elif _is_history(old, new, end, given, names - {change.key.name}):
-                    relative = _relative(old.entries[end], new.entries[end])
-                    found[field] = History(end, relative | found.get(field, History(end)).relative)
-    return {field: history for field, history in found.items() if field not in rewritten}
+                    relative = _relative_fields(old.entries[end], new.entries[end])
+                    if field in histories:
+                        relative |= histories[field].relative
+                    histories[field] = History(end, relative)
+    return {field: history for field, history in histories.items() if field not in rewritten}
 
 
 def _entries(value: Any) -> list[Any]:
@@ -87,29 +90,33 @@ def _changed_lists(
 def _growing_end(old: list[Any], new: list[Any]) -> int | None:
     """Return -1 or 0 if entries were appended or prepended. A full history drops its oldest."""
     for dropped in range(len(old)):
-        kept = len(old) - dropped
-        if len(new) > kept and len(new) >= len(old):
-            if new[:kept] == old[dropped:]:
+        overlap = len(old) - dropped
+        if len(new) > overlap and len(new) >= len(old):
+            if new[:overlap] == old[dropped:]:
                 return -1
-            if new[-kept:] == old[:kept]:
+            if new[-overlap:] == old[:overlap]:
                 return 0
     return None
 
 
 def _is_amended(old: list[Any], new: list[Any]) -> bool:
     """Check whether only the newest entry changed, as when it gets its outcome or a new time."""
-    kept = len(old) - 1
-    return len(new) > kept and (new[:kept] == old[:-1] or new[len(new) - kept :] == old[1:])
+    overlap = len(old) - 1
+    return len(new) > overlap and (
+        new[:overlap] == old[:-1] or new[len(new) - overlap :] == old[1:]
+    )
 
 
 def _is_history(
     old: _Version, new: _Version, end: int, given: Collection[str], names: set[str]
 ) -> bool:
+    """Check whether a list that grew at ``end`` is a history rather than a list of members."""
     entries = new.entries
-    named = [frozenset(_strings(entry) & names) for entry in entries]
-    if all(named) and len(set(named)) == len(entries):
+    names_by_entry = [frozenset(_strings(entry) & names) for entry in entries]
+    if all(names_by_entry) and len(set(names_by_entry)) == len(entries):
         return False  # It lists objects, and none of them may be missing.
-    if any(old.parent[name] != new.parent[name] for name in _echoes(old, end) & _echoes(new, end)):
+    mirrored = _mirrored_fields(old, end) & _mirrored_fields(new, end)
+    if any(old.parent[name] != new.parent[name] for name in mirrored):
         return True
     if all(isinstance(entry, dict) and {"type", "status"} <= entry.keys() for entry in entries):
         # By the API conventions, all conditions of distinct types hold at once.
@@ -121,7 +128,7 @@ def _strings(entry: Any) -> set[str]:
     return {value for _, value in fields_of(entry) if isinstance(value, str)}
 
 
-def _echoes(version: _Version, end: int) -> set[str]:
+def _mirrored_fields(version: _Version, end: int) -> set[str]:
     """Name the fields beside a list that its newest entry repeats, as ClusterReady does ready."""
     texts = [text.lower() for text in _strings(version.entries[end])]
     return {
@@ -132,7 +139,7 @@ def _echoes(version: _Version, end: int) -> set[str]:
     }
 
 
-def _relative(previous: Any, entry: Any) -> frozenset[str]:
+def _relative_fields(previous: Any, entry: Any) -> frozenset[str]:
     """Name the fields that number the entries, or repeat the state that came before."""
     if not (isinstance(previous, dict) and isinstance(entry, dict)):
         return frozenset()

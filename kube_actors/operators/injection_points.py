@@ -58,11 +58,17 @@ _ORDER = (
 )
 _RANK = {name: rank for rank, name in enumerate(_ORDER.split())}
 """The order in which points are numbered. Changing it invalidates saved replay commands."""
-_AT_ONCE_MAX = 4
-_ECHO_S = 2.0
+_FAULTS_PER_RUN_MAX = 4
+_AFTER_LAST_CHANGE_S = 2.0
 _FIELDS = {"step": int, "verb": str, "resource": str, "nth": int, "span": int, "name": str}
-_OF_CALLS = ("crash-before", "crash-after", "api-lose-answer", "api-status:500", "api-status:429")
-_OF_STEPS = ("kill:operator", "kill:master", "time-travel")
+_STAND_IN_FAULTS = (
+    "crash-before",
+    "crash-after",
+    "api-lose-answer",
+    "api-status:500",
+    "api-status:429",
+)
+_STEP_FAULTS = ("kill:operator", "kill:master", "time-travel")
 
 
 def _fault_name(name: str) -> str:
@@ -96,7 +102,8 @@ class InjectionPoint:
     def __str__(self) -> str:
         """Return the form that ``parse_point`` reads."""
         values = ((name, getattr(self, name)) for name in _FIELDS)
-        return ",".join((self.fault, *(f"{n}={v}" for n, v in values if v or n == "step")))
+        settings = [f"{name}={value}" for name, value in values if value or name == "step"]
+        return ",".join([self.fault, *settings])
 
     def describe(self, hit: str) -> str:
         """Describe the fault in one line; ``hit`` is the request, event or step that it hit."""
@@ -116,18 +123,18 @@ def parse_point(text: str) -> InjectionPoint:
     if (fault := _fault_name(fault)) not in FAULTS:
         hint = suggestion(fault, FAULTS)
         raise ValueError(f"unknown fault {fault!r}; the faults are {', '.join(FAULTS)}{hint}")
-    values: dict[str, Any] = {} if fault in _OF_STEPS else {"nth": 1}
+    values: dict[str, Any] = {} if fault in _STEP_FAULTS else {"nth": 1}
     for name, _, value in (setting.partition("=") for setting in settings):
         if name not in _FIELDS or not value or (_FIELDS[name] is int and not value.isdecimal()):
             expected = "step=N, verb=VERB, resource=RESOURCE, nth=N, span=N or name=NAME"
             raise ValueError(f"expected {expected}, not {name}={value} in {text!r}")
         values[name] = _FIELDS[name](value)
-    needed = ("step",) if fault in _OF_STEPS else ("step", "verb", "resource")
+    needed = ("step",) if fault in _STEP_FAULTS else ("step", "verb", "resource")
     if missing := [name for name in needed if name not in values]:
         raise ValueError(f"{text!r} needs {missing[0]}=…")
-    if values.get("resource") == STAND_IN and fault not in _OF_CALLS:
-        raise ValueError(f"a call to a stand-in takes {', '.join(_OF_CALLS)}, not {fault}")
-    if values.get("nth") == 0 and fault not in _OF_STEPS:
+    if values.get("resource") == STAND_IN and fault not in _STAND_IN_FAULTS:
+        raise ValueError(f"a call to a stand-in takes {', '.join(_STAND_IN_FAULTS)}, not {fault}")
+    if values.get("nth") == 0 and fault not in _STEP_FAULTS:
         raise ValueError(f"nth counts from 1 in {text!r}")
     if fault == "time-travel" and not 0 < values.get("span", 0) <= values["step"]:
         raise ValueError(f"{text!r} needs a span from 1 to its step")
@@ -141,33 +148,39 @@ def find_points(
 
     Only the faults named in ``kinds`` are considered, and the list alternates between them.
     """
-    found = [*_of_lines(fault_free, steps), *((point, True) for point in _of_steps(steps))]
-    found = [(point, new) for point, new in found if point.fault in kinds]
-    turns: Counter[str] = Counter()
+    candidates = [
+        *_request_and_event_points(fault_free, steps),
+        *((point, True) for point in _step_points(steps)),
+    ]
+    candidates = [(point, is_useful) for point, is_useful in candidates if point.fault in kinds]
+    counts: Counter[str] = Counter()
 
-    def turn(point: InjectionPoint) -> int:
-        turns[point.fault] += 1
-        return turns[point.fault]
+    def index_within_fault(point: InjectionPoint) -> int:
+        counts[point.fault] += 1
+        return counts[point.fault]
 
     # Little goes wrong before the user has done anything: that comes last. The order of concurrent
-    # requests must not matter, or a number would mean another place next time.
-    kept = sorted(
-        (point for point, new in found if new),
+    # requests must not matter, or a number would mean another point next time.
+    useful = sorted(
+        (point for point, is_useful in candidates if is_useful),
         key=lambda point: (not point.step, _RANK[point.fault], point),
     )
-    return sorted(kept, key=turn), len(found) - len(kept)
+    return sorted(useful, key=index_within_fault), len(candidates) - len(useful)
 
 
 def random_points(seed: int, possible: Sequence[InjectionPoint]) -> tuple[InjectionPoint, ...]:
     """Pick up to four injection points for a run; each kind of fault is equally likely."""
     # The string is part of the seed: a saved --seed keeps its faults.
-    dice, counts = Random(f"{seed}/mishaps"), Counter(point.fault for point in possible)
+    rng = Random(f"{seed}/mishaps")
+    counts = Counter(point.fault for point in possible)
     weights = [1 / counts[point.fault] for point in possible]
-    drawn = dice.choices(possible, weights, k=dice.randint(1, _AT_ONCE_MAX)) if possible else ()
-    return tuple(sorted(dict.fromkeys(drawn), key=lambda point: point.step))
+    points = (
+        rng.choices(possible, weights, k=rng.randint(1, _FAULTS_PER_RUN_MAX)) if possible else ()
+    )
+    return tuple(sorted(dict.fromkeys(points), key=lambda point: point.step))
 
 
-def _of_steps(steps: int) -> Iterator[InjectionPoint]:
+def _step_points(steps: int) -> Iterator[InjectionPoint]:
     for step in range(1, steps + 1):
         yield InjectionPoint("kill:master", step)
         yield from (
@@ -180,51 +193,69 @@ def _of_steps(steps: int) -> Iterator[InjectionPoint]:
         )
 
 
-def _of_lines(record: Record, steps: int) -> Iterator[tuple[InjectionPoint, bool]]:
-    """Give each with whether it can lead anywhere new.
+def _request_and_event_points(record: Record, steps: int) -> Iterator[tuple[InjectionPoint, bool]]:
+    """Yield the points at requests and watch events, each with whether it can reach a new state.
 
-    An operator that dies keeps nothing but what is stored: so two crashes are one if nothing was
-    stored between them. And a write commutes with a step that changes nothing it could have read.
+    A crashed operator keeps only what is stored, so two crashes are equivalent if nothing was
+    stored between them. A write commutes with a step that changes nothing that it could have read.
     """
-    changed = {(at, c.key.resource) for _, at, c in record.moments if isinstance(c, Change)}
+    changed = {
+        (step, event.key.resource) for _, step, event in record.moments if isinstance(event, Change)
+    }
     unclaimed = {change.revision for change in record.changes}
     counts: Counter[tuple[int, str, str]] = Counter()
-    known: set[str] = set()
-    written = (-1, -1)
-    # What a timer asks long after the last change comes when other runs have ended.
+    seen_resources: set[str] = set()
+    last_write: tuple[int, int] | None = None  # Its step and revision.
+    # A timer's requests long after the last change come when other runs have ended.
     last_s = max(
-        m.at_s for m in record.moments if m.step <= steps and not isinstance(m.what, Traced)
+        moment.at_s
+        for moment in record.moments
+        if moment.step <= steps and not isinstance(moment.what, Traced)
     )
-    for _, step, line in (moment for moment in record.moments if moment.at_s <= last_s + _ECHO_S):
+    for at_s, step, line in record.moments:
+        if at_s > last_s + _AFTER_LAST_CHANGE_S:
+            continue
         if not isinstance(line, Traced) or line.resource in ("", *NOISE) or step > steps:
             continue
-        place = (step, "event" if line.event else line.verb, line.resource)
-        counts[place] += not line.event or line.event in EVENTS
-        known.add(line.resource.partition("/")[0])
-        here = partial(
-            InjectionPoint, step=step, verb=line.verb, resource=line.resource, nth=counts[place]
+        counter_key = (step, "event" if line.event else line.verb, line.resource)
+        if not line.event or line.event in EVENTS:
+            counts[counter_key] += 1
+        seen_resources.add(line.resource.partition("/")[0])
+        point = partial(
+            InjectionPoint,
+            step=step,
+            verb=line.verb,
+            resource=line.resource,
+            nth=counts[counter_key],
         )
-        first = counts[place] == 1
+        is_first = counts[counter_key] == 1
         if line.resource == STAND_IN:
-            acts = line.verb not in ("GET", "HEAD")
-            yield from ((here(kind), acts or kind == "api-status:500") for kind in _OF_CALLS[:-1])
-            yield here("api-status:429"), first and line.verb != "EXEC"
-            written = (-1, -1) if acts else written
+            has_effect = line.verb not in ("GET", "HEAD")
+            for fault in ("crash-before", "crash-after", "api-lose-answer"):
+                yield point(fault), has_effect
+            yield point("api-status:500"), True
+            yield point("api-status:429"), is_first and line.verb != "EXEC"
+            if has_effect:
+                last_write = None
         elif line.event in EVENTS:
-            for span in (0, 1) if step < steps else (0,):
-                yield here("api-hold-event", span=span), True
-                yield here("api-expire-watch", span=span), first
-            yield here("api-cut-watch"), first
+            spans = (0, 1) if step < steps else (0,)
+            for span in spans:
+                yield point("api-hold-event", span=span), True
+                yield point("api-expire-watch", span=span), is_first
+            yield point("api-cut-watch"), is_first
         elif is_write(line):
             stored = line.code < 300 and (line.version in unclaimed or "delete" in line.verb)
             unclaimed.discard(line.version)
-            yield here("crash-before"), stored and written != (step, line.version - 1)
-            yield from ((here(kind), stored) for kind in ("crash-after", "api-lose-answer"))
-            yield from ((here("api-status:500"), True), (here("api-status:429"), first))
+            yield point("crash-before"), stored and last_write != (step, line.version - 1)
+            yield point("crash-after"), stored
+            yield point("api-lose-answer"), stored
+            yield point("api-status:500"), True
+            yield point("api-status:429"), is_first
             if line.verb in ("update", "patch"):
-                yield here("conflict"), True
-            meets = any((step + 1, resource) in changed for resource in known)
-            yield here("api-delay", span=int(step < steps)), meets
-            written = (step, line.version) if stored else written
+                yield point("conflict"), True
+            races_next_step = any((step + 1, resource) in changed for resource in seen_resources)
+            yield point("api-delay", span=1 if step < steps else 0), races_next_step
+            if stored:
+                last_write = (step, line.version)
         elif not line.event:
-            yield here("api-status:500"), True
+            yield point("api-status:500"), True

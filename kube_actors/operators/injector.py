@@ -24,6 +24,7 @@ _RULES: Mapping[str, tuple[FaultRule, ...]] = {
     "api-expire-watch": (FaultRule("hold-event", delay_s=0), FaultRule("expire-watch")),
 }
 """The API rules that carry out each fault; the first one marks the injection point."""
+_EXITS_EXCUSED_PER_FAULT = 3
 
 
 class Injector:
@@ -36,15 +37,13 @@ class Injector:
         supervisor: Supervisor,
         observer: Observer,
     ) -> None:
-        self._faults, self._cluster, self._supervisor, self._observer = (
-            faults,
-            stage.cluster,
-            supervisor,
-            observer,
-        )
+        self._faults = faults
+        self._cluster = stage.cluster
+        self._supervisor = supervisor
+        self._observer = observer
         self._tasks = stage.tasks
         self._by_rule: dict[str, InjectionPoint] = {}
-        self._lasting: list[tuple[int, Callable[[], None]]] = []
+        self._pending_heals: list[tuple[int, Callable[[], None]]] = []
         self._revisions: dict[int, int] = {}
         self._step = ""
         self.happened: set[int] = set()
@@ -60,7 +59,7 @@ class Injector:
         for point in armed:
             if self._calls_left[point] <= 0:
                 del self._calls_left[point]
-                self._injected(point, call.about)
+                self._record_injection(point, call.about)
                 if point.fault.startswith("crash"):
                     self._supervisor.kill()
                 return point.fault
@@ -72,9 +71,8 @@ class Injector:
         A crash fault kills the operator here, before it can see the response.
         """
         if point := self._by_rule.get(line.rule):
-            self._injected(
-                point, evolve(line, event="event of" * KINDS[line.fault].of_events).about
-            )
+            event = "event of" if KINDS[line.fault].of_events else ""
+            self._record_injection(point, evolve(line, event=event).about)
             if point.fault.startswith("crash"):
                 self._supervisor.kill()
             elif point.fault == "conflict":
@@ -88,33 +86,35 @@ class Injector:
                 patch = {"metadata": {"annotations": {"kube-actors.dev/conflict": value}}}
                 kind = f"{resource}.{group}".rstrip(".")
                 await self._cluster.client.patch(kind, name, patch, namespace or None)
-        book = self._cluster.app.faults
-        book.heal(book.standing.keys() & {line.rule})
+        rules = self._cluster.app.faults
+        rules.heal(rules.standing.keys() & {line.rule})
 
     def begin(self, step: str) -> None:
         """Arm the faults of the step that the user is about to take; ``step`` describes it."""
         self._step = step
-        for point in self._now("kill:operator"):
-            self._injected(point, step)
+        for point in self._due_points("kill:operator"):
+            self._record_injection(point, step)
             self._supervisor.away += 1
             self._supervisor.kill()
-            self._lasting.append((point.step + point.span, self._come_back))
-        for point in self._now(*_RULES):
+            self._pending_heals.append((point.step + point.span, self._end_downtime))
+        for point in self._due_points(*_RULES):
             if point.resource == STAND_IN:
                 self._calls_left[point] = point.nth
                 continue
-            aimed = partial(evolve, verbs=(point.verb,), resources=(point.resource,), times=1)
+            targeted = partial(evolve, verbs=(point.verb,), resources=(point.resource,), times=1)
             names = (point.name,) if point.name else ()
-            rules = (aimed(rule, names=names, after=point.nth - 1) for rule in _RULES[point.fault])
+            rules = (
+                targeted(rule, names=names, after=point.nth - 1) for rule in _RULES[point.fault]
+            )
             added = self._cluster.faults.add(*rules)
             self._by_rule[added.names[0]] = point
             if not _RULES[point.fault][0].delay_s:
-                self._lasting.append((point.step + point.span, added.heal))
+                self._pending_heals.append((point.step + point.span, added.heal))
 
     def taken(self) -> None:
         """Inject ``kill:master`` faults, just after the API has acknowledged the user's step."""
-        for point in self._now("kill:master"):
-            self._injected(point, self._step)
+        for point in self._due_points("kill:master"):
+            self._record_injection(point, self._step)
             master = f"master/{self._cluster.health.leader or 1}"
             self._cluster.faults.kill(master)
             self._cluster.faults.revive(master)
@@ -126,30 +126,34 @@ class Injector:
         """
         step = self._observer.step
         self._revisions[step] = self._observer.revision
-        stirred = self.release(step)
-        for point in self._now("time-travel"):
-            self._injected(point, self._step)
+        changed = self.release(step)
+        for point in self._due_points("time-travel"):
+            self._record_injection(point, self._step)
             stale = FaultRule("stale-read", revision=self._revisions[step - point.span])
-            self._lasting.append((step, self._cluster.faults.add(stale).heal))
+            self._pending_heals.append((step, self._cluster.faults.add(stale).heal))
             self._supervisor.kill()
-            stirred = True
-        return stirred
+            changed = True
+        return changed
 
     def release(self, step: float) -> bool:
         """End the faults that last no longer than ``step``; return True if there were any."""
-        over = [end for until, end in self._lasting if until <= step]
-        self._lasting = [fault for fault in self._lasting if fault[0] > step]
-        for end in over:
-            end()
-        return bool(over)
+        due = [heal for until, heal in self._pending_heals if until <= step]
+        self._pending_heals = [(until, heal) for until, heal in self._pending_heals if until > step]
+        for heal in due:
+            heal()
+        return bool(due)
 
-    def _come_back(self) -> None:
+    def _end_downtime(self) -> None:
         self._supervisor.away -= 1
 
-    def _now(self, *kinds: str) -> list[InjectionPoint]:
-        return [m for m in self._faults if m.step == self._observer.step and m.fault in kinds]
+    def _due_points(self, *kinds: str) -> list[InjectionPoint]:
+        return [
+            point
+            for point in self._faults
+            if point.step == self._observer.step and point.fault in kinds
+        ]
 
-    def _injected(self, point: InjectionPoint, hit: str) -> None:
+    def _record_injection(self, point: InjectionPoint, hit: str) -> None:
         self.happened.add(self._faults.index(point))
-        self._supervisor.excused += 3
+        self._supervisor.excused += _EXITS_EXCUSED_PER_FAULT
         self._observer.remark("fault", point.describe(hit))

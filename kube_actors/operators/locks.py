@@ -14,8 +14,7 @@ def lock_duration_s(obj: Object) -> float:
     if not annotation and obj.get("kind") != "Lease":
         return 0.0
     try:
-        return float(
-            (json.loads(annotation) if annotation else obj["spec"])["leaseDurationSeconds"]
-        )
+        lock = json.loads(annotation) if annotation else obj["spec"]
+        return float(lock["leaseDurationSeconds"])
     except (ValueError, TypeError, KeyError):
         return 0.0

@@ -49,14 +49,18 @@ def split_log(
     for value, replacement in secrets.items():
         parts = (part for part in value.splitlines() if len(part) >= _SECRET_LINE_MIN)
         redactions |= dict.fromkeys(parts, replacement)
-    offsets, offset, lines = [write[0] for write in writes], 0, []
+    offsets = [write[0] for write in writes]
+    offset = 0
+    lines = []
     for raw in output.split(b"\n"):
         if text := _COLOR.sub("", raw.decode(errors="replace")).rstrip():
             text = _redacted(text, redactions)
             # Reading a structured line undoes escapes, which may have disguised a secret.
             if redactions and "\\" in text:
                 plain = readable(text)
-                text = text if plain == (hidden := _redacted(plain, redactions)) else hidden
+                redacted = _redacted(plain, redactions)
+                if redacted != plain:
+                    text = redacted
             _, at_s, position = writes[bisect_right(offsets, offset) - 1]
             if len(text) > _LINE_MAX:  # JSON cannot be read once it is cut.
                 text = readable(text)
@@ -73,21 +77,23 @@ def _redacted(text: str, redactions: Mapping[str, str]) -> str:
 
 def readable(text: str) -> str:
     """Rewrite a line of JSON or logfmt as ``LEVEL message: error key=value``; keep any other."""
-    if not (fields := _structure(text)):
+    if not (fields := _parse_structured(text)):
         return text
-    level, message = _level(fields), _take(fields, _MESSAGE_KEYS)
-    error = _take(fields, _ERROR_KEYS).strip()
+    level = _pop_level(fields)
+    message = _pop_first(fields, _MESSAGE_KEYS)
+    error = _pop_first(fields, _ERROR_KEYS).strip()
     if _TRACEBACK.match(error):
-        error = _traceback([LogLine(0, 0, line) for line in error.splitlines()], 0).text
-    rest = (f"{name}={value}" for name, value in fields.items() if name not in _OMITTED_KEYS)
-    return " ".join(filter(None, (level, ": ".join(filter(None, (message, error))), *rest)))
+        error = _parse_traceback([LogLine(0, 0, line) for line in error.splitlines()], 0).text
+    pairs = (f"{name}={value}" for name, value in fields.items() if name not in _OMITTED_KEYS)
+    summary = ": ".join(filter(None, (message, error)))
+    return " ".join(filter(None, (level, summary, *pairs)))
 
 
 def is_error(text: str) -> bool:
     """Check whether a line reports an error. A structured line is judged by its level alone."""
-    fields = _structure(text)
+    fields = _parse_structured(text)
     if fields:
-        return _level(fields) in _ERROR_LEVELS
+        return _pop_level(fields) in _ERROR_LEVELS
     return bool(_ERROR.search(text) or re.search(r'level"?[=:] ?"?(error|fatal)', text))
 
 
@@ -95,28 +101,31 @@ def template_of(text: str) -> str:
     """Return a line without the words that vary each time that one statement writes it."""
     if frame := _FRAME.search(text):
         return frame[0]
-    return _VARIABLE.sub("", _take(_structure(text), _MESSAGE_KEYS) or text)
+    return _VARIABLE.sub("", _pop_first(_parse_structured(text), _MESSAGE_KEYS) or text)
 
 
-def _structure(text: str) -> dict[str, Any]:
+def _parse_structured(text: str) -> dict[str, Any]:
     """Return the fields of a line of JSON or logfmt, or none if it has no message."""
     fields: dict[str, Any] = {}
     with suppress(ValueError):
         if text.startswith("{"):
             fields = orjson.loads(text)
         elif _PAIR.match(text) and not _PAIR.sub("", text):
-            fields = {k: orjson.loads(v) if v[:1] == '"' else v for k, v in _PAIR.findall(text)}
+            fields = {
+                key: orjson.loads(value) if value[:1] == '"' else value
+                for key, value in _PAIR.findall(text)
+            }
     return fields if fields.keys() & _MESSAGE_KEYS else {}
 
 
-def _take(fields: dict[str, Any], names: Sequence[str]) -> str:
+def _pop_first(fields: dict[str, Any], names: Sequence[str]) -> str:
     return next((str(fields.pop(name)) for name in names if fields.get(name)), "")
 
 
-def _level(fields: dict[str, Any]) -> str:
+def _pop_level(fields: dict[str, Any]) -> str:
     """Remove and return the level. In klog's JSON an error has neither level nor verbosity."""
     implied = "ERROR" if "err" in fields and "v" not in fields else ""
-    return _take(fields, _LEVEL_KEYS).upper() or implied
+    return _pop_first(fields, _LEVEL_KEYS).upper() or implied
 
 
 def last_error(lines: Sequence[LogLine], since_s: float = 0.0) -> LoggedError | None:
@@ -124,20 +133,21 @@ def last_error(lines: Sequence[LogLine], since_s: float = 0.0) -> LoggedError | 
     recent = [index for index, line in enumerate(lines) if line.at_s >= since_s]
     for first in reversed(recent):
         if _TRACEBACK.search(lines[first].text):
-            return _traceback(lines, first)
+            return _parse_traceback(lines, first)
     for index in reversed(recent):
         if is_error(lines[index].text):
             return LoggedError(readable(lines[index].text).strip(), index, index)
     return None
 
 
-def _traceback(lines: Sequence[LogLine], first: int) -> LoggedError:
-    where, last = "", first
+def _parse_traceback(lines: Sequence[LogLine], first: int) -> LoggedError:
+    location = ""
+    last = first
     for last in range(first + 1, len(lines)):
         # The traceback of an exception group has a margin.
         text = re.sub(r"^ *\| ", "", lines[last].text)
         if not text.startswith(" "):
-            return LoggedError(f"{text}{where}", first, last)
+            return LoggedError(f"{text}{location}", first, last)
         if (frame := _FRAME.search(text)) and not _LIBRARY.search(frame[1]):
-            where = f" ({frame[1].rpartition('/')[2]}, line {frame[2]})"
-    return LoggedError(f"an unfinished traceback{where}", first, last)
+            location = f" ({frame[1].rpartition('/')[2]}, line {frame[2]})"
+    return LoggedError(f"an unfinished traceback{location}", first, last)

@@ -36,15 +36,20 @@ class Names:
 
         def alias(key: Key, depth: int = 0) -> Key:
             metadata = objects[key]["metadata"]
-            name = f"{prefix}*" if (prefix := metadata.get("generateName")) else key.name
+            prefix = metadata.get("generateName")
+            name = f"{prefix}*" if prefix else key.name
             for label in _HASH_LABELS:
                 name = name.replace((metadata.get("labels") or {}).get(label) or "*", "*")
             for reference in metadata.get("ownerReferences") or ():
                 if depth < _OWNER_DEPTH_MAX and (owner := by_uid.get(reference.get("uid", ""))):
                     for spelling in (owner.name, _without_hash(owner.name, metadata)):
                         name = name.replace(spelling, alias(owner, depth + 1).name)
-            home = Key("", "namespaces", "", key.namespace)
-            namespace = alias(home, _OWNER_DEPTH_MAX).name if home in objects else key.namespace
+            namespace_key = Key("", "namespaces", "", key.namespace)
+            namespace = (
+                alias(namespace_key, _OWNER_DEPTH_MAX).name
+                if namespace_key in objects
+                else key.namespace
+            )
             return self._generalize(key._replace(namespace=namespace, name=mask_volatile(name)))
 
         return {key: alias(key) for key in objects}
@@ -62,7 +67,7 @@ class Names:
                 {
                     key: owner
                     for key, owner in run_owners.items()
-                    if counts[key] == 1 != counts[owner]
+                    if counts[key] == 1 and counts[owner] != 1
                 }
                 for run_owners in owners
             ]
@@ -76,25 +81,24 @@ class Names:
         return names
 
     def _generalize(self, key: Key) -> Key:
-        fitting = [
+        matching = [
             pattern
             for resource, pattern in self.patterns
             if resource == key.resource and fnmatchcase(key.name, pattern)
         ]
-        if not fitting or key in self.fixed:
+        if not matching or key in self.fixed:
             return key
-        return key._replace(name=max(sorted(fitting), key=len))
+        return key._replace(name=max(sorted(matching), key=len))
 
     def _owners(self, objects: State) -> dict[Key, Key | None]:
         """Map each alias to the alias of its first owner."""
         aliases = self.aliases(objects)
         by_uid = {obj["metadata"].get("uid"): aliases[key] for key, obj in objects.items()}
-        return {
-            aliases[key]: by_uid.get(
-                (obj["metadata"].get("ownerReferences") or [{}])[0].get("uid", "")
-            )
-            for key, obj in objects.items()
-        }
+        owners = {}
+        for key, obj in objects.items():
+            references = obj["metadata"].get("ownerReferences") or [{}]
+            owners[aliases[key]] = by_uid.get(references[0].get("uid", ""))
+        return owners
 
 
 def _without_hash(name: str, metadata: dict[str, dict[str, str]]) -> str:
@@ -103,31 +107,30 @@ def _without_hash(name: str, metadata: dict[str, dict[str, str]]) -> str:
 
 def _patterns(unique: Sequence[dict[Key, Key | None]]) -> Iterator[tuple[str, str]]:
     """Pair each name with the most similar one that has the same owner in another run."""
-    for mine in unique:
-        for key, owner in mine.items():
+    for run in unique:
+        for key, owner in run.items():
             candidates = [
-                _shared(key.name, other.name)
-                for theirs in unique
-                if theirs is not mine
-                for other, other_owner in theirs.items()
+                _common_glob(key.name, other.name)
+                for other_run in unique
+                if other_run is not run
+                for other, other_owner in other_run.items()
                 if (other[:3], other_owner) == (key[:3], owner)
             ]
             if candidates:
                 # The median, because two generated parts may be equal by chance.
-                best = sorted(candidates, key=lambda pattern: (-len(pattern), pattern))[
-                    : len(unique) - 1
-                ]
+                candidates.sort(key=lambda pattern: (-len(pattern), pattern))
+                best = candidates[: len(unique) - 1]
                 yield key.resource, best[(len(best) - 1) // 2]
 
 
-def _common_start(one: list[str], other: list[str]) -> list[str]:
-    pairs = zip(one, other, strict=False)
+def _common_start(words: list[str], other_words: list[str]) -> list[str]:
+    pairs = zip(words, other_words, strict=False)
     return [word for word, _ in takewhile(lambda pair: pair[0] == pair[1], pairs)]
 
 
-def _shared(one: str, other: str) -> str:
+def _common_glob(name: str, other_name: str) -> str:
     """Return the words with which both names begin and end, with ``*`` between them."""
-    mine, theirs = _SEPARATOR.split(one), _SEPARATOR.split(other)
-    head = _common_start(mine, theirs)
-    tail = _common_start(mine[len(head) :][::-1], theirs[len(head) :][::-1])
+    words, other_words = _SEPARATOR.split(name), _SEPARATOR.split(other_name)
+    head = _common_start(words, other_words)
+    tail = _common_start(words[len(head) :][::-1], other_words[len(head) :][::-1])
     return f"{''.join(head)}*{''.join(reversed(tail))}"

@@ -31,11 +31,14 @@ from kube_actors.operators.record import (
 from kube_actors.store import Store
 from kube_actors.store.messages import KeyValue, Watch
 
-_WRITES_MAX, _READS_MAX, _COUNTED_S = 100, 1000, 10
-"""Of one object in that time: more is a loop, whose end need not be waited for."""
+_WINDOW_S = 10
+_WRITES_MAX, _READS_MAX = 100, 1000
+"""The repetitions of one request within a window that count as a hot loop, and end the run."""
 _SECRET_MIN = 8
-_NO_SECRET = re.compile(r"(user|name|namespace|host|database|db|type|\.crt|\.pub)$", re.IGNORECASE)
-_AGAIN_S = 0.1
+_NON_SECRET_KEY = re.compile(
+    r"(user|name|namespace|host|database|db|type|\.crt|\.pub)$", re.IGNORECASE
+)
+_RECONNECT_S = 0.1
 _NO_REVISION = -1
 
 
@@ -49,23 +52,27 @@ class Observer:
         heal_faults: Ends the lasting faults, and returns whether there were any.
         latency_rules: The names of the API fault rules that only add delays to vary the ordering.
         changes: The number of recorded changes.
+        stirred_s: The time of the last activity, from which the quiet period is counted.
     """
 
     def __init__(self, test: OperatorTest, record: Record) -> None:
-        self._test, self._record = test, record
+        self._test = test
+        self._record = record
         self.objects: dict[Key, Object] = {}
         self.state: dict[Key, Object] = {}
         self.supplied = record.supplied
         self.secrets: dict[str, str] = {}
-        self.revision, self.step, self.changes = 1, -1, 0
+        self.revision = 1
+        self.step = -1
+        self.changes = 0
         self.latency_rules: Collection[str] = ()
         self.scenario = anyio.CancelScope()
-        self.heal_faults: Callable[[], bool] = bool
-        self._began_s = self._counted_s = self.stirred_s = anyio.current_time()
+        self.heal_faults: Callable[[], bool] = lambda: False
+        self._began_s = self._window_start_s = self.stirred_s = anyio.current_time()
         self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
         self._outside: dict[str, dict[str, str]] = {}
-        self._asked: Counter[str] = Counter()
-        self._known: set[tuple[int, str]] = set()
+        self._request_counts: Counter[str] = Counter()
+        self._seen_requests: set[tuple[int, str]] = set()
 
     @property
     def elapsed_s(self) -> float:
@@ -85,11 +92,11 @@ class Observer:
 
     def remark(self, who: str, text: str) -> None:
         """Record an event outside the API, such as a restart; ``who`` is its source."""
-        self._note(Remark(who, text), stirs=True)
+        self._add_moment(Remark(who, text), is_activity=True)
 
     def note(self, text: str) -> None:
         """Record a way in which this run differs from one on a real cluster."""
-        self._note(Remark("note", text), stirs=False)
+        self._add_moment(Remark("note", text), is_activity=False)
 
     def refused(self, target: str) -> None:
         """Record that the operator failed to connect to ``target``."""
@@ -99,19 +106,25 @@ class Observer:
         """Record a request, a watch event or an injected fault."""
         if line.rule in self.latency_rules:
             return
-        if anyio.current_time() > self._counted_s + _COUNTED_S * self._test.operator.pace:
-            self._asked, self._counted_s = Counter(), anyio.current_time()
-        # To ask the same again and again in vain is what a timer does: that disturbs no rest.
-        asked = bool(line.code) and line.resource not in NOISE
-        new = asked and (self.step, line.about) not in self._known
+        if anyio.current_time() > self._window_start_s + _WINDOW_S * self._test.operator.pace:
+            self._request_counts = Counter()
+            self._window_start_s = anyio.current_time()
+        # A repeated request is probably from a timer, so it does not prevent quiescence.
+        is_request = bool(line.code) and line.resource not in NOISE
+        is_new = is_request and (self.step, line.about) not in self._seen_requests
         failed = is_write(line) and line.code >= (429 if line.verb == "create" else 409)
-        late = bool(self.latency_rules) and line.event in EVENTS and line.resource not in NOISE
-        self._note(evolve(line, user_agent=""), stirs=new or failed or late)
-        if asked:
-            self._known.add((self.step, line.about))
-            self._asked[line.about] = times = self._asked[line.about] + 1
+        is_delayed_event = (
+            bool(self.latency_rules) and line.event in EVENTS and line.resource not in NOISE
+        )
+        self._add_moment(
+            evolve(line, user_agent=""), is_activity=is_new or failed or is_delayed_event
+        )
+        if is_request:
+            self._seen_requests.add((self.step, line.about))
+            self._request_counts[line.about] += 1
+            times = self._request_counts[line.about]
             if times == (_WRITES_MAX if is_write(line) else _READS_MAX):
-                self.restless(f"`{line.about}` came {times} times within {_COUNTED_S} s")
+                self.restless(f"`{line.about}` came {times} times within {_WINDOW_S} s")
                 self._record.hot_loop = "quiescence" in self._record.violations
             elif failed and times >= _WRITES_MAX // 10:
                 self.heal_faults()
@@ -123,7 +136,7 @@ class Observer:
         ``text`` is reported as a violation of ``quiescence``.
         """
         if self.heal_faults():
-            self._asked.clear()
+            self._request_counts.clear()
         else:
             self.violate("quiescence", text)
 
@@ -133,16 +146,17 @@ class Observer:
             with suppress(ActorError):
                 async with store.watch(
                     Watch(PREFIX, prefix_end(PREFIX), self.revision + 1)
-                ) as news:
-                    async for batch in news:
+                ) as batches:
+                    async for batch in batches:
                         for event in batch.events:
-                            self._changed(event.kv)
-            await anyio.sleep(_AGAIN_S)
+                            self._record_change(event.kv)
+            await anyio.sleep(_RECONNECT_S)
 
     def set_outside(self, resource: str, contents: Mapping[str, str]) -> None:
         """Replace the state of a resource of ``OUTSIDE_API`` with these contents, by name."""
-        known, self._outside[resource] = self._outside.get(resource, {}), dict(contents)
-        for name in sorted({name for name, _ in known.items() ^ contents.items()}):
+        previous = self._outside.get(resource, {})
+        self._outside[resource] = dict(contents)
+        for name in sorted({name for name, _ in previous.items() ^ contents.items()}):
             key = Key("", resource, "", name)
             before = self.state.pop(key, None)
             if name in contents:
@@ -150,9 +164,11 @@ class Observer:
                 self.state[key] = {**head, "content": contents[name]}
             self.changes += 1
             # A heartbeat file must not keep the operator from counting as quiescent.
-            self._note(Change(_NO_REVISION, key, before, self.state.get(key)), stirs=False)
+            self._add_moment(
+                Change(_NO_REVISION, key, before, self.state.get(key)), is_activity=False
+            )
 
-    def _changed(self, kv: KeyValue) -> None:
+    def _record_change(self, kv: KeyValue) -> None:
         self.revision = kv.mod_revision
         parts = split_key(kv.key)
         if parts is None:
@@ -163,25 +179,27 @@ class Observer:
         if kv.value:
             obj = self.objects[key] = decode_value(kv.value, 0)
             obj["metadata"].pop("managedFields", None)
-            self.state[key] = self._hashed(key, obj) if key[:2] == ("", "secrets") else obj
+            self.state[key] = self._redact(key, obj) if key[:2] == ("", "secrets") else obj
             if key.resource not in NOISE and lock_duration_s(obj):
                 del self.state[key]  # Like a Lease, it is renewed for ever and is no result.
                 return
         if key.resource not in NOISE and (before or kv.value) and self.step >= 0:
             self.changes += 1
-            self._note(Change(kv.mod_revision, key, before, self.state.get(key)), stirs=True)
+            self._add_moment(
+                Change(kv.mod_revision, key, before, self.state.get(key)), is_activity=True
+            )
             if self.step <= len(self._test.steps):
                 self.violate("always", failure(self._test.always, self.objects, skip_unknown=True))
 
-    def _hashed(self, key: Key, secret: Object) -> Object:
+    def _redact(self, key: Key, secret: Object) -> Object:
         for name, value in (secret.get("data") or {}).items():
             plain = b64decode(value).decode(errors="replace")
-            if len(plain) >= _SECRET_MIN and not _NO_SECRET.search(name):
+            if len(plain) >= _SECRET_MIN and not _NON_SECRET_KEY.search(name):
                 self.secrets[plain] = self.secrets[value] = f"{name} of {key}"
         return redact_secret(secret, self._test.given, self._record.revisions)
 
-    def _note(self, what: Traced | Change | Remark, *, stirs: bool) -> None:
+    def _add_moment(self, event: Traced | Change | Remark, *, is_activity: bool) -> None:
         now_s = anyio.current_time()
-        self._record.moments.append(Moment(round(now_s - self._began_s, 4), self.step, what))
-        if stirs:
+        self._record.moments.append(Moment(round(now_s - self._began_s, 4), self.step, event))
+        if is_activity:
             self.stirred_s = now_s

@@ -68,43 +68,45 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     names = defaultdict(list)
     deleted: dict[Key, int] = {}
     recreations: dict[int, set[Key]] = defaultdict(set)
-    for _, step, what in record.moments:
-        if isinstance(what, Traced) and (not what.event or what.event in EVENTS):
-            names[step, what.verb, what.resource].append(what.name)
-        elif isinstance(what, Change) and what.after is None:
-            deleted[what.key] = step
-        elif isinstance(what, Change) and deleted.pop(what.key, step) == step - 1:
-            recreations[step].add(what.key)
+    for _, step, event in record.moments:
+        if isinstance(event, Traced) and (not event.event or event.event in EVENTS):
+            names[step, event.verb, event.resource].append(event.name)
+        elif isinstance(event, Change) and event.after is None:
+            deleted[event.key] = step
+        elif isinstance(event, Change) and deleted.pop(event.key, step) == step - 1:
+            recreations[step].add(event.key)
     writes = [
         (step, line)
         for _, step, line in record.moments
         if isinstance(line, Traced) and is_write(line) and line.code < 300
     ]
-    undone = {
+    recreated_after_own_delete = {
         step + 1
         for step, line in writes
         if line.verb == "delete" and key_of(line) in recreations.get(step + 1, ())
     }
-    paired = {
+    paired_creations = {
         (step, line.verb, line.resource, line.name)
-        for (step, line), (later, following) in pairwise(writes)
+        for (step, line), (following_step, following) in pairwise(writes)
         if line.verb == following.verb == "create"
         and line.name in following.name
         and line.name != following.name
-        and (step, line.resource) == (later, following.resource)
+        and (step, line.resource) == (following_step, following.resource)
     }
 
     def site(point: InjectionPoint) -> Site:
-        name = "".join(names[point.step, point.verb, point.resource][point.nth - 1 : point.nth])
-        last = point.step if point.fault == "time-travel" else point.step + point.span
+        hit_names = names[point.step, point.verb, point.resource]
+        name = hit_names[point.nth - 1] if 0 < point.nth <= len(hit_names) else ""
+        last_step = point.step if point.fault == "time-travel" else point.step + point.span
         request = point.step, point.verb, point.resource, name
         return Site(
             point,
             name,
-            spans_recreation=bool(point.span and not point.verb and last in recreations),
-            repeats_deletion=(point.fault, point.span) == ("time-travel", 1) and last in undone,
-            splits_creations=point.fault == "crash-after" and request in paired,
-            nth_of_name=names[request[:3]][: point.nth].count(name),
+            spans_recreation=bool(point.span and not point.verb and last_step in recreations),
+            repeats_deletion=(point.fault, point.span) == ("time-travel", 1)
+            and last_step in recreated_after_own_delete,
+            splits_creations=point.fault == "crash-after" and request in paired_creations,
+            nth_of_name=hit_names[: point.nth].count(name),
         )
 
     return list(map(site, points))
@@ -130,8 +132,14 @@ class Yields:
         rate = (prior * _PRIOR_RUNS + self._rewards[kind]) / (_PRIOR_RUNS + self._tried[kind])
         repetition = 1 + self._tried[request] / 4 + self._tried[target]
         # Every fault gets an early turn, and little goes wrong before the user's first step.
-        weight = (1 if self._tried[fault] else 2) * (1 if site.point.step else 0.2)
-        patterns = site.spans_recreation + 2 * site.repeats_deletion + site.splits_creations
+        weight = 1.0
+        if not self._tried[fault]:
+            weight *= 2
+        if site.point.step == 0:
+            weight *= 0.2
+        patterns = sum([site.spans_recreation, site.splits_creations])
+        if site.repeats_deletion:
+            patterns += 2
         return rate * weight * _PATTERN_WEIGHT**patterns / repetition
 
     def take(self, site: Site) -> None:
@@ -158,7 +166,8 @@ def _measured_yield(fault: str, verb: str) -> float:
 
 def _groups(site: Site) -> tuple[Hashable, ...]:
     """Return the groups that a site is in, from the widest to the narrowest."""
-    point, kind = site.point, kind_of(site.point)
+    point = site.point
+    kind = kind_of(site.point)
     target = site.name if point.resource else point.step
     return point.fault, kind, (*kind, point.resource), (*kind, point.resource, target, point.span)
 

@@ -41,16 +41,20 @@ def direct_steps(steps: Sequence[Step]) -> list[Step] | None:
     final: dict[tuple[object, ...], tuple[int, Object]] = {}
     for index, step in enumerate(steps):
         for obj in step.applied:
-            final[_identity(obj)] = final.get(_identity(obj), (index,))[0], obj
+            identity = _identity(obj)
+            created_in = final[identity][0] if identity in final else index
+            final[identity] = created_in, obj
         if step.deleted:
-            named = [key for key, (_, obj) in final.items() if _is_named(obj, *step.deleted)]
-            if len(named) != 1:
+            matches = [key for key, (_, obj) in final.items() if _is_named(obj, *step.deleted)]
+            if len(matches) != 1:
                 return None
-            del final[named[0]]
+            del final[matches[0]]
         elif not step.applied:
             return None
-    versions = ([obj for at, obj in final.values() if at == index] for index in range(len(steps)))
-    direct = [Step(step.text, new) for step, new in zip(steps, versions, strict=True) if new]
+    direct = []
+    for index, step in enumerate(steps):
+        if objects := [obj for created_in, obj in final.values() if created_in == index]:
+            direct.append(Step(step.text, objects))
     unchanged = [step.applied for step in direct] == [list(step.applied) for step in steps]
     return None if unchanged else direct
 
@@ -70,38 +74,44 @@ def _is_named(obj: Object, kind: str, name: str, namespace: str | None) -> bool:
 
 def compare_paths(changed: Record, direct: Record, mask: Mask) -> Comparison:
     """Compare the final states of a run that updated to a spec and one that created it directly."""
-    found = Comparison([], [])
+    comparison = Comparison([], [])
     resources = (written(changed) | written(direct)).difference(_HISTORY)
     # No operator can bring back what the user supplied, nor whatever it derives from that.
     consumed = has_consumed(changed, direct)
     for difference in mask.between(changed, direct, resources):
         key, path, actual, expected = difference
-        extra, in_both = path == COUNT and actual > expected, None not in (actual, expected)
+        extra = path == COUNT and actual > expected
+        in_both = None not in (actual, expected)
         if consumed:
-            found.doubtful.append(difference)
+            comparison.doubtful.append(difference)
         elif path.startswith(".status."):
             if _HEALTH.search(path) and (in_both or not is_custom(key)):
-                found.errors.append(difference)
+                comparison.errors.append(difference)
             elif (
                 is_custom(key) and in_both and not path.startswith((".status.cond", ".status.kopf"))
             ):
-                found.doubtful.append(difference)
+                comparison.doubtful.append(difference)
         elif _is_bookkeeping(difference, changed) or (
             extra and key.resource in (*_LASTING, *mask.leaks)
         ):
             continue
+        elif key.resource in _LASTING:
+            comparison.doubtful.append(difference)
         else:
-            (found.doubtful if key.resource in _LASTING else found.errors).append(difference)
-    return found
+            comparison.errors.append(difference)
+    return comparison
 
 
 def has_consumed(changed: Record, direct: Record) -> bool:
-    """Check whether an object of the user's went when the user deleted another."""
-    remarks = ((m.step, m.what) for m in changed.moments if isinstance(m.what, Remark))
-    deletions = {n for n, what in remarks if what.who == "user" and what.text.startswith("delete ")}
-    changes = (m.what for m in changed.moments if m.step in deletions)
-    gone = {change.key for change in changes if isinstance(change, Change) and not change.after}
-    return bool((gone - changed.end.keys()) & direct.supplied & direct.end.keys())
+    """Check whether one of the user's objects disappeared when the user deleted another."""
+    delete_steps = {
+        step
+        for _, step, event in changed.moments
+        if isinstance(event, Remark) and event.who == "user" and event.text.startswith("delete ")
+    }
+    events = (event for _, step, event in changed.moments if step in delete_steps)
+    deleted = {event.key for event in events if isinstance(event, Change) and not event.after}
+    return bool((deleted - changed.end.keys()) & direct.supplied & direct.end.keys())
 
 
 def _is_bookkeeping(difference: Difference, record: Record) -> bool:
@@ -111,6 +121,8 @@ def _is_bookkeeping(difference: Difference, record: Record) -> bool:
         return False
     past = list(dict.fromkeys(value for _, value in past_values(record, key.resource, path)))
     numbers = [value for value in past if value is not None]
-    counts = any(numbers == [str(first + n) for n in range(len(numbers))] for first in (0, 1, 2))
-    has_counted = counts and difference.expected in past and numbers[-1:] == [difference.actual]
+    is_counter = any(
+        numbers == [str(first + offset) for offset in range(len(numbers))] for first in (0, 1, 2)
+    )
+    has_counted = is_counter and difference.expected in past and numbers[-1:] == [difference.actual]
     return "*" in values or "kopf" in path or has_counted

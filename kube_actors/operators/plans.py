@@ -41,7 +41,8 @@ class PlanQueue:
         """Remove and return the most promising run."""
         plan = self._waiting[0]
         if plan in self._sites:
-            plan = min(filter(self._sites.__contains__, self._waiting), key=self._cost)
+            explored = [candidate for candidate in self._waiting if candidate in self._sites]
+            plan = min(explored, key=self._cost)
             self._yields.take(self._sites[plan])
         self._waiting.remove(plan)
         return plan

@@ -65,7 +65,7 @@ class Key(NamedTuple):
     name: str
 
     def __str__(self) -> str:
-        return f"{self.resource} {'/'.join(filter(None, self[2:]))}"
+        return f"{self.resource} {'/'.join(filter(None, (self.namespace, self.name)))}"
 
 
 State = Mapping[Key, Object]
@@ -201,9 +201,12 @@ class Timing:
     final_wait_s: float = 0.0
 
 
-def _violations(given: Mapping[str, Violation | str]) -> dict[str, Violation]:
-    named = {current_word(INVARIANTS, name): item for name, item in given.items()}
-    return {n: Violation(n, item) if isinstance(item, str) else item for n, item in named.items()}
+def _violations(violations: Mapping[str, Violation | str]) -> dict[str, Violation]:
+    named = {current_word(INVARIANTS, name): violation for name, violation in violations.items()}
+    return {
+        name: Violation(name, violation) if isinstance(violation, str) else violation
+        for name, violation in named.items()
+    }
 
 
 @accepts_old_fields
@@ -247,8 +250,8 @@ class Record:
     def violate(self, invariant: str, text: str) -> None:
         """Record the first violation of ``invariant``, at the time of the last moment."""
         at_s, step = self.moments[-1][:2] if self.moments else (0.0, 0)
-        found = Violation(invariant, text, at_s, step, faults=tuple(self.injected))
-        self.violations.setdefault(invariant, found)
+        violation = Violation(invariant, text, at_s, step, faults=tuple(self.injected))
+        self.violations.setdefault(invariant, violation)
 
     @property
     def lines(self) -> list[Traced]:
@@ -263,7 +266,9 @@ class Record:
     @property
     def objects(self) -> State:
         """The objects at the end, and the last version of all others that changed."""
-        return {c.key: c.after or c.before or {} for c in self.changes} | dict(self.end)
+        return {change.key: change.after or change.before or {} for change in self.changes} | dict(
+            self.end
+        )
 
     @property
     def injected(self) -> list[str]:
@@ -274,9 +279,11 @@ class Record:
     @property
     def wrote(self) -> bool:
         """True if a write of the operator succeeded, or a step made it write outside the API."""
-        return any(is_write(line) and line.code < 300 for line in self.lines) or any(
-            isinstance(what, Change) and what.key.resource in OUTSIDE_API and what.before is None
-            for _, step, what in self.moments
+        if any(is_write(line) and line.code < 300 for line in self.lines):
+            return True
+        return any(
+            isinstance(event, Change) and event.key.resource in OUTSIDE_API and event.before is None
+            for _, step, event in self.moments
             if step > 0
         )
 

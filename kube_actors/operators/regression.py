@@ -29,13 +29,17 @@ def regression_tests(
     imported = type(test.operator).__name__
     if test.deployment:
         imported += ", read_deployment"
-    parts, names = [f"from kube_actors.operators import {imported}\n"], set()
+    parts = [f"from kube_actors.operators import {imported}\n"]
+    names = set()
     for number, finding in enumerate(findings, 1):
-        hit = [f"{point.fault} {point.verb} {point.resource}" for point in finding.faults]
-        name = "_".join(
-            re.findall(r"\w+", f"test survives {hit[0]}" if hit else f"test {finding.invariant}")
-        )
-        name = f"{name}_{number}" if name in names else name
+        if finding.faults:
+            point = finding.faults[0]
+            title = f"test survives {point.fault} {point.verb} {point.resource}"
+        else:
+            title = f"test {finding.invariant}"
+        name = "_".join(re.findall(r"\w+", title))
+        if name in names:
+            name += f"_{number}"
         names.add(name)
         arguments = [operator, *scenario, *_search_arguments(finding, strict)]
         body = "".join(f"        {argument},\n" for argument in arguments)
@@ -58,9 +62,9 @@ def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
 
 
 def _call(name: str, arguments: Mapping[str, Any]) -> str:
-    (_, first), *rest = arguments.items()
-    keywords = (f"{key}={_literal(value)}" for key, value in rest if value)
-    return f"{name}({', '.join((_literal(first), *keywords))})"
+    (_, positional), *named = arguments.items()
+    keywords = (f"{key}={_literal(value)}" for key, value in named if value)
+    return f"{name}({', '.join((_literal(positional), *keywords))})"
 
 
 def _literal(value: Any) -> str:
@@ -71,7 +75,8 @@ def _literal(value: Any) -> str:
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(_literal, value))}]"
     if isinstance(value, Mapping):
-        return f"{{{', '.join(f'{_literal(k)}: {_literal(v)}' for k, v in value.items())}}}"
+        items = (f"{_literal(key)}: {_literal(item)}" for key, item in value.items())
+        return "{" + ", ".join(items) + "}"
     if isinstance(value, int | float | bytes | None):
         return repr(value)
     raise TypeError(f"{value!r} has no literal")

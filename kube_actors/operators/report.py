@@ -45,10 +45,17 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
     """
     directory = Path(directory)
     directory.mkdir(parents=True, exist_ok=True)
-    found = {f"finding-{n}": finding for n, finding in enumerate(verdict.findings, 1)}
-    found |= {f"warning-{n}": warning for n, warning in enumerate(verdict.warnings, 1)}
-    found |= {f"accepted-{n}": finding for n, finding in enumerate(verdict.accepted, 1)}
-    for name, diagnosis in {"faultless": Diagnosis("", (), verdict.fault_free), **found}.items():
+    diagnoses = {f"finding-{number}": finding for number, finding in enumerate(verdict.findings, 1)}
+    diagnoses |= {
+        f"warning-{number}": warning for number, warning in enumerate(verdict.warnings, 1)
+    }
+    diagnoses |= {
+        f"accepted-{number}": finding for number, finding in enumerate(verdict.accepted, 1)
+    }
+    for name, diagnosis in {
+        "faultless": Diagnosis("", (), verdict.fault_free),
+        **diagnoses,
+    }.items():
         lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in diagnosis.record.lines)
         (directory / f"{name}.jsonl").write_bytes(b"".join(lines))
         recording = recording_of(diagnosis.record, diagnosis.divergence)
@@ -59,10 +66,10 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
         }
         for suffix, text in files.items():
             (directory / f"{name}.{suffix}").write_text(text, "utf-8")
-    links = [Text(name.replace("-", " "), href=f"#{name}") for name in found]
+    links = [Text(name.replace("-", " "), href=f"#{name}") for name in diagnoses]
     blocks: list[Block] = [
         Links(links) if len(links) > 1 else "",
-        *(_section(name, finding, verdict) for name, finding in found.items()),
+        *(_section(name, finding, verdict) for name, finding in diagnoses.items()),
         Section("Coverage", [*verdict.coverage, Text("The fault-free run", href="faultless.html")]),
     ]
     evidence = verdict.evidence if verdict.test else None
@@ -72,18 +79,22 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
 
 def operator_name(test: OperatorTest) -> str:
     """Name the operator after its workload, or else after its module, script or program."""
-    for obj in test.deployment.objects if test.deployment else ():
+    objects = test.deployment.objects if test.deployment else ()
+    for obj in objects:
         if obj["kind"] in ("Deployment", "StatefulSet") and obj["spec"].get("replicas") == 0:
             return str(obj["metadata"]["name"])
     source, *_ = test.operator.arguments.values()
     if callable(source):
         return getattr(source, "__name__", "operator")
-    given = source if isinstance(source, list | tuple) else str(source).split()
-    words = [str(word).strip("'\"") for word in (*given, *test.operator.arguments.get("args", ()))]
+    command = source if isinstance(source, list | tuple) else str(source).split()
+    words = [
+        str(word).strip("'\"") for word in (*command, *test.operator.arguments.get("args", ()))
+    ]
     scripts = [word for word in words if word.endswith((".py", ".js", ".jar", ".sh"))]
     modules = [word for option, word in pairwise(words) if option == "-m"]
     programs = [word for word in words if "=" not in word and word not in _LAUNCHERS]
-    return Path([*scripts, *modules[-1:], *programs, "operator"][0]).absolute().name
+    candidates = [*scripts, *modules[-1:], *programs, "operator"]
+    return Path(candidates[0]).absolute().name
 
 
 def junit_xml(verdict: Verdict, title: str = "operator") -> str:
@@ -92,19 +103,20 @@ def junit_xml(verdict: Verdict, title: str = "operator") -> str:
 
 
 def _cases(verdict: Verdict) -> list[junit.Case]:
-    findings, cases = verdict.findings, []
+    findings = verdict.findings
+    cases = []
     warnings = [line for warning in verdict.warnings for line in ("warning:", *warning.lines())]
-    if own := [finding for finding in findings if not finding.run]:
+    if fault_free_findings := [finding for finding in findings if not finding.run]:
         cases += [
-            _failed(f"without faults: {finding.invariant} {finding.scenario}".strip(), finding)
-            for finding in own
+            _failed_case(f"without faults: {finding.invariant} {finding.scenario}".strip(), finding)
+            for finding in fault_free_findings
         ]
     else:
         cases.append(junit.Case("without faults", details=[*warnings, *verdict.coverage]))
     for number, run in enumerate(verdict.results, 1):
         name = f"run {number}: {' + '.join(map(str, run.faults))} {run.scenario}".strip()
         if run.finding is not None:
-            cases.append(_failed(name, findings[run.finding]))
+            cases.append(_failed_case(name, findings[run.finding]))
         else:
             cases.append(
                 junit.Case(name, skipped=None if run.injected else "no fault was injected")
@@ -112,38 +124,46 @@ def _cases(verdict: Verdict) -> list[junit.Case]:
     return cases
 
 
-def _failed(name: str, finding: Diagnosis) -> junit.Case:
+def _failed_case(name: str, finding: Diagnosis) -> junit.Case:
     lines = finding.lines()
     return junit.Case(name, failure=lines[0], details=lines)
 
 
 def _section(name: str, finding: Diagnosis, verdict: Verdict) -> Section:
     kind, _, number = name.partition("-")
-    alike = verdict.same_symptom(finding) if kind == "finding" else []
+    same_symptom = verdict.same_symptom(finding) if kind == "finding" else []
     test = verdict.test and regression_tests(verdict.test, [finding], strict=kind == "warning")
-    also = [
+    other_triggers = [
         Section(run.description, [run.symptom, Code(run.replay, copy=True)], folded=True)
         for run in finding.also
     ]
+    error = finding.error
     summary: list[Block] = [
         Text(f"{finding.invariant}: it must hold that {INVARIANTS[finding.invariant]}.", "faint"),
-        finding.scenario and f"Scenario {finding.scenario}: {finding.steps}",
+        f"Scenario {finding.scenario}: {finding.steps}" if finding.scenario else "",
         *(Text(fault, "fault") for fault in finding.record.injected or ["It takes no fault."]),
-        Text(error.text, "failed") if (error := finding.error) else "",
+        Text(error.text, "failed") if error else "",
         Table(("final state", "expected", "this run"), list(_differences(finding.rows))),
-        *(Text(f"Same symptom, other cause: finding {n}", href=f"#finding-{n}") for n in alike),
+        *(
+            Text(f"Same symptom, other cause: finding {other}", href=f"#finding-{other}")
+            for other in same_symptom
+        ),
         Code(finding.replay, "Replay", copy=True),
         Code("\n".join(finding.ids), "Id, for --accepted", copy=True),
         Code(test or "", "pytest test", copy=True),
-        Section(f"Same cause: {finding.cause.situation}", also) if also else "",
+        Section(f"Same cause: {finding.cause.situation}", other_triggers) if other_triggers else "",
     ]
-    at_s = next((m.at_s for m in finding.record.moments if m.what == finding.divergence), None)
+    at_s = next(
+        (moment.at_s for moment in finding.record.moments if moment.what == finding.divergence),
+        None,
+    )
     view = "" if at_s is None else f"#from={max(at_s - 1, 0):g}&to={at_s + 1:g}"
     files = [
         Text("Interactive timeline", href=f"{name}.html{view}"),
         Text("Whole log", href=f"{name}.log"),
     ]
-    heading = f"{number + '.' if kind == 'finding' else kind.title() + ':'} {finding.text}"
+    label = f"{number}." if kind == "finding" else f"{kind.title()}:"
+    heading = f"{label} {finding.text}"
     columns = Columns(summary, [_events(name, finding, verdict), Links(files)])
     return Section(heading, [columns], anchor=name, folded=kind == "accepted", tone=kind)
 
@@ -153,65 +173,79 @@ def _differences(differences: Sequence[Difference]) -> Iterator[list[str | Text]
         yield [str(key)]
         for field in fields:
             values = {"expected": field.expected, "actual": field.actual}
-            cells = (Text("absent" if v is None else str(v), tone) for tone, v in values.items())
+            cells = (
+                Text("absent" if value is None else str(value), tone)
+                for tone, value in values.items()
+            )
             yield ["number of objects" if field.path == COUNT else field.path, *cells]
 
 
 def _events(name: str, finding: Diagnosis, verdict: Verdict) -> Events:
     """List the run with everything folded that is far from a fault, divergence or exception."""
-    entries, output, error = entries_of(finding.record), finding.record.output, finding.error
-    raised = {id(line) for line in output[error.first : error.last + 1]} if error else set()
+    entries = entries_of(finding.record)
+    output = finding.record.output
+    error = finding.error
+    error_lines = {id(line) for line in output[error.first : error.last + 1]} if error else set()
     faults = [
-        n for n, e in enumerate(entries) if isinstance(e.what, Remark) and e.what.who == "fault"
+        index
+        for index, entry in enumerate(entries)
+        if isinstance(entry.what, Remark) and entry.what.who == "fault"
     ]
-    diverged = [n for n, entry in enumerate(entries) if entry.what == finding.divergence]
+    diverged = [index for index, entry in enumerate(entries) if entry.what == finding.divergence]
     marks = dict.fromkeys(diverged, "the first change that the fault-free run did not make")
     if faults and not diverged:
         reference = finding.reference or verdict.fault_free
         missing = verdict.mask.divergence(reference, finding.record, finding.differences)
-        marks[faults[0]] = "the run diverges here" + (
-            f": it lacks a change of {missing.key}" if missing else ""
-        )
+        marks[faults[0]] = "the run diverges here"
+        if missing:
+            marks[faults[0]] += f": it lacks a change of {missing.key}"
     anchors = [*faults, *diverged] or [_last_relevant(entries, finding)]
-    unfolded = {n for anchor in anchors for n in range(anchor - _BEFORE, anchor + _AFTER)}
-    ends = {id(output[index]) for index in (error.first, error.last)} if error else set()
-    unfolded.update(n for n, entry in enumerate(entries) if id(entry.what) in ends)
+    unfolded = {index for anchor in anchors for index in range(anchor - _BEFORE, anchor + _AFTER)}
+    error_bounds = {id(output[index]) for index in (error.first, error.last)} if error else set()
+    unfolded.update(index for index, entry in enumerate(entries) if id(entry.what) in error_bounds)
     rows = [
         evolve(
-            _row(entry, id(entry.what) in raised), mark=marks.get(n, ""), folded=n not in unfolded
+            _row(entry, id(entry.what) in error_lines),
+            mark=marks.get(index, ""),
+            folded=index not in unfolded,
         )
-        for n, entry in enumerate(entries)
+        for index, entry in enumerate(entries)
     ]
     return Events(("operator: requests and log", "store"), rows, f"diverged-{name}")
 
 
 def _last_relevant(entries: Sequence[Entry], finding: Diagnosis) -> int:
     """Return where a run without faults opens: at a logged secret, or at the user's last change."""
-    for number, (_, _, what, _) in reversed(list(enumerate(entries))):
+    for number, (_, _, event, _) in reversed(list(enumerate(entries))):
         if (
-            isinstance(what, LogLine)
+            isinstance(event, LogLine)
             and finding.invariant == "no-secret-logged"
-            and "‹" in what.text
+            and "‹" in event.text
         ):
             return number
-        if isinstance(what, Remark) and finding.differences and finding.steps.endswith(what.text):
+        if isinstance(event, Remark) and finding.differences and finding.steps.endswith(event.text):
             return number
     return len(entries) - _AFTER
 
 
-def _row(entry: Entry, raised: bool) -> Event:
-    what, at_s = entry.what, entry.at_s
+def _row(entry: Entry, is_error: bool) -> Event:
+    event, at_s = entry.what, entry.at_s
     times = f" (×{entry.times})" if entry.times > 1 else ""
-    if isinstance(what, LogLine):
-        return Event(at_s, readable(what.text) + times, "log failed" if raised else "log")
-    if isinstance(what, Remark):
-        step = f"step {entry.step}: " if what.who == "user" else ""
-        return Event(at_s, step + what.text, what.who)
-    if isinstance(what, Traced):
-        tone = "failed" if what.code >= 400 else "stale" if what.newest else ""
-        text = f"{'sees ' if what.event else ''}{what}{times}"
-        return Event(at_s, text, tone or ("" if is_write(what) else "faint"))
-    if what.after is None:
-        return Event(at_s, f"@{what.revision} {what.key} is deleted", "store")
-    text = f"@{what.revision} {what.key}{'' if what.before else ' is created'}"
-    return Event(at_s, text, "store", list(changed_fields(what)))
+    if isinstance(event, LogLine):
+        return Event(at_s, readable(event.text) + times, "log failed" if is_error else "log")
+    if isinstance(event, Remark):
+        step = f"step {entry.step}: " if event.who == "user" else ""
+        return Event(at_s, step + event.text, event.who)
+    if isinstance(event, Traced):
+        if event.code >= 400:
+            tone = "failed"
+        elif event.newest:
+            tone = "stale"
+        else:
+            tone = "" if is_write(event) else "faint"
+        prefix = "sees " if event.event else ""
+        return Event(at_s, f"{prefix}{event}{times}", tone)
+    if event.after is None:
+        return Event(at_s, f"@{event.revision} {event.key} is deleted", "store")
+    text = f"@{event.revision} {event.key}{'' if event.before else ' is created'}"
+    return Event(at_s, text, "store", list(changed_fields(event)))

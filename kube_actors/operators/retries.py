@@ -28,57 +28,77 @@ _TEXT_MAX = 160
 
 def endless_retries(record: Record, steps: int) -> list[str]:
     """Describe the failures that still recur at the end of the last of so many ``steps``."""
-    end_s = next((m.at_s for m in record.moments if m.step > steps), record.lasted_s)
-    step_s = next((m.at_s for m in record.moments if m.step == steps), 0.0)
-    remarks = {m.what.text: m.at_s for m in record.moments if isinstance(m.what, Remark)}
+    end_s = next((moment.at_s for moment in record.moments if moment.step > steps), record.lasted_s)
+    step_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
+    remarks = {
+        moment.what.text: moment.at_s
+        for moment in record.moments
+        if isinstance(moment.what, Remark)
+    }
     cleared_s = remarks.get("delete everything", record.lasted_s)
     after_restart = set()
     times: dict[str, list[float]] = defaultdict(list)
     texts: dict[str, str] = {}
-    for at_s, text in (*_connections(record), *_requests(record, steps), *_errors(record)):
-        kind = template_of(text)
-        if at_s <= end_s and (not times[kind] or at_s > times[kind][-1] + _BURST_S):
-            times[kind].append(at_s)
-            texts[kind] = text
-        elif end_s < at_s < cleared_s and times[kind] and times[kind][-1] >= step_s:
-            after_restart.add(kind)
-    return [t for kind, t in texts.items() if kind in after_restart or _goes_on(times[kind], end_s)]
+    failures = [
+        *_failed_connections(record),
+        *_failed_requests(record, steps),
+        *_logged_errors(record),
+    ]
+    for at_s, text in failures:
+        template = template_of(text)
+        if at_s <= end_s and (not times[template] or at_s > times[template][-1] + _BURST_S):
+            times[template].append(at_s)
+            texts[template] = text
+        elif end_s < at_s < cleared_s and times[template] and times[template][-1] >= step_s:
+            after_restart.add(template)
+    return [
+        text
+        for template, text in texts.items()
+        if template in after_restart or _is_still_retried(times[template], end_s)
+    ]
 
 
-def _goes_on(times_s: list[float], end_s: float) -> bool:
-    """The next attempt is not overdue, even with exponential back-off."""
+def _is_still_retried(times_s: list[float], end_s: float) -> bool:
+    """Check that the next attempt is not overdue, even with exponential back-off."""
     gaps_s = [later - earlier for earlier, later in pairwise(times_s[-3:])]
-    return bool(gaps_s) and end_s - times_s[-1] < (2.1 if len(gaps_s) > 1 else 0.9) * max(gaps_s)
+    if not gaps_s:
+        return False
+    # Back-off may double the gap. A single gap is weaker evidence, so it gets no such allowance.
+    factor = 2.1 if len(gaps_s) > 1 else 0.9
+    return end_s - times_s[-1] < factor * max(gaps_s)
 
 
-def _connections(record: Record) -> Iterator[tuple[float, str]]:
+def _failed_connections(record: Record) -> Iterator[tuple[float, str]]:
     for at_s, target in record.refusals:
         yield at_s, f"it keeps failing to connect to {target}"
 
 
-def _requests(record: Record, steps: int) -> Iterator[tuple[float, str]]:
-    """A missing object is awaited if a spec names it. Otherwise it may well be optional."""
-    named = {
+def _failed_requests(record: Record, steps: int) -> Iterator[tuple[float, str]]:
+    """Yield the requests that still fail. A read's 404 counts only if a spec names the object."""
+    named_in_specs = {
         value
         for key, obj in record.end.items()
         for _, value in fields_of(obj.get("spec") if is_custom(key) else None)
         if value != key.name
     }
     requests = [
-        (at_s, what)
-        for at_s, step, what in record.moments
-        if step <= steps and isinstance(what, Traced) and what.code and what.resource not in NOISE
+        (at_s, event)
+        for at_s, step, event in record.moments
+        if step <= steps
+        and isinstance(event, Traced)
+        and event.code
+        and event.resource not in NOISE
     ]
-    last = {line.about: line.code for _, line in requests}
+    last_codes = {line.about: line.code for _, line in requests}
     for at_s, line in requests:
-        if line.code < 400 or last[line.about] < 400 or not line.resource:
+        if line.code < 400 or last_codes[line.about] < 400 or not line.resource:
             continue
         harmless = (line.verb, line.code) in (("create", 409), ("delete", 404), ("watch", 410))
-        if not harmless and (line.code != 404 or is_write(line) or line.name in named):
+        if not harmless and (line.code != 404 or is_write(line) or line.name in named_in_specs):
             yield at_s, f"`{line.about}` still fails with {line.code}"
 
 
-def _errors(record: Record) -> Iterator[tuple[float, str]]:
+def _logged_errors(record: Record) -> Iterator[tuple[float, str]]:
     for line in record.output:
         if is_error(line.text) or UNREACHABLE.search(line.text):
             yield line.at_s, f"it keeps logging {readable(line.text)[:_TEXT_MAX]}"

@@ -49,10 +49,12 @@ from kube_actors.simulation import determinism
 from kube_actors.simulation.harness import describe_exception
 from kube_actors.simulation.runner import ClusterRun
 
-_ALONE = Timings(store_tick_s=0.5)
-"""One member has nobody to hear from, and its ticks would be most of what waiting costs."""
-_ALONE_VIRTUAL = evolve(_ALONE, lease_duration_s=30.0, renew_deadline_s=20.0, retry_period_s=10.0)
-"""Nor has it a rival for its Leases, which it gets back at once after a restart."""
+_SINGLE_MASTER = Timings(store_tick_s=0.5)
+"""A single member needs no heartbeats, and its ticks would be most of the cost of waiting."""
+_SINGLE_MASTER_VIRTUAL = evolve(
+    _SINGLE_MASTER, lease_duration_s=30.0, renew_deadline_s=20.0, retry_period_s=10.0
+)
+"""Nothing competes for its Leases either, so it reacquires them at once after a restart."""
 _DELAYS: tuple[ApiFault, ...] = ("delay", "hold-event")
 _LATENCIES = ((0.05, 0.15), (0.15, 0.0), (0.03, 0.0), (0.0, 0.15))
 """The longest delay of a request and of a watch event, as shares of the quiet period."""
@@ -109,10 +111,15 @@ def draft_stand_ins(test: OperatorTest) -> tuple[str, int]:
     Raises:
         InvalidTest: The test cannot be run.
     """
-    test, script = copy(test), test.stand_ins or Script()
-    test.stand_ins, test.drafts_stand_ins, test.expect, test.always = script, True, (), ()
+    test = copy(test)
+    script = test.stand_ins or Script()
+    test.stand_ins = script
+    test.drafts_stand_ins = True
+    test.expect = ()
+    test.always = ()
     test.without |= {"progress"}
-    text, added = skeleton(script, record := run_once(test, 1))
+    record = run_once(test, 1)
+    text, added = skeleton(script, record)
     if not added:
         check_start(test, record)
     return text, added
@@ -127,7 +134,7 @@ class Variant(NamedTuple):
     timing: Timing
 
 
-def _idleness(record: Record, changed: Collection[str]) -> str:
+def _describe_lack_of_progress(record: Record, changed: Collection[str]) -> str:
     """Describe why the operator cannot do its work: it would then survive every fault.
 
     One that only reads the ``changed`` resources may work outside the cluster, and gets a warning.
@@ -141,7 +148,7 @@ def _idleness(record: Record, changed: Collection[str]) -> str:
     return "it writes nothing, and never reads what the steps change: see its log in the report"
 
 
-def _latency(schedule: int, quiet_s: float) -> list[FaultRule]:
+def _latency_rules(schedule: int, quiet_s: float) -> list[FaultRule]:
     """Return rules whose short delays reorder concurrent requests and events."""
     requests, events = _LATENCIES[schedule % len(_LATENCIES)]
     return [
@@ -151,17 +158,34 @@ def _latency(schedule: int, quiet_s: float) -> list[FaultRule]:
     ]
 
 
+def _redact(record: Record, secret: str, replacement: str) -> None:
+    """Replace a secret in a record's log, violations and remarks."""
+    record.log = record.log.replace(secret, replacement)
+    record.violations = {
+        name: evolve(violation, text=violation.text.replace(secret, replacement))
+        for name, violation in record.violations.items()
+    }
+    moments = []
+    for moment in record.moments:
+        if isinstance(moment.what, Remark):
+            text = moment.what.text.replace(secret, replacement)
+            moment = moment._replace(what=evolve(moment.what, text=text))
+        moments.append(moment)
+    record.moments = moments
+
+
 class _TimedOutput(Output):
     """Captures the operator's output, and notes when each write came and where in the record."""
 
     def __init__(self, record: Record) -> None:
         super().__init__()
         self._record = record
-        self.clock: Callable[[], float] = float
+        self.clock: Callable[[], float] = lambda: 0.0
         self.writes: list[tuple[int, float, int]] = []
 
     def write(self, data: Any) -> int:
-        offset, count = self.tell(), super().write(data)
+        offset = self.tell()
+        count = super().write(data)
         if self.tell() > offset:
             self.writes.append((offset, round(self.clock(), 4), len(self._record.moments)))
         return count
@@ -185,7 +209,8 @@ class OperatorRun(ClusterRun[Record]):
         super().__init__(seed, real_time=test.operator.real_time)
         self._faults = list(faults)
         self._timing = timing or (fault_free and fault_free.timing) or initial_timing(test)
-        self._test, self._fault_free = test, fault_free
+        self._test = test
+        self._fault_free = fault_free
         self._mask = mask or Mask(test.ignore, given=test.given)
         self._schedule = schedule
         self.record = Record(seed, timing=self._timing)
@@ -199,9 +224,9 @@ class OperatorRun(ClusterRun[Record]):
             with TemporaryDirectory(prefix="kube-actors-trial-") as self._directory:
                 self._test.operator.drive(main, self.seed)
         except determinism.Nondeterminism as error:
-            why = str(error).partition(" in a simulated run")[0]
+            reason = str(error).partition(" in a simulated run")[0]
             raise NeedsProcess(
-                f"it cannot run on virtual time, for {why}: try it as a process"
+                f"it cannot run on virtual time, for {reason}: try it as a process"
             ) from None
         except determinism.Livelock as error:
             self.record.violate("quiescence", f"it spins without waiting for anything: {error}")
@@ -242,32 +267,37 @@ class OperatorRun(ClusterRun[Record]):
                 steps, self._fault_free, self._mask, self._timing = variant
                 self.record.timing = self._timing
                 if steps is not None:
-                    self._test.steps, self._test.expect = steps, ()
+                    self._test.steps = steps
+                    self._test.expect = ()
 
     @property
-    def _first(self) -> bool:
+    def _is_first_run(self) -> bool:
         return not self._timing.learned and self._fault_free is None
 
     def make_cluster(self) -> Cluster:
         """Start the record's clock, and return a cluster of simulated nodes."""
-        test, operator = self._test, self._test.operator
+        test = self._test
+        operator = self._test.operator
         self._observer = Observer(test, self.record)
-        began_s, clock = anyio.current_time(), asyncio.get_running_loop().time
+        began_s = anyio.current_time()
+        clock = asyncio.get_running_loop().time
         self._output.clock = lambda: clock() - began_s
-        alone = _ALONE if operator.real_time else _ALONE_VIRTUAL
+        single_master = _SINGLE_MASTER if operator.real_time else _SINGLE_MASTER_VIRTUAL
         return Cluster(
             test.masters,
             test.nodes,
             runtime="simulated",
             images=test.images,
-            timings=alone if test.masters == 1 else Timings(),
+            timings=single_master if test.masters == 1 else Timings(),
             ready_timeout_s=START_S * operator.pace,
             **operator.cluster_options(self.seed),
         )
 
     async def set_up(self) -> None:
         """Apply the test's set-up, and prepare the operator's pod and its faults."""
-        test, observer, cluster = self._test, self._observer, self.cluster
+        test = self._test
+        observer = self._observer
+        cluster = self.cluster
         if test.masters == 1:
             cluster.health.poll_s = math.inf  # The load balancer has no choice to make.
         self.tasks.start_soon(observer.follow, cluster.store)
@@ -291,7 +321,7 @@ class OperatorRun(ClusterRun[Record]):
         self._waiter = Waiter(
             test, self._timing, self._mask, self.record, observer, self._supervisor, self._user
         )
-        if rules := _latency(self._schedule, min(test.quiet_s, 2) * test.operator.pace):
+        if rules := _latency_rules(self._schedule, min(test.quiet_s, 2) * test.operator.pace):
             observer.latency_rules = cluster.faults.add(*rules).names
         observer.heal_faults = partial(self._injector.release, math.inf)
         self.record.happened = self._injector.happened
@@ -321,19 +351,19 @@ class OperatorRun(ClusterRun[Record]):
     async def disturb(self) -> None:
         """Start the operator, and take the user's steps with their faults."""
         self.tasks.start_soon(self._supervisor.run)
-        await self._take(Step("the start"))
-        self._there_before = set(self._observer.state)
+        await self._run_step(Step("the start"))
+        self._initial_keys = set(self._observer.state)
         for step in self._test.steps:
-            await self._take(step)
+            await self._run_step(step)
 
     async def recover(self) -> None:
         """Check the final state, then delete the user's objects and look for leaks."""
-        await self._judge()
+        await self._check_final_state()
         self.cluster.faults.heal()
-        await self._clear_away(self._there_before)
+        await self._check_cleanup(self._initial_keys)
 
     def outcome(self) -> Record:
-        """Look for secrets in what the operator said, and take them out of all that is kept."""
+        """Check the operator's output for secrets, and redact them throughout the record."""
         record = self.record
         record.log = self._output.getvalue().decode(errors="replace")
         redactions = {secret: f"‹{key}›" for secret, key in self._observer.secrets.items()}
@@ -342,26 +372,15 @@ class OperatorRun(ClusterRun[Record]):
             is_new = key.partition(" ")[0] not in self._test.logged_keys
             if is_new and secret in record.log and "no-secret-logged" not in self._test.without:
                 record.violate("no-secret-logged", f"{key} is in its output")
-            hidden = secret, redactions[secret]
-            record.log = record.log.replace(*hidden)
-            record.violations = {
-                name: evolve(violation, text=violation.text.replace(*hidden))
-                for name, violation in record.violations.items()
-            }
-            record.moments = [
-                m._replace(what=evolve(m.what, text=m.what.text.replace(*hidden)))
-                if isinstance(m.what, Remark)
-                else m
-                for m in record.moments
-            ]
+            _redact(record, secret, redactions[secret])
         return record
 
-    async def _take(self, step: Step) -> None:
+    async def _run_step(self, step: Step) -> None:
         observer, injector = self._observer, self._injector
-        if self._stuck():
+        if self._describe_stuck_deletion():
             # Like kubectl, the user waits for a deletion to finish.
             observer.heal_faults()
-            await self._until(finalizers=self._stuck)
+            await self._await_invariants(finalizers=self._describe_stuck_deletion)
         observer.step += 1
         self._before_step(observer.step)
         observer.remark("user", step.text)
@@ -376,62 +395,77 @@ class OperatorRun(ClusterRun[Record]):
             injector.release(observer.step)
 
     async def _await_reaction(self, waited_s: float) -> None:
-        waiter, step, steps_s = self._waiter, self._observer.step, self._timing.steps_s
+        """Wait as long as the step took without faults, less ``waited_s``, and for quiescence."""
+        waiter = self._waiter
+        step = self._observer.step
+        steps_s = self._timing.steps_s
         await waiter.quiescence(at_least_s=steps_s[step] - waited_s if step < len(steps_s) else 0)
-        if self._first and (step or not self._test.steps):
+        if self._is_first_run and (step or not self._test.steps):
             await waiter.linger()
 
-    async def _judge(self) -> None:
-        observer, test, fault_free = self._observer, self._test, self._fault_free
+    async def _check_final_state(self) -> None:
+        observer = self._observer
+        test = self._test
+        fault_free = self._fault_free
         # A fault that has not been injected yet stays armed: the operator may be backing off.
         observer.heal_faults()
         await self._waiter.retries()
         await self._waiter.sleep(self._timing.final_wait_s)
-        if self._first:
+        if self._is_first_run:
             # By now the operator has installed whatever definitions it brings.
             for option, checks in (("expect", test.expect), ("always", test.always)):
                 if problem := unknown_name(checks, observer.objects):
                     raise InvalidTest(f"{option}: {problem}")
-        if self._first and test.steps:
+        if self._is_first_run and test.steps:
             await self._waiter.until(progress=lambda: "" if self.record.wrote else "no write yet")
         if not fault_free and test.steps:
-            observer.violate("progress", _idleness(self.record, self._user.changed))
-        await self._until(
-            finalizers=self._stuck,
+            observer.violate(
+                "progress", _describe_lack_of_progress(self.record, self._user.changed)
+            )
+        await self._await_invariants(
+            finalizers=self._describe_stuck_deletion,
             expect=lambda: failure(test.expect, observer.objects),
-            final_state=self._comparison(fault_free, self._mask) if fault_free else str,
+            final_state=self._comparison(fault_free, self._mask) if fault_free else lambda: "",
         )
         self.record.end = dict(observer.state)
         observer.step += 1
         if fault_free:
             observer.violate("no-loss", loss(self.record, fault_free, len(test.steps)))
-        elif self._first and "idempotent" not in test.without:
+        elif self._is_first_run and "idempotent" not in test.without:
             differs = self._comparison(self.record, self._mask.learn_volatile([self.record]))
             observer.remark("user", "restart the operator")
             self._supervisor.kill()
-            await self._until(idempotent=differs)
+            await self._await_invariants(idempotent=differs)
         await anyio.lowlevel.checkpoint()
 
-    async def _clear_away(self, there_before: set[Key]) -> None:
-        def left() -> list[Key]:
-            born = {(c.key, c.revision) for c in self.record.changes if c.before is None}
+    async def _check_cleanup(self, initial_keys: set[Key]) -> None:
+        """Delete the user's objects, and check that those of the operator disappear too."""
+
+        def leaked_keys() -> list[Key]:
+            creations = {
+                (change.key, change.revision)
+                for change in self.record.changes
+                if change.before is None
+            }
             writes = ((key_of(line), line.version) for line in self.record.lines if is_write(line))
             state = self._observer.state
-            made = (state.keys() & (key for key, _ in born & set(writes))) - there_before
-            return sorted(key for key in made if not self._mask.may_remain(key, state))
+            created_by_operator = {key for key, _ in creations.intersection(writes)}
+            remaining = (state.keys() & created_by_operator) - initial_keys
+            return sorted(key for key in remaining if not self._mask.may_remain(key, state))
 
-        def leaked() -> str:
-            return next(
-                (f"{key} is still there after the user deleted everything" for key in left()), ""
-            )
+        def describe_leak() -> str:
+            keys = leaked_keys()
+            return f"{keys[0]} is still there after the user deleted everything" if keys else ""
 
-        # What a function has made is not known, and so cannot be cleared away.
+        # The objects that a function step created are unknown, and so cannot be deleted.
         if self._user.made and not any(step.done for step in self._test.steps):
             self._observer.remark("user", "delete everything")
-            await self._user.clear_away(there_before)
+            await self._user.clear_away(initial_keys)
             self._waiter.awaits_polls = False  # The invariants say when all is gone.
-            await self._until(finalizers=self._stuck, no_leak=leaked)
-            self.record.leaks = frozenset(key.resource for key in left())
+            await self._await_invariants(
+                finalizers=self._describe_stuck_deletion, no_leak=describe_leak
+            )
+            self.record.leaks = frozenset(key.resource for key in leaked_keys())
 
     def _comparison(self, other: Record, mask: Mask) -> Callable[[], str]:
         """Return a function that describes how the state differs from the end of ``other``."""
@@ -439,19 +473,19 @@ class OperatorRun(ClusterRun[Record]):
         @lru_cache(1)
         def difference(changes: int) -> str:
             resources = written(self.record) | written(other)
-            now = evolve(self.record, end=self._observer.state)
-            return next(map(str, mask.between(now, other, resources)), "")
+            current = evolve(self.record, end=self._observer.state)
+            return next(map(str, mask.between(current, other, resources)), "")
 
         return lambda: difference(self._observer.changes)
 
-    def _stuck(self) -> str:
+    def _describe_stuck_deletion(self) -> str:
         for key in sorted(self._user.deleted & self._observer.state.keys()):
             metadata = self._observer.state[key]["metadata"]
             if "deletionTimestamp" in metadata:
                 return f"{key} does not go: its finalizers are {metadata.get('finalizers', [])}"
         return ""
 
-    async def _until(self, **invariants: Callable[[], str]) -> None:
-        if objection := await self._waiter.until(**invariants):
-            self._observer.violate(*objection)
+    async def _await_invariants(self, **invariants: Callable[[], str]) -> None:
+        if violation := await self._waiter.until(**invariants):
+            self._observer.violate(*violation)
             await anyio.lowlevel.checkpoint()

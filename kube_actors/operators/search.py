@@ -75,30 +75,31 @@ def search(
     Raises:
         InvalidTest: The test cannot be run.
     """
-    points, seeds = _parsed(inject), list(islice(seeds, budget))
-    known = read_accepted(accepted)
-    kept = Cache.open(cache, test, [Path(accepted)] if accepted else [])
-    baseline = Baseline(test, jobs or default_jobs(test), kept)
+    points = _parse_points(inject)
+    seeds = list(islice(seeds, budget))
+    accepted_ids = read_accepted(accepted)
+    run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
+    baseline = Baseline(test, jobs or default_jobs(test), run_cache)
     test, verdict = baseline.test, baseline.verdict
     if baseline.usable:
         steps = len(test.steps)
         verdict.possible, verdict.pruned = find_points(verdict.fault_free, steps, test.faults)
-        runs = _Runs(test, baseline, findings_max, progress, known)
+        runs = _Runs(test, baseline, findings_max, progress, accepted_ids)
         if points:
-            words = " ".join(f"{option}inject {point}" for point in points)
+            replay = " ".join(f"{option}inject {point}" for point in points)
             seed = seeds[0] if seeds else 0
             if seed:
-                words = f"{option}seed {seed} {words}"
+                replay = f"{option}seed {seed} {replay}"
             # A pytest test has the faults in its own arguments, and is simply run again.
-            runs.make([Plan(seed, points, option.rpartition(" ")[0] or words)])
-            if lost := {point.fault for point in set(points) - verdict.covered}:
+            runs.make([Plan(seed, points, option.rpartition(" ")[0] or replay)])
+            if unreached := {point.fault for point in set(points) - verdict.covered}:
                 verdict.notes.append("an injection point was not reached: the others were tried")
                 plans = _plans(test, verdict, (), True, option)
-                runs.make([plan for plan in plans if plan.faults[0].fault in lost], budget)
+                runs.make([plan for plan in plans if plan.faults[0].fault in unreached], budget)
         else:
             runs.make(_plans(test, verdict, seeds, explore, option), budget, expired)
-    verdict.notes += kept.notes
-    conclude(verdict, known, strict=strict, searched=baseline.usable)
+    verdict.notes += run_cache.notes
+    conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     verdict.lines = test.operator.lines_missed() if baseline.jobs == 1 else ""
     return verdict
 
@@ -122,10 +123,10 @@ def default_jobs(test: OperatorTest) -> int:
     return max(cores, min(_OVERLAP * cores, _OVERLAPPING_MAX)) if test.operator.real_time else cores
 
 
-def _parsed(given: Iterable[str | InjectionPoint]) -> tuple[InjectionPoint, ...]:
+def _parse_points(inject: Iterable[str | InjectionPoint]) -> tuple[InjectionPoint, ...]:
     try:
-        several = [given] if isinstance(given, str) else given
-        points = (parse_point(point) if isinstance(point, str) else point for point in several)
+        items = [inject] if isinstance(inject, str) else inject
+        points = (parse_point(point) if isinstance(point, str) else point for point in items)
         return tuple(dict.fromkeys(points))
     except ValueError as error:
         raise InvalidTest(f"inject: {error}") from None
@@ -139,7 +140,10 @@ def _plans(
     option: str,
 ) -> list[Plan]:
     possible = verdict.possible
-    chosen = set(range(1, explore * len(possible) + 1) if isinstance(explore, bool) else explore)
+    if isinstance(explore, bool):
+        chosen = set(range(1, len(possible) + 1)) if explore else set()
+    else:
+        chosen = set(explore)
     if max(chosen, default=0) > len(possible):
         raise InvalidTest(f"there is no point {max(chosen)}: this scenario has {len(possible)}")
     if (seeds or explore) and not (possible or verdict.findings):
@@ -148,8 +152,13 @@ def _plans(
             f"no fault can be injected into this test ({faults}): choose other faults"
         )
     numbered = enumerate(possible, 1)
-    plans = [Plan(0, (point,), f"{option}point {n}") for n, point in numbered if n in chosen]
-    return plans + [Plan(n, random_points(n, possible), f"{option}seed {n}") for n in seeds]
+    plans = [
+        Plan(0, (point,), f"{option}point {number}")
+        for number, point in numbered
+        if number in chosen
+    ]
+    plans += [Plan(seed, random_points(seed, possible), f"{option}seed {seed}") for seed in seeds]
+    return plans
 
 
 class _Runs:
@@ -163,17 +172,23 @@ class _Runs:
         progress: Progress,
         accepted: Collection[str] = (),
     ) -> None:
-        self._test, self._baseline, self._verdict = test, baseline, baseline.verdict
-        self._findings_max, self._progress, self._accepted = findings_max, progress, accepted
+        self._test = test
+        self._baseline = baseline
+        self._verdict = baseline.verdict
+        self._findings_max = findings_max
+        self._progress = progress
+        self._accepted = accepted
 
     def make(
         self, plans: Sequence[Plan], budget: int = 1, expired: Callable[[], bool] = lambda: False
     ) -> None:
-        verdict, cache, count = self._verdict, self._baseline.cache, min(len(plans), budget)
+        verdict = self._verdict
+        cache = self._baseline.cache
+        count = min(len(plans), budget)
         planned = verdict.runs + count
         queue = PlanQueue(plans, verdict.fault_free, cache.turn)
         self._progress(verdict, planned)
-        if self._test is not verdict.test and self._has_enough():
+        if self._test is not verdict.test and self._has_enough_findings():
             return
         shared = (plan.faults for plan in plans if plan.seed == SEED and count > 1)
         steps = worthwhile_steps(shared)
@@ -182,47 +197,49 @@ class _Runs:
             closing(self._outcomes(queue, count, checkpoints)) as outcomes,
         ):
             for plan, outcome in outcomes:
-                known, ids = len(verdict.findings), verdict.ids
+                count_before = len(verdict.findings)
+                ids_before = verdict.ids
                 self._add(plan, outcome)
-                queue.observe(plan, outcome.record, len(verdict.findings) - known)
-                cache.add(name_of(plan), revealed=verdict.ids != ids)
+                queue.observe(plan, outcome.record, len(verdict.findings) - count_before)
+                cache.add(name_of(plan), revealed=verdict.ids != ids_before)
                 self._progress(verdict, planned)
-                if self._has_enough():
+                if self._has_enough_findings():
                     break
                 if verdict.runs < planned and expired():
                     verdict.notes.append("stopped early, by the time limit")
                     break
 
-    def _has_enough(self) -> bool:
+    def _has_enough_findings(self) -> bool:
         return count_new(self._verdict, self._accepted) >= self._findings_max
 
     def _outcomes(
         self, queue: PlanQueue, count: int, checkpoints: Checkpoints
     ) -> Generator[tuple[Plan, Outcome], None, None]:
-        verdict, started = self._verdict, deque[Plan]()
+        verdict = self._verdict
+        started: deque[Plan] = deque()
 
         def tasks(plans: Iterable[Plan]) -> Iterator[tuple[Plan, Mask, list[Cause]]]:
             for plan in plans:
                 started.append(plan)
-                yield (
-                    plan,
-                    verdict.mask,
-                    [c for f in verdict.findings if f.faults for c in f.causes],
-                )
+                with_faults = [finding for finding in verdict.findings if finding.faults]
+                known_causes = [cause for finding in with_faults for cause in finding.causes]
+                yield plan, verdict.mask, known_causes
 
         def work(task: tuple[Plan, Mask, list[Cause]]) -> Outcome:
-            plan, mask, known = task
+            plan, mask, known_causes = task
             record = checkpoints.run(self._test, plan.seed, plan.faults, verdict.fault_free, mask)
-            return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known)
+            return Attempt(self._test, verdict.fault_free, mask).confirm(plan, record, known_causes)
 
         # Virtual time promises the same result with any number of workers. So its runs are chosen
         # in rounds, each after all earlier outcomes are known.
-        made, in_rounds = 0, queue.adapts and not self._test.operator.real_time
-        while made < count:
-            size = min(count - made, max(_ROUND_MIN, made)) if in_rounds else count
+        run_count = 0
+        in_rounds = queue.adapts and not self._test.operator.real_time
+        while run_count < count:
+            size = min(count - run_count, max(_ROUND_MIN, run_count)) if in_rounds else count
             chosen = (queue.pop() for _ in range(size))
             pending = tasks(list(chosen) if in_rounds else chosen)
-            made, jobs = made + size, max(1, min(self._baseline.jobs, size))
+            run_count = run_count + size
+            jobs = max(1, min(self._baseline.jobs, size))
             with closing(run_in_order(work, pending, jobs=jobs)) as outcomes:
                 for outcome in outcomes:
                     plan = started.popleft()
@@ -231,26 +248,31 @@ class _Runs:
                     yield plan, outcome
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
-        verdict, record = self._verdict, outcome.record
+        verdict = self._verdict
+        record = outcome.record
         verdict.runs += 1
-        verdict.missed += not record.happened
+        if not record.happened:
+            verdict.missed += 1
         verdict.lasted_s += record.lasted_s
         happened = tuple(plan.faults[index] for index in sorted({*record.happened}))
         verdict.covered.update(happened)
         if plan.replay.endswith(f"seed {plan.seed}"):
             verdict.digests[plan.seed] = record.digest
-        seen = self._findings(record, plan.faults)
-        if not all(self._known(finding) is not None for finding in seen):
-            seen = [
-                finding for found in outcome.confirmed for finding in self._unexcused(found, plan)
+        findings = self._findings(record, plan.faults)
+        if any(self._index_of_cause(finding) is None for finding in findings):
+            findings = [
+                finding
+                for confirmed in outcome.confirmed
+                for finding in self._unexcused(confirmed, plan)
             ]
             if outcome.recovery_s:
                 verdict.slow.append(outcome.recovery_s)
             for finding in outcome.unconfirmed:
                 if not any(known.cause.explains(finding.cause) for known in verdict.warnings):
-                    verdict.warnings.append(self._completed(finding, plan))
-        indexes = [self._file(finding, plan) for finding in seen]
-        verdict.broken += any(finding.faults for finding in seen)
+                    verdict.warnings.append(self._with_run_details(finding, plan))
+        indexes = [self._add_finding(finding, plan) for finding in findings]
+        if any(finding.faults for finding in findings):
+            verdict.broken += 1
         first = min(indexes, default=None)
         result = RunResult(plan.replay, plan.faults, bool(happened), first, happened=happened)
         verdict.results.append(result)
@@ -265,12 +287,15 @@ class _Runs:
             return [finding]
         if self._baseline.excuses(finding.record):
             return []
-        blamed = self._baseline.path_dependence(finding.record) if finding.faults else (None, None)
-        error, warning = (
-            diagnosis and evolve(diagnosis, revealed_by=finding.faults) for diagnosis in blamed
-        )
-        self._verdict.warnings += [self._completed(warning, plan)] if warning else []
-        return [*filter(None, [error]), *self._remaining(finding)]
+        findings = []
+        if finding.faults:
+            error, warning = self._baseline.path_dependence(finding.record)
+            if error:
+                findings.append(evolve(error, revealed_by=finding.faults))
+            if warning:
+                warning = evolve(warning, revealed_by=finding.faults)
+                self._verdict.warnings.append(self._with_run_details(warning, plan))
+        return findings + self._remaining(finding)
 
     def _remaining(self, finding: Diagnosis) -> list[Diagnosis]:
         """Describe the differences under the current mask; call those without faults a race."""
@@ -286,20 +311,21 @@ class _Runs:
             self._verdict.mask = self._verdict.mask.hide(
                 [difference[:2] for difference in differences]
             )
-        found = evolve(finding, invariant=name, record=record, differences=tuple(differences))
-        return [] if name in self._test.without else [found]
+        updated = evolve(finding, invariant=name, record=record, differences=tuple(differences))
+        return [] if name in self._test.without else [updated]
 
-    def _known(self, finding: Diagnosis) -> int | None:
+    def _index_of_cause(self, finding: Diagnosis) -> int | None:
         for index, known in enumerate(self._verdict.findings):
             if known.explains(finding):
                 return index
         return None
 
-    def _file(self, finding: Diagnosis, plan: Plan) -> int:
+    def _add_finding(self, finding: Diagnosis, plan: Plan) -> int:
         """Add a failed run to the finding that has its cause, or as a new one; return the index."""
-        findings, index = self._verdict.findings, self._known(finding)
+        findings = self._verdict.findings
+        index = self._index_of_cause(finding)
         if index is None:
-            findings.append(self._completed(finding, plan))
+            findings.append(self._with_run_details(finding, plan))
             return len(findings) - 1
         known = findings[index]
         symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
@@ -308,7 +334,7 @@ class _Runs:
         findings[index] = evolve(known, also=(*known.also, trigger))
         return index
 
-    def _completed(self, finding: Diagnosis, plan: Plan) -> Diagnosis:
+    def _with_run_details(self, finding: Diagnosis, plan: Plan) -> Diagnosis:
         verdict = self._verdict
         reference = finding.reference or verdict.fault_free
         divergence = verdict.mask.divergence(finding.record, reference, finding.differences)

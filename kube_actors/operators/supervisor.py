@@ -8,50 +8,60 @@ from kube_actors.operators.observer import Observer
 from kube_actors.operators.runners import Life
 
 _RESTART_S = 0.2
-_ENDS_MAX = 3
-"""Beside those that faults excuse: to give up and be started again is a way to survive them."""
+_EXITS_MAX = 3
+"""Not counting those that faults excuse: to exit and restart is a valid way to survive a fault."""
 
 
 class Supervisor:
     """Keeps the operator running during one run, except while ``away`` is above 0.
 
-    ``away`` counts the active faults that keep the operator down.
+    Attributes:
+        away: The number of active faults that keep the operator down.
+        excused: The number of exits that the injected faults account for.
+        heard: Whether the running instance has had a response from the API.
     """
 
     def __init__(self, pod: Pod, observer: Observer) -> None:
-        self._pod, self._observer = pod, observer
-        self._life: Life | None = None
+        self._pod = pod
+        self._observer = observer
+        self._instance: Life | None = None
         self.away = self.excused = 0
         self.heard = False
 
     @property
     def at_work(self) -> bool:
         """True if the operator is starting or using the CPU, so its silence is not quiescence."""
-        return not self.away and (self._life is None or not self.heard or self._life.busy())
+        return not self.away and (self._instance is None or not self.heard or self._instance.busy())
 
     def hear(self, line: Traced) -> None:
         """Mark the operator as started when its first request gets a response."""
-        if not self.heard and self._life is not None and line.code:
-            self.heard, self._observer.stirred_s = True, anyio.current_time()
+        if not self.heard and self._instance is not None and line.code:
+            self.heard = True
+            self._observer.stirred_s = anyio.current_time()
 
     def kill(self) -> None:
         """Kill the operator at once, as SIGKILL does."""
-        life, self._life = self._life, None
-        if life is not None:
-            life.kill()
+        instance = self._instance
+        self._instance = None
+        if instance is not None:
+            instance.kill()
             self._observer.remark("operator", "is killed")
 
     async def run(self) -> None:
         """Start and restart the operator until cancelled; a crash loop violates ``alive``."""
-        ends = 0
+        exits = 0
         while True:
             if not self.away:
-                self._life, self.heard = self._pod.life(), False
+                self._instance = self._pod.life()
+                self.heard = False
                 self._observer.remark("operator", "starts")
-                how = await self._life.run()
-                if self._life:
-                    self._life, ends = None, ends + 1
-                    self._observer.remark("operator", f"ends: {how}")
-                if ends >= _ENDS_MAX + self.excused:
-                    self._observer.violate("alive", f"it has ended {ends} times, at last: {how}")
+                reason = await self._instance.run()
+                if self._instance:
+                    self._instance = None
+                    exits = exits + 1
+                    self._observer.remark("operator", f"ends: {reason}")
+                if exits >= _EXITS_MAX + self.excused:
+                    self._observer.violate(
+                        "alive", f"it has ended {exits} times, at last: {reason}"
+                    )
             await anyio.sleep(_RESTART_S)

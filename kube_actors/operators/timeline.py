@@ -25,17 +25,17 @@ class Entry(NamedTuple):
 
 def entries_of(record: Record) -> list[Entry]:
     """Merge the operator's log with the recorded events that concern it; collapse repeats."""
-    known = written(record) | {key_of(line).resource for line in record.lines}
+    resources = written(record) | {key_of(line).resource for line in record.lines}
     entries: list[Entry] = []
     for entry in _merged(record):
-        what = entry.what
-        if isinstance(what, Change) and what.key.resource not in known:
+        event = entry.what
+        if isinstance(event, Change) and event.key.resource not in resources:
             continue
-        if isinstance(what, Traced) and (
-            what.fault or not what.resource or what.event == "BOOKMARK"
+        if isinstance(event, Traced) and (
+            event.fault or not event.resource or event.event == "BOOKMARK"
         ):
             continue
-        if entries and _identity(entries[-1].what) == _identity(what):
+        if entries and _identity(entries[-1].what) == _identity(event):
             entries[-1] = entries[-1]._replace(times=entries[-1].times + 1)
         else:
             entries.append(entry)
@@ -50,45 +50,50 @@ def changed_fields(change: Change) -> list[tuple[str, Any, Any]]:
 
 def recording_of(record: Record, divergence: Change | None = None) -> Recording:
     """Convert a run for the simulator's timeline page and for Perfetto."""
-    drawn = Recording("operator test", record.seed)
-    drawn.lane("user", "operator", "API", "store")
-    for number, (at_s, _, what, _) in enumerate(_merged(record)):
-        if isinstance(what, LogLine):
-            drawn.event(number, at_s, "operator", "log", readable(what.text))
-        elif isinstance(what, Traced):
-            source, target = ("API", "operator") if what.event else ("operator", "API")
-            kind = what.fault or what.event or what.verb
-            if what.event != "BOOKMARK":
-                drawn.message(number, at_s, source, target, at_s, kind, str(what))
-        elif isinstance(what, Change):
-            drawn.event(number, at_s, "store", "commit", str(what.key), index=what.revision)
-            kind = "divergence" if what == divergence else "object"
-            drawn.event(number, at_s, "store", kind, f"{what.key}: {_summary(what)}")
-        elif what.who == "fault":
-            drawn.window("operator", at_s, at_s, *what.text.split(" ", 1))
-        elif what.who == "operator":
-            drawn.event(number, at_s, "operator", _KINDS[what.text.split()[0]], what.text)
+    recording = Recording("operator test", record.seed)
+    recording.lane("user", "operator", "API", "store")
+    for number, (at_s, _, event, _) in enumerate(_merged(record)):
+        if isinstance(event, LogLine):
+            recording.event(number, at_s, "operator", "log", readable(event.text))
+        elif isinstance(event, Traced):
+            source, target = ("API", "operator") if event.event else ("operator", "API")
+            kind = event.fault or event.event or event.verb
+            if event.event != "BOOKMARK":
+                recording.message(number, at_s, source, target, at_s, kind, str(event))
+        elif isinstance(event, Change):
+            recording.event(number, at_s, "store", "commit", str(event.key), index=event.revision)
+            kind = "divergence" if event == divergence else "object"
+            recording.event(number, at_s, "store", kind, f"{event.key}: {_summary(event)}")
+        elif event.who == "fault":
+            recording.window("operator", at_s, at_s, *event.text.split(" ", 1))
+        elif event.who == "operator":
+            recording.event(number, at_s, "operator", _KINDS[event.text.split()[0]], event.text)
         else:
-            drawn.event(number, at_s, "user", "note", what.text)
+            recording.event(number, at_s, "user", "note", event.text)
     for invariant, violation in record.violations.items():
-        drawn.violation(len(record.moments), drawn.end_s, "operator", invariant, violation.text)
-    return drawn
+        recording.violation(
+            len(record.moments), recording.end_s, "operator", invariant, violation.text
+        )
+    return recording
 
 
 def _merged(record: Record) -> Iterator[Entry]:
-    lines, step = record.output[::-1], 0
+    """Interleave the log lines with the other events, in the order in which they happened."""
+    lines = record.output[::-1]
+    step = 0
     for position, moment in enumerate(record.moments):
         while lines and lines[-1].position <= position:
-            yield Entry(lines[-1].at_s, step, lines.pop())
+            line = lines.pop()
+            yield Entry(line.at_s, step, line)
         yield Entry(*moment)
         step = moment.step
     yield from (Entry(line.at_s, step, line) for line in reversed(lines))
 
 
-def _identity(what: Traced | Change | Remark | LogLine) -> object:
-    if isinstance(what, Traced) and what.code:
-        return what.about, what.code
-    return what.text if isinstance(what, LogLine) else id(what)
+def _identity(event: Traced | Change | Remark | LogLine) -> object:
+    if isinstance(event, Traced) and event.code:
+        return event.about, event.code
+    return event.text if isinstance(event, LogLine) else id(event)
 
 
 def _summary(change: Change) -> str:

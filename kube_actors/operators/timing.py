@@ -96,27 +96,27 @@ def describe_timing(timing: Timing) -> str:
         "slowest step": max(timing.steps_s, default=0),
     }
     reasons = ", ".join(f"{name} {value:.0f} s" for name, value in learned.items() if value >= 1)
-    return f"waited up to {timing.settle_s:.0f} s to converge" + (
-        reasons and f"; learned {reasons}"
-    )
+    text = f"waited up to {timing.settle_s:.0f} s to converge"
+    return f"{text}; learned {reasons}" if reasons else text
 
 
 def _poll_periods(moments: list[Moment]) -> Iterator[tuple[str, float]]:
     """Yield the unwatched resources that are read repeatedly with no watch event as the cause."""
-    watched, last_s = set(), dict[str, float]()
+    watched = set()
+    last_s: dict[str, float] = {}
     gaps: dict[str, list[float]] = defaultdict(list)
-    for at_s, _, what in moments:
-        if isinstance(what, Remark) and what.who == "operator":
+    for at_s, _, event in moments:
+        if isinstance(event, Remark) and event.who == "operator":
             last_s.clear()
-        elif not isinstance(what, Traced) or what.resource in ("", *NOISE):
+        elif not isinstance(event, Traced) or event.resource in ("", *NOISE):
             continue
-        elif what.event in EVENTS:
+        elif event.event in EVENTS:
             last_s.clear()
-        elif what.verb == "watch":
-            watched.add(what.resource)
-        elif what.verb in _READS and what.code:
-            gaps[what.resource].append(at_s - last_s.get(what.resource, at_s))
-            last_s[what.resource] = at_s
+        elif event.verb == "watch":
+            watched.add(event.resource)
+        elif event.verb in _READS and event.code:
+            gaps[event.resource].append(at_s - last_s.get(event.resource, at_s))
+            last_s[event.resource] = at_s
     for resource, gaps_s in gaps.items():
         if resource not in watched and sum(gap > max(gaps_s) / 2 for gap in gaps_s) >= 2:
             yield resource, max(gaps_s)
@@ -132,19 +132,21 @@ def reactions(moments: list[Moment], mask: Mask) -> Iterator[Moment]:
     versions = {line.version for line in writes}
     deleted = {key_of(line) for line in writes if line.verb == "delete"}
     for moment in moments:
-        if not isinstance(change := moment.what, Change):
+        change = moment.what
+        if not isinstance(change, Change):
             continue
         if (change.revision in versions or change.key in deleted) and mask.matters(change):
             yield moment
 
 
 def _backoffs(moments: list[Moment]) -> Iterator[float]:
+    """Yield for each request the time since it last failed, or 0 if it is not a retry."""
     failed_s: dict[tuple[int, str], float] = {}
-    for at_s, step, what in moments:
-        if isinstance(what, Traced) and what.code and what.resource not in NOISE:
-            yield at_s - failed_s.pop((step, what.about), at_s)
-            if what.code >= (429 if what.verb == "create" else 409):
-                failed_s[step, what.about] = at_s
+    for at_s, step, event in moments:
+        if isinstance(event, Traced) and event.code and event.resource not in NOISE:
+            yield at_s - failed_s.pop((step, event.about), at_s)
+            if event.code >= (429 if event.verb == "create" else 409):
+                failed_s[step, event.about] = at_s
 
 
 class PendingWork:
@@ -160,7 +162,9 @@ class PendingWork:
     def __init__(
         self, timing: Timing, pace: float, mask: Mask, lease_duration: Callable[[Key], float]
     ) -> None:
-        self._timing, self._pace, self._mask = timing, pace, mask
+        self._timing = timing
+        self._pace = pace
+        self._mask = mask
         self._lease_duration = lease_duration
         self._changes: list[tuple[float, Change]] = []
         self._not_polled: set[str] = set()
@@ -173,33 +177,35 @@ class PendingWork:
         self._watched: set[str] = set()
         self._failed_s: dict[str, float] = {}
         self._injected: set[str] = set()
-        self._leading, self._lease_ends_s = False, 0.0
+        self._leading = False
+        self._lease_ends_s = 0.0
         self._step_s = at_s
 
     def add(self, moment: Moment) -> None:
         """Update the inferred state with the next entry of the run's record."""
-        at_s, _, what = moment
-        if isinstance(what, Change):
-            self._changes.append((at_s, what))
-        elif isinstance(what, Remark):
-            if what.who == "operator":
+        at_s, _, event = moment
+        if isinstance(event, Change):
+            self._changes.append((at_s, event))
+        elif isinstance(event, Remark):
+            if event.who == "operator":
                 self._restart(at_s)
-            elif what.who == "user":
+            elif event.who == "user":
                 self._step_s = at_s
-        elif what.resource == "leases" or self._lease_duration(key_of(what)):
-            self._add_lease_request(at_s, what)
-        elif what.fault in ("status", "lose-answer"):
-            self._injected.add(what.resource)
-        elif what.code:
-            self._failed_s.pop(what.resource, None)
-            if what.resource in self._injected:
-                self._injected.remove(what.resource)
-                self._failed_s[what.resource] = at_s
-            if what.verb == "watch":
-                self._watched.add(what.resource)
-            elif what.verb in _READS:
-                self._read_s[what.resource] = at_s
-            self._leading |= is_write(what) and what.code < 300 and bool(self._lease_ends_s)
+        elif event.resource == "leases" or self._lease_duration(key_of(event)):
+            self._add_lease_request(at_s, event)
+        elif event.fault in ("status", "lose-answer"):
+            self._injected.add(event.resource)
+        elif event.code:
+            self._failed_s.pop(event.resource, None)
+            if event.resource in self._injected:
+                self._injected.remove(event.resource)
+                self._failed_s[event.resource] = at_s
+            if event.verb == "watch":
+                self._watched.add(event.resource)
+            elif event.verb in _READS:
+                self._read_s[event.resource] = at_s
+            if self._lease_ends_s and is_write(event) and event.code < 300:
+                self._leading = True
 
     def _add_lease_request(self, at_s: float, line: Traced) -> None:
         if not (line.code and line.name) or line.namespace == "kube-node-lease":
@@ -229,16 +235,18 @@ class PendingWork:
         for resource in (self._read_s.keys() & resources) - self._watched - self._not_polled:
             if timing.learned:
                 period_s = timing.polls_s.get(resource, 0) * self._pace
-                next_s, last_s = 1.5 * period_s, _POLLS_MAX * period_s
+                poll_timeout_s = 1.5 * period_s
+                step_timeout_s = _POLLS_MAX * period_s
             elif self._watched.intersection(resources):
                 continue  # It reads this one on demand, or else the run lingers for its poll.
             else:
-                next_s = max(timing.settle_s, _FIRST_POLL_S) * self._pace
-                last_s = 2 * next_s
+                poll_timeout_s = max(timing.settle_s, _FIRST_POLL_S) * self._pace
+                step_timeout_s = 2 * poll_timeout_s
             read_s = self._read_s[resource]
-            if now_s > read_s + next_s and not timing.learned:
+            if now_s > read_s + poll_timeout_s and not timing.learned:
                 self._not_polled.add(resource)
-            if now_s < min(read_s + next_s, self._step_s + last_s) and self._changed_since(read_s):
+            deadline_s = min(read_s + poll_timeout_s, self._step_s + step_timeout_s)
+            if now_s < deadline_s and self._changed_since(read_s):
                 return True
         return False
 

@@ -23,7 +23,7 @@ from kube_actors.operators.definition import (
 from kube_actors.operators.observer import Observer
 from kube_actors.operators.record import Key
 
-_ALMIGHTY = """
+_CLUSTER_ADMIN_ACCOUNT = """
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: operator, namespace: default}}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -32,12 +32,12 @@ metadata: {name: "kube-actors:operator"}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{kind: ServiceAccount, name: operator, namespace: default}]
 """
-_PATIENCE_S = 600.0
+_TIMEOUT_S = 600.0
 _START_S = 60.0
 _WAIT_SETTLES = 5
 _WEBHOOK_DOWN = re.compile("failed calling webhook|conversion webhook for .* failed")
 _T = TypeVar("_T")
-_TOKEN = Blob(b'{"spec": {"expirationSeconds": 31536000}}')
+_TOKEN_REQUEST = Blob(b'{"spec": {"expirationSeconds": 31536000}}')
 
 
 class User:
@@ -50,8 +50,10 @@ class User:
     def __init__(
         self, client: Client, test: OperatorTest, observer: Observer, faults: Sized
     ) -> None:
-        self._test, self._observer, self._faults = test, observer, faults
-        self._client = client.hurried(attempt_s=_PATIENCE_S, patience_s=_PATIENCE_S)
+        self._test = test
+        self._observer = observer
+        self._faults = faults
+        self._client = client.hurried(attempt_s=_TIMEOUT_S, patience_s=_TIMEOUT_S)
         self._defined: set[tuple[str, str]] = set()
         self.made: dict[Key, Kind] = {}
         self.deleted: set[Key] = set()
@@ -67,14 +69,14 @@ class User:
         await self.take(test.setup)
         self.made.clear()
         if not test.account:
-            await self._client.apply("---" + _ALMIGHTY)
+            await self._client.apply("---" + _CLUSTER_ADMIN_ACCOUNT)
         namespace, name = (test.account or "default/operator").split("/")
         path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token"
-        answer = await self._client.raw(ApiRequest("POST", path, body=_TOKEN))
-        said = orjson.loads(answer.body)
-        if answer.status >= 400:
-            raise InvalidTest(f"account: {said['message']}: put it into the setup")
-        return namespace, said["status"]["token"]
+        response = await self._client.raw(ApiRequest("POST", path, body=_TOKEN_REQUEST))
+        body = orjson.loads(response.body)
+        if response.status >= 400:
+            raise InvalidTest(f"account: {body['message']}: put it into the setup")
+        return namespace, body["status"]["token"]
 
     async def take(self, step: Step) -> None:
         """Perform one step. Raises StepRejected, an InvalidTest, if the API rejects it."""
@@ -83,7 +85,7 @@ class User:
                 await self._apply(obj)
             if step.deleted:
                 kind = (await self._client.discover()).find(step.deleted[0])
-                # What the operator makes may not be there yet, with faults.
+                # With faults, an object that the operator creates may not exist yet.
                 tolerated = [StatusError] if self._faults else []
                 with suppress(*tolerated):
                     _, name, namespace = step.deleted
@@ -99,19 +101,21 @@ class User:
             raise StepRejected(f"{step.text}: {error}") from None
 
     async def clear_away(self, there_before: set[Key]) -> None:
-        """Delete what the steps have made."""
+        """Delete the objects that the steps created."""
         for key, kind in reversed(self.made.items()):
             if key not in there_before:
                 with suppress(StatusError):
                     await self._delete(kind, key)
 
-    async def _wait_for(self, text: str, target: str, condition: str, place: str | None) -> None:
+    async def _wait_for(
+        self, text: str, target: str, condition: str, namespace: str | None
+    ) -> None:
         # A fault that lasts until the next step would keep the condition from coming true.
         self._observer.heal_faults()
         timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
         try:
             await self._client.wait_for(
-                target, condition, timeout_s=timeout_s, namespace=place or self._test.namespace
+                target, condition, timeout_s=timeout_s, namespace=namespace or self._test.namespace
             )
         except TimeoutError:
             self._observer.violate("expect", f"the step `{text}` timed out")
@@ -121,32 +125,38 @@ class User:
 
     async def _await_definition(self, obj: Object) -> None:
         """Wait for the CRD of an object, which the operator may still be about to install."""
-        observer, pace = self._observer, self._test.operator.pace
-        wanted = obj["apiVersion"].partition("/")[0], obj["kind"]
+        observer = self._observer
+        pace = self._test.operator.pace
+        group_kind = obj["apiVersion"].partition("/")[0], obj["kind"]
         deadline_s = anyio.current_time() + self._test.settle_s * pace
-        while wanted not in self._defined and not any(
-            (crd["spec"]["group"], crd["spec"]["names"]["kind"]) == wanted
-            for key, crd in observer.objects.items()
-            if key.resource == "customresourcedefinitions"
-        ):
+
+        def is_installed() -> bool:
+            return any(
+                (crd["spec"]["group"], crd["spec"]["names"]["kind"]) == group_kind
+                for key, crd in observer.objects.items()
+                if key.resource == "customresourcedefinitions"
+            )
+
+        while group_kind not in self._defined and not is_installed():
             if anyio.current_time() > deadline_s:
                 if self._faults:
                     observer.violate("alive", f"it never installs the CRD of {obj['kind']}")
                 return  # The API's error names the kind.
             observer.heal_faults()
             await anyio.sleep(pace)
-        self._defined.add(wanted)
+        self._defined.add(group_kind)
 
     async def _apply(self, obj: Object) -> None:
         if has_custom_group(obj):
             await self._await_definition(obj)
         apply = partial(self._client.apply, obj, namespace=self._test.namespace)
-        (made,), kind = await self._retrying(apply), await self._client.kind_of(obj)
-        key = _key(kind, made["metadata"]["name"], made["metadata"].get("namespace"))
+        (stored,) = await self._retrying(apply)
+        kind = await self._client.kind_of(obj)
+        key = _key(kind, stored["metadata"]["name"], stored["metadata"].get("namespace"))
         self.made[key] = kind
         self._observer.supplied.add(key)
         if kind.plural == "customresourcedefinitions":
-            await self._client.wait_for(f"crd/{key.name}", "Established", timeout_s=_PATIENCE_S)
+            await self._client.wait_for(f"crd/{key.name}", "Established", timeout_s=_TIMEOUT_S)
 
     async def _delete(self, kind: Kind, key: Key) -> None:
         delete = partial(self._client.delete, kind, key.name, key.namespace or None)

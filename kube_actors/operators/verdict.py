@@ -99,9 +99,15 @@ class Diagnosis:
     @property
     def steps(self) -> str:
         """The user's steps in one line."""
-        remarks = (m.what for m in self.record.moments if m.step and isinstance(m.what, Remark))
+        remarks = (
+            moment.what
+            for moment in self.record.moments
+            if moment.step and isinstance(moment.what, Remark)
+        )
         final = ("restart the operator", "delete everything")
-        return "; ".join(r.text for r in remarks if r.who == "user" and r.text not in final)
+        return "; ".join(
+            remark.text for remark in remarks if remark.who == "user" and remark.text not in final
+        )
 
     @property
     def cause(self) -> Cause:
@@ -134,7 +140,11 @@ class Diagnosis:
     def error(self) -> LoggedError | None:
         """The last exception that the operator logged, after the first fault if there is one."""
         moments = self.record.moments
-        faults = (m.at_s for m in moments if isinstance(m.what, Remark) and m.what.who == "fault")
+        faults = (
+            moment.at_s
+            for moment in moments
+            if isinstance(moment.what, Remark) and moment.what.who == "fault"
+        )
         return last_error(self.record.output, next(faults, 0.0))
 
     @property
@@ -155,26 +165,35 @@ class Diagnosis:
         rows = [row for row in self.rows if row is not self.differences[0]]
         more = 1 + len(rows) - _LISTED_MAX
         kinds = Counter(point.fault for trigger in self.also for point in set(trigger.faults))
-        also = ", ".join(f"{name} ({count})" for name, count in kinds.items())
-        others = [*dict.fromkeys(t.scenario for t in self.also if t.scenario != self.scenario)]
-        lines = [
-            f"{self.invariant}: {self.text}",
-            *(f"and {row}" for row in rows[: _LISTED_MAX - 1]),
-            f"and {more} more differences" if more > 0 else "",
-            f"it must hold that {INVARIANTS[self.invariant]}",
-            self.scenario and f"scenario {self.scenario}: {self.steps}",
-            *(self.record.injected or ["it takes no fault at all"]),
-            f"last exception: {error.text[:300]}" if (error := self.error) else "",
-            "" if self.repeats else "a second run did not show it: it depends on timing",
-            "it recurred in {} of {} repetitions".format(*self.recurrence)
-            if self.recurrence
-            else "",
-            also and f"same cause ({self.cause.situation}), in further runs: {also}",
-            f"also in: {_some(others, ', ')}" if others else "",
-            self.replay and f"replay: {self.replay}",
-            *(f"id: {identifier}" for identifier in self.ids),
+        other_faults = ", ".join(f"{name} ({count})" for name, count in kinds.items())
+        other_scenarios = [
+            *dict.fromkeys(
+                trigger.scenario for trigger in self.also if trigger.scenario != self.scenario
+            )
         ]
-        return list(filter(None, lines))
+        lines = [f"{self.invariant}: {self.text}"]
+        lines += [f"and {row}" for row in rows[: _LISTED_MAX - 1]]
+        if more > 0:
+            lines.append(f"and {more} more differences")
+        lines.append(f"it must hold that {INVARIANTS[self.invariant]}")
+        if self.scenario:
+            lines.append(f"scenario {self.scenario}: {self.steps}")
+        lines += self.record.injected or ["it takes no fault at all"]
+        if error := self.error:
+            lines.append(f"last exception: {error.text[:300]}")
+        if not self.repeats:
+            lines.append("a second run did not show it: it depends on timing")
+        if self.recurrence:
+            recurred, repetitions = self.recurrence
+            lines.append(f"it recurred in {recurred} of {repetitions} repetitions")
+        if other_faults:
+            lines.append(f"same cause ({self.cause.situation}), in further runs: {other_faults}")
+        if other_scenarios:
+            lines.append(f"also in: {_abbreviate(other_scenarios, ', ')}")
+        if self.replay:
+            lines.append(f"replay: {self.replay}")
+        lines += [f"id: {identifier}" for identifier in self.ids]
+        return lines
 
     def __str__(self) -> str:
         return "\n    ".join(map(printable, self.lines()))
@@ -245,7 +264,8 @@ class Verdict:
         if not self.findings and any(warning.invariant == "goal" for warning in self.warnings):
             return f"{text}, but it never reached its goal"
         count = len(self.warnings)
-        return f"{text}, with {count} warning{'s' * (count > 1)}" if count else text
+        noun = "warning" if count == 1 else "warnings"
+        return f"{text}, with {count} {noun}" if count else text
 
     @property
     def ids(self) -> set[str]:
@@ -255,14 +275,16 @@ class Verdict:
     @property
     def coverage(self) -> list[str]:
         """Describe, line by line, what the search tested and what it left out."""
-        remarks = (m.what for m in self.fault_free.moments if isinstance(m.what, Remark))
+        remarks = (
+            moment.what for moment in self.fault_free.moments if isinstance(moment.what, Remark)
+        )
         slow = f"{_runs(len(self.slow))} recovered only with the longer wait"
         lines = [
-            *(self._scenario(self.test) if self.test else ()),
-            self._points(),
+            *(self._describe_scenario(self.test) if self.test else ()),
+            self._describe_points(),
             f"in {_runs(self.missed)} no fault reached its injection point" if self.missed else "",
             f"{slow}, after up to {max(self.slow):.0f} s" if self.slow else "",
-            *self._masked(),
+            *self._describe_mask(),
             self.lines,
             *self.notes,
             *dict.fromkeys(remark.text for remark in remarks if remark.who == "note"),
@@ -276,10 +298,10 @@ class Verdict:
         for run in self.results:
             evidence.withheld += len(run.faults) - len(run.happened)
             for point in run.happened:
-                whole = "master" if point.fault == "kill:master" else "operator"
-                evidence.count(point.fault, [f"{point.verb} {point.resource}".strip() or whole])
+                component = "master" if point.fault == "kill:master" else "operator"
+                evidence.count(point.fault, [f"{point.verb} {point.resource}".strip() or component])
         if test := self.test:
-            needs = {
+            preconditions = {
                 "expect": test.expect,
                 "always": test.always,
                 "race": self.fault_free_runs > 1,
@@ -287,12 +309,13 @@ class Verdict:
                 **dict.fromkeys(("final-state", "no-loss"), self.runs),
                 **dict.fromkeys(("finalizers", "no-leak", "progress", "goal"), test.steps),
             }
-            evidence.checked = {name for name in INVARIANTS if needs.get(name, True)}
+            evidence.checked = {name for name in INVARIANTS if preconditions.get(name, True)}
             evidence.checked -= {*test.without}
         return evidence
 
-    def _scenario(self, test: OperatorTest) -> list[str]:
-        timing, compared = self.fault_free.timing, ", ".join(sorted(written(self.fault_free)))
+    def _describe_scenario(self, test: OperatorTest) -> list[str]:
+        timing = self.fault_free.timing
+        compared = ", ".join(sorted(written(self.fault_free)))
         return [
             f"steps: {'; '.join(step.text for step in test.steps) or 'none'}",
             f"fault-free runs: {self.fault_free_runs}; compared: {compared or 'nothing'}",
@@ -301,18 +324,22 @@ class Verdict:
             f"not checked: {', '.join(sorted(test.without))}" if test.without else "",
         ]
 
-    def _points(self) -> str:
-        there = Counter(point.fault for point in self.possible)
+    def _describe_points(self) -> str:
+        possible = Counter(point.fault for point in self.possible)
         injected = Counter(point.fault for point in self.covered.intersection(self.possible))
-        kinds = ", ".join(f"{k} {injected[k]}/{there[k]}" for k in FAULTS if there[k])
-        return kinds and f"injection points: {injected.total()} of {there.total()} ({kinds})"
+        kinds = ", ".join(
+            f"{fault} {injected[fault]}/{possible[fault]}" for fault in FAULTS if possible[fault]
+        )
+        if not kinds:
+            return ""
+        return f"injection points: {injected.total()} of {possible.total()} ({kinds})"
 
-    def _masked(self) -> list[str]:
+    def _describe_mask(self) -> list[str]:
         paths = defaultdict(list)
         for learned in sorted(self.mask.learned):
             resource, name, path = learned.split(" ", 2)
             paths[f"{resource} {name}"].append("its existence" if path == COUNT else path)
-        fields = [f"{key} {_some(names, ', ')}" for key, names in paths.items()]
+        fields = [f"{key} {_abbreviate(names, ', ')}" for key, names in paths.items()]
         compared = written(self.fault_free)
         names = [
             " ".join(pattern)
@@ -320,8 +347,10 @@ class Verdict:
             if pattern[0] in compared
         ]
         return [
-            f"differs without faults, so not compared: {_some(fields, '; ')}" if fields else "",
-            f"generated names: {_some(names, ', ')}" if names else "",
+            f"differs without faults, so not compared: {_abbreviate(fields, '; ')}"
+            if fields
+            else "",
+            f"generated names: {_abbreviate(names, ', ')}" if names else "",
         ]
 
     def __str__(self) -> str:
@@ -330,17 +359,23 @@ class Verdict:
             lines.append(f"{number:>2}. {finding}")
             if alike := self.same_symptom(finding):
                 lines.append(f"    same symptom, other cause: finding {', '.join(map(str, alike))}")
-        lines += [printable(f"accepted: {f.text} ({', '.join(f.ids)})") for f in self.accepted]
+        lines += [
+            printable(f"accepted: {finding.text} ({', '.join(finding.ids)})")
+            for finding in self.accepted
+        ]
         lines += [f"warning: {warning}" for warning in self.warnings]
         return "\n".join((*lines, *map(printable, self.coverage)))
 
     def same_symptom(self, finding: Diagnosis) -> list[int]:
         """Return the numbers, counted from 1, of the other findings that have the same symptom."""
-        others = ((n, each) for n, each in enumerate(self.findings, 1) if each is not finding)
-        return [number for number, other in others if other.cause.same_symptom(finding.cause)]
+        return [
+            number
+            for number, other in enumerate(self.findings, 1)
+            if other is not finding and other.cause.same_symptom(finding.cause)
+        ]
 
 
-def _some(items: list[str], separator: str) -> str:
+def _abbreviate(items: list[str], separator: str) -> str:
     more = len(items) - _LISTED_MAX
     return separator.join(items[:_LISTED_MAX]) + (f" and {more} more" if more > 0 else "")
 
@@ -354,4 +389,4 @@ class OperatorBroken(AssertionError):
 
 
 def _runs(count: int) -> str:
-    return f"{count} run{'s' * (count != 1)}"
+    return "1 run" if count == 1 else f"{count} runs"

@@ -22,7 +22,7 @@ _STRING = {"type": "string"}
 _ROOT_FIELDS = {"apiVersion": _STRING, "kind": _STRING, "metadata": {"$ref": OBJECT_META}}
 
 
-def _custom(objects: Objects) -> list[Object]:
+def _crd_specs(objects: Objects) -> list[Object]:
     return [crd["spec"] for crd in objects.get("customresourcedefinitions", ())]
 
 
@@ -30,13 +30,17 @@ def _kinds(objects: Objects) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
     """Yield the apiVersion, name and schema of every kind."""
     for kind in BUILTIN.all():
         yield kind.api_version, kind.kind, {"$ref": kind.schema}
-    for spec in _custom(objects):
+    for spec in _crd_specs(objects):
         for version in spec["versions"]:
             schema = version.get("schema", {}).get("openAPIV3Schema", {})
-            yield f"{spec['group']}/{version['name']}", spec["names"]["kind"], _rooted(schema)
+            yield (
+                f"{spec['group']}/{version['name']}",
+                spec["names"]["kind"],
+                _with_root_fields(schema),
+            )
 
 
-def _rooted(schema: Mapping[str, Any]) -> Mapping[str, Any]:
+def _with_root_fields(schema: Mapping[str, Any]) -> Mapping[str, Any]:
     return {**schema, "properties": {**schema.get("properties", {}), **_ROOT_FIELDS}}
 
 
@@ -56,7 +60,7 @@ def suggestion(name: str, known: Iterable[str], builtin_field: str = "") -> str:
 def resource_problem(resource: object, objects: Objects) -> str:
     """Describe what is wrong with a resource's name, such as ``pods``; "" if it is known."""
     known = {kind.plural for kind in BUILTIN.all()}
-    known |= {spec["names"]["plural"] for spec in _custom(objects)}
+    known |= {spec["names"]["plural"] for spec in _crd_specs(objects)}
     if resource in known:
         return ""
     return f"unknown resource {resource!r}{suggestion(str(resource), known, 'plural')}"
@@ -64,17 +68,18 @@ def resource_problem(resource: object, objects: Objects) -> str:
 
 def pattern_problem(pattern: Object, objects: Objects) -> Problem | None:
     """Find the first kind, field or value in a part of an object that no object can have."""
-    name, version = pattern["kind"], str(pattern.get("apiVersion", "*"))
+    name = pattern["kind"]
+    version = str(pattern.get("apiVersion", "*"))
     kinds = list(_kinds(objects))
-    named = [kind for kind in kinds if fnmatchcase(kind[1], name)]
-    if not named:
-        if any(obj.get("kind") == name for some in objects.values() for obj in some):
+    matching = [(served, kind, schema) for served, kind, schema in kinds if fnmatchcase(kind, name)]
+    if not matching:
+        if any(obj.get("kind") == name for group in objects.values() for obj in group):
             return None
-        hint = suggestion(name, (kind[1] for kind in kinds), "kind")
+        hint = suggestion(name, (kind for _, kind, _ in kinds), "kind")
         return ("kind",), f"unknown kind {name!r}{hint}"
-    schemas = [schema for served, _, schema in named if fnmatchcase(served, version)]
+    schemas = [schema for served, _, schema in matching if fnmatchcase(served, version)]
     if not schemas:
-        served = ", ".join(dict.fromkeys(kind[0] for kind in named))
+        served = ", ".join(dict.fromkeys(api_version for api_version, _, _ in matching))
         return ("apiVersion",), f"{name} has no apiVersion {version!r}, only {served}"
     problems = [next(_problems(pattern, schema, ()), None) for schema in schemas]
     return problems[0] if all(problems) else None
@@ -84,16 +89,18 @@ def _problems(value: Any, schema: Mapping[str, Any], keys: Keys) -> Iterator[Pro
     while "$ref" in schema:
         schema = definitions().get(schema["$ref"], {})
     if schema.get("x-kubernetes-embedded-resource"):
-        schema = _rooted(schema)
+        schema = _with_root_fields(schema)
     kind = None if schema.get("format") == "int-or-string" else schema.get("type")
     if isinstance(value, dict) and kind == "object":
         fields = schema.get("properties", {})
-        others = schema.get("additionalProperties")
+        additional = schema.get("additionalProperties")
         for name, item in value.items():
-            if name in fields or isinstance(others, Mapping):
-                yield from _problems(item, fields.get(name, others), (*keys, name))
-            elif not others and not schema.get("x-kubernetes-preserve-unknown-fields"):
-                known = [*fields, *(() if keys else ("count", "for"))]
+            if name in fields or isinstance(additional, Mapping):
+                yield from _problems(item, fields.get(name, additional), (*keys, name))
+            elif not additional and not schema.get("x-kubernetes-preserve-unknown-fields"):
+                known = list(fields)
+                if not keys:  # A check has keys of its own at the top level.
+                    known += ["count", "for"]
                 path = (*keys, name)
                 yield path, f"unknown field {_path(path)}{suggestion(name, known)}"
     elif isinstance(value, list) and kind == "array":

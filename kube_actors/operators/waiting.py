@@ -30,11 +30,17 @@ class Waiter:
         supervisor: Supervisor,
         user: User,
     ) -> None:
-        self._test, self._timing, self._record = test, timing, record
-        self._observer, self._supervisor, self._user = observer, supervisor, user
-        self._pace, self._mask = test.operator.pace, mask
+        self._test = test
+        self._timing = timing
+        self._record = record
+        self._observer = observer
+        self._supervisor = supervisor
+        self._user = user
+        self._pace = test.operator.pace
+        self._mask = mask
         self._pending = PendingWork(timing, self._pace, mask, self._lease_duration)
-        self._seen, self.awaits_polls = 0, True
+        self._moments_seen = 0
+        self.awaits_polls = True
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for ``seconds`` on the operator's clock, which may be slower than the cluster's."""
@@ -51,63 +57,70 @@ class Waiter:
         deadline_s = anyio.current_time() + self._timing.settle_s * self._pace
         while True:
             await self.quiescence()
-            named = ((name.replace("_", "-"), check) for name, check in invariants.items())
-            results = ((name, check()) for name, check in named if name not in self._test.without)
-            objection = next((result for result in results if result[1]), None)
-            if objection is None or anyio.current_time() >= deadline_s:
-                return objection
+            checks = ((name.replace("_", "-"), check) for name, check in invariants.items())
+            results = ((name, check()) for name, check in checks if name not in self._test.without)
+            violation = next(((name, text) for name, text in results if text), None)
+            if violation is None or anyio.current_time() >= deadline_s:
+                return violation
 
     async def retries(self) -> None:
         """Wait until the operator has retried requests that a fault failed; a retry may do harm."""
-        while self._current().awaits_retry(self._observer.elapsed_s):
+        while self._update_pending().awaits_retry(self._observer.elapsed_s):
             await self.sleep(self._test.quiet_s)
 
     async def linger(self) -> None:
         """Wait until the operator has changed nothing for ``linger_s``, or ``settle_s`` passes."""
-        observer, linger_s = self._observer, self._timing.linger_s * self._pace
+        observer = self._observer
+        linger_s = self._timing.linger_s * self._pace
         deadline_s = observer.elapsed_s + max(self._timing.settle_s * self._pace, linger_s)
         until_s = observer.elapsed_s + linger_s
-        while (left_s := min(until_s, deadline_s) - observer.elapsed_s) > 1e-3:
-            await anyio.sleep(left_s)
+        while (remaining_s := min(until_s, deadline_s) - observer.elapsed_s) > 1e-3:
+            await anyio.sleep(remaining_s)
             changes = reactions(self._record.moments, self._mask)
             until_s = max((moment.at_s for moment in changes), default=0) + linger_s
         await self.quiescence()
 
     async def quiescence(self, at_least_s: float = 0.0) -> None:
         """Wait until the operator has been quiet, and awaits neither a lease nor its next poll."""
-        observer, supervisor, pace = self._observer, self._supervisor, self._pace
-        quiet_s, settle_s = self._test.quiet_s * pace, self._timing.settle_s * pace
+        observer = self._observer
+        supervisor = self._supervisor
+        pace = self._pace
+        quiet_s = self._test.quiet_s * pace
+        settle_s = self._timing.settle_s * pace
         await self.sleep(at_least_s)
         changed = self._user.changed if self.awaits_polls else ()
-        observer.stirred_s = began_s = awake_s = anyio.current_time()
+        observer.stirred_s = began_s = settle_start_s = anyio.current_time()
         while (now_s := anyio.current_time()) < observer.stirred_s + quiet_s:
-            await anyio.sleep(look_s := quiet_s / 4)
+            poll_s = quiet_s / 4
+            await anyio.sleep(poll_s)
             slept_s = anyio.current_time() - now_s
-            leased = self._current().awaits_lease(observer.elapsed_s)
-            if leased or self._pending.awaits_poll(observer.elapsed_s, changed):
+            awaits_lease = self._update_pending().awaits_lease(observer.elapsed_s)
+            if awaits_lease or self._pending.awaits_poll(observer.elapsed_s, changed):
                 observer.stirred_s = anyio.current_time()
-                began_s, awake_s = began_s + slept_s, awake_s + slept_s
-            # On a starved machine it may be the cluster that has not had its turn.
-            elif supervisor.at_work or slept_s > 2 * look_s:
+                began_s = began_s + slept_s
+                settle_start_s = settle_start_s + slept_s
+            # On an overloaded machine, it may be the cluster that has had no CPU time.
+            elif supervisor.at_work or slept_s > 2 * poll_s:
                 observer.stirred_s = anyio.current_time()
-                awake_s += slept_s
+                settle_start_s += slept_s
             if now_s > began_s + START_S * pace + settle_s and not supervisor.heard:
                 observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
                 break
-            if now_s > min(awake_s, began_s + START_S * pace) + settle_s:
-                last = [line.about for line in self._record.lines if is_write(line)][-1:]
+            if now_s > min(settle_start_s, began_s + START_S * pace) + settle_s:
+                last_write = [line.about for line in self._record.lines if is_write(line)][-1:]
                 if not self._may_keep_retrying():
-                    observer.restless(f"there is no end of changes; its last write: {last}")
+                    observer.restless(f"there is no end of changes; its last write: {last_write}")
                 break
 
     def _may_keep_retrying(self) -> bool:
         step = self._observer.step
         return 0 < step <= len(self._test.steps) and self._test.steps[step - 1].unsatisfiable
 
-    def _current(self) -> PendingWork:
-        for moment in self._record.moments[self._seen :]:
+    def _update_pending(self) -> PendingWork:
+        for moment in self._record.moments[self._moments_seen :]:
             self._pending.add(moment)
-        self._seen, self._record.lease_s = len(self._record.moments), self._pending.lease_s
+        self._moments_seen = len(self._record.moments)
+        self._record.lease_s = self._pending.lease_s
         return self._pending
 
     def _lease_duration(self, key: Key) -> float:

@@ -26,7 +26,7 @@ if __name__ == "__main__":
         if body["type"] != "init" and "forward" in sys.argv and message["dest"] != "n1":
             reply = message | {"dest": "n1"}
         else:
-            answer = {"type": "init_ok"} if body["type"] == "init" else serve(body)
-            answer["in_reply_to"] = body["msg_id"]
-            reply = {"src": message["dest"], "dest": message["src"], "body": answer}
+            result = {"type": "init_ok"} if body["type"] == "init" else serve(body)
+            result["in_reply_to"] = body["msg_id"]
+            reply = {"src": message["dest"], "dest": message["src"], "body": result}
         print(json.dumps(reply), flush=True)

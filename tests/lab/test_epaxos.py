@@ -7,7 +7,11 @@ from kube_actors.lab import LabError, Stepper
 
 def deliver(group: Stepper, source: int, target: int, kind: str) -> None:
     """Deliver the newest message of a kind on a link."""
-    link = [m.kind for m in group.messages if (m.source, m.target) == (source, target)]
+    link = [
+        message.kind
+        for message in group.messages
+        if (message.source, message.target) == (source, target)
+    ]
     group.deliver(source, target, len(link) - link[::-1].index(kind))
 
 
@@ -50,7 +54,9 @@ def test_recovery_keeps_a_fast_commit_that_only_the_leader_knows() -> None:
 
 
 @pytest.mark.parametrize(("recovery", "deps"), [("corrected", (1, 0, 0)), ("sosp13", (0, 0, 1))])
-def test_single_ballot_lets_a_stale_vote_win(recovery: str, deps: tuple[int, ...]) -> None:
+def test_published_recovery_commits_a_stale_vote_and_the_corrected_one_does_not(
+    recovery: str, deps: tuple[int, ...]
+) -> None:
     group = Stepper("epaxos", options={"recovery": recovery})
     group.write(3, 1)
     group.write(1, 2)

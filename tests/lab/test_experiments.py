@@ -24,7 +24,7 @@ SMALL = {"seeds": "0..1", "warmup_s": 1, "duration_s": 1, "reads": 0}
 def values(**settings: Any) -> list[dict[str, Any]]:
     rows = compare({**SMALL, **settings}).rows
     assert not any(row.violations for row in rows)
-    return [{name: each.value for name, each in row.metrics.items()} for row in rows]
+    return [{name: estimate.value for name, estimate in row.metrics.items()} for row in rows]
 
 
 def test_latency_is_the_sum_of_the_links_and_disks_on_the_way() -> None:
@@ -45,7 +45,7 @@ def test_latency_is_the_sum_of_the_links_and_disks_on_the_way() -> None:
         assert row["availability_%"] == 100
 
 
-def test_messages_per_operation_and_the_processors_limit() -> None:
+def test_message_count_and_cpu_bound_throughput_match_their_formulas() -> None:
     metrics = ["messages_per_op", "throughput_per_s"]
     (idle,) = values(protocol="abd", latency_ms=5, metrics=metrics)
     assert idle["messages_per_op"] == pytest.approx(8, abs=0.3)  # 2 phases, 2 peers, there and back
@@ -54,7 +54,7 @@ def test_messages_per_operation_and_the_processors_limit() -> None:
     assert busy["throughput_per_s"] == pytest.approx(3 * 200 / 9, rel=0.1)
 
 
-def test_election_lasts_from_the_fault_until_all_follow_and_may_never_end() -> None:
+def test_election_time_is_measured_from_the_fault_and_absent_without_a_quorum() -> None:
     def kill(*targets: str) -> dict[str, Any]:
         return {"faults": [{"at_s": 1.5, "fault": "kill", "targets": list(targets)}]}
 
@@ -71,19 +71,22 @@ def test_election_lasts_from_the_fault_until_all_follow_and_may_never_end() -> N
     assert two["availability_%"] == pytest.approx(50, abs=10)
 
 
-def test_intervals_cover_the_truth_although_samples_of_a_seed_are_correlated() -> None:
-    random, means, medians = Random(1), 0, 0
+def test_confidence_intervals_have_95_percent_coverage_with_correlated_samples() -> None:
+    random = Random(1)
+    means = 0
+    medians = 0
     for _ in range(200):
         centres = [random.gauss(100, 5) for _ in range(12)]
         samples = [[random.gauss(centre, 5) for _ in range(10)] for centre in centres]
-        a, b = mean(centres), percentile(samples, 50)
-        means += (a.low or 0) <= 100 <= (a.high or 0)
-        medians += (b.low or 0) <= 100 <= (b.high or 0)
+        mean_estimate = mean(centres)
+        median_estimate = percentile(samples, 50)
+        means += (mean_estimate.low or 0) <= 100 <= (mean_estimate.high or 0)
+        medians += (median_estimate.low or 0) <= 100 <= (median_estimate.high or 0)
     assert 182 <= means <= 198
     assert 178 <= medians <= 199
 
 
-def test_estimates_admit_what_the_data_do_not_tell() -> None:
+def test_estimates_omit_values_and_bounds_when_samples_are_too_few() -> None:
     assert mean([3]) == Estimate(3)
     assert mean([]) == percentile([[], []], 50) == percentile([[1], [math.inf]], 90) == Estimate()
     assert percentile([[1, 2], [3, 4]], 99).high is None
@@ -91,7 +94,9 @@ def test_estimates_admit_what_the_data_do_not_tell() -> None:
 
 def test_encoded_size_is_that_of_msgpack() -> None:
     random = Random(0)
-    numbers = [sign * 2**bits + d for bits in range(63) for sign in (1, -1) for d in (-1, 0)]
+    numbers = [
+        sign * 2**bits + offset for bits in range(63) for sign in (1, -1) for offset in (-1, 0)
+    ]
     sized = [kind * size for kind in ("é", b"x", (None,)) for size in (0, 15, 16, 128, 256, 70_000)]
     for value in (*numbers, *sized, 1.5, True, {1: random.sample(numbers, 20)}):
         assert encoded_size(value) == len(msgpack.packb(value)), value
@@ -129,7 +134,8 @@ def test_encoded_size_is_that_of_msgpack() -> None:
     ],
 )
 def test_bad_experiment_is_rejected_with_its_line(text: str, message: str, tmp_path: Path) -> None:
-    (path := tmp_path / "e.yaml").write_text(f"title: t\nseeds: 0\n{text}\n")
+    path = tmp_path / "e.yaml"
+    path.write_text(f"title: t\nseeds: 0\n{text}\n")
     with pytest.raises(LabError, match=rf"e\.yaml(:|, line )3\b.*{message}"):
         Experiment.read(path)
 

@@ -26,15 +26,18 @@ def test_a_single_copy_is_linearizable_and_faults_reach_the_processes(tmp_path):
     ]
     outcome = run_maelstrom([*NODE, "forward"], 0, Schedule(faults), Setup(3, 6, 2.0), tmp_path)
     assert outcome.violation is None
-    assert {each.node for each in outcome.operations if each.outcome == "ok"} == {1, 2}
+    assert {operation.node for operation in outcome.operations if operation.outcome == "ok"} == {
+        1,
+        2,
+    }
     pids = [(tmp_path / f"n{node}.log").read_text().split() for node in (1, 2, 3)]
     assert list(map(len, pids)) == [1, 2, 1]
-    assert not {int(pid) for each in pids for pid in each} & {
+    assert not {int(pid) for node_pids in pids for pid in node_pids} & {
         child.pid for child in psutil.Process().children()
     }
 
 
-def test_separate_copies_are_found_out():
+def test_unreplicated_nodes_violate_linearizability():
     words = ["lab", "maelstrom", "--duration", "2", "--keys", "1", "--faults", "none", *NODE]
     result = CliRunner().invoke(main, words)
     assert (result.exit_code, "not linearizable" in result.output) == (1, True)
@@ -49,7 +52,9 @@ def test_separate_copies_are_found_out():
         (["sh", "-c", "echo {}; cat"], "src, dest and body"),
     ],
 )
-def test_a_broken_node_is_named(command, text, tmp_path):
+def test_node_that_fails_to_start_or_prints_garbage_raises_a_descriptive_error(
+    command, text, tmp_path
+):
     with pytest.raises(LabError, match=text):
         run_maelstrom(command, 0, Schedule(), Setup(), tmp_path)
 
@@ -111,8 +116,11 @@ def test_the_topology_is_a_grid():
     ("name", "reads_own_writes", "is_monotonic", "is_fresh"),
     [("lin-kv", True, True, True), ("seq-kv", True, True, False), ("lww-kv", False, False, False)],
 )
-def test_a_service_is_as_weak_as_its_model(name, reads_own_writes, is_monotonic, is_fresh):
-    service, written = new_services(Random(0))[name], list(range(100))
+def test_kv_services_give_exactly_their_consistency_guarantees(
+    name, reads_own_writes, is_monotonic, is_fresh
+):
+    service = new_services(Random(0))[name]
+    written = list(range(100))
     seen = {"n1": [], "n2": []}
     for value in written:
         service("n1", {"type": "write", "key": ["k"], "value": value})
@@ -126,7 +134,8 @@ def test_a_service_is_as_weak_as_its_model(name, reads_own_writes, is_monotonic,
 
 
 def test_a_service_answers_with_maelstroms_error_codes():
-    service, cas = new_services(Random(0))["lin-kv"], {"type": "cas", "key": 1, "from": 1, "to": 2}
+    service = new_services(Random(0))["lin-kv"]
+    cas = {"type": "cas", "key": 1, "from": 1, "to": 2}
     creating = cas | {"create_if_not_exists": True}
     bodies = [cas, creating, creating, cas | {"from": 2}, {"type": "read"}, {"type": "delete"}]
     assert [service("n1", body).get("code") for body in bodies] == [20, None, 22, None, 12, 10]

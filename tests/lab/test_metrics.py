@@ -64,7 +64,7 @@ def fault(name: str, *nodes: int, at_s: float = 0.55, **fields: Any) -> dict[str
     return {"at_s": at_s, "fault": name, "targets": [f"node/{node}" for node in nodes], **fields}
 
 
-def test_request_metrics() -> None:
+def test_latency_throughput_and_availability_match_computed_values() -> None:
     # At 0 no node has started yet, so the client backs off for 10 ms.
     # Requests leave at 10, 110, 210, 330 and 430 ms, and return at 50, 150, 270, 370 and 470 ms.
     # They take 12 messages of 3 bytes. At 500 ms all nodes stop.
@@ -105,14 +105,17 @@ REPLACED, UNCHANGED, NEVER = (1, 100, 220, 220), (0, None, None, None), (1, 0, N
         ([fault("kill", 1, 2, at_s=0)], NEVER),
     ],
 )
-def test_election_metrics(faults: list[Any], expected: tuple[Any, ...]) -> None:
+def test_election_metrics_count_only_faults_that_depose_the_leader(
+    faults: list[Any], expected: tuple[Any, ...]
+) -> None:
     metrics = ["elections", "elected_%", "election_ms", "election_p50_ms"]
     results = run(Succession, warmup_s=0.5, clients=0, faults=faults, metrics=metrics)
     assert tuple(values(results).values()) == pytest.approx(expected)
 
 
 def test_leader_that_serves_with_a_small_quorum_needs_no_election() -> None:
-    timer, leader = ElectionTimer(3, warmup_s=1), {1: Status("leader")}
+    timer = ElectionTimer(3, warmup_s=1)
+    leader = {1: Status("leader")}
     timer.observe(0, {**leader, 2: Status("follower")}, (), ())
     timer.observe(2, leader, (), ())
     assert (timer.finish(last_served_s=3), timer.finish(last_served_s=1)) == ([], [math.inf])
@@ -135,7 +138,7 @@ def test_table_and_plot_name_series_that_never_served_or_elected(tmp_path: Path)
     assert "Succession: never elected" in texts
 
 
-def test_matrix_may_describe_a_spare_region() -> None:
+def test_latency_matrix_may_include_an_unused_region() -> None:
     matrix = {"us": {"eu": 40, "asia": 80}, "eu": {"asia": 110}}
     (point,) = Experiment.from_data({"nodes": ["us", "eu"], "latency_ms": matrix}).points
     assert point.setup.regions == ("us", "eu")

@@ -1,4 +1,4 @@
-"""The seeded driver: what each fault does to a node, and what a faulty protocol is told."""
+"""The seeded driver: the effect of each fault on a node, and the errors for a faulty protocol."""
 
 import random
 import re
@@ -57,9 +57,14 @@ class Probe(Node):
 
 def seen(kind: str, *injected: Fault, node: int = 1, setup: Setup = QUIET) -> list[Any]:
     """Return what a node saw in a run in which the faults last from 1.05 to 2.05 s."""
-    schedule = Schedule(Entry(1.05, each, 1 if each.spec.lasting else None) for each in injected)
+    schedule = Schedule(Entry(1.05, fault, 1 if fault.spec.lasting else None) for fault in injected)
     log: Any = simulate(load_protocol(Probe), 0, schedule, setup).statuses[node].log
-    return [round(e[1], 3) if len(e) == 2 else (round(e[1], 3), e[2]) for e in log if e[0] == kind]
+    observations = []
+    for entry_kind, time_s, *details in log:
+        if entry_kind == kind:
+            time_s = round(time_s, 3)
+            observations.append((time_s, *details) if details else time_s)
+    return observations
 
 
 @pytest.mark.parametrize(
@@ -152,7 +157,8 @@ def test_generated_schedules_use_every_fault_and_leave_time_to_recover() -> None
 
 
 def test_campaign_does_not_depend_on_the_number_of_processes() -> None:
-    protocol, setup = load_protocol("multi-paxos"), Setup(duration_s=1)
+    protocol = load_protocol("multi-paxos")
+    setup = Setup(duration_s=1)
     assert run_seeds(protocol, range(3), setup, jobs=2) == run_seeds(protocol, range(3), setup)
 
 
@@ -203,7 +209,7 @@ def test_exception_is_a_finding_with_the_line_that_raised_it() -> None:
 
 def test_invariant_is_checked_after_each_handler_and_its_faults_are_shrunk() -> None:
     def never_restarts(nodes: Sequence[Probe]) -> str | None:
-        return next((f"{n.id} restarted" for n in nodes if n.seen[0][1] > 0), None)
+        return next((f"{node.id} restarted" for node in nodes if node.seen[0][1] > 0), None)
 
     protocol = load_protocol(type("Fragile", (Probe,), {"invariants": [never_restarts]}))
     kill = faults.Kill("node/3")
@@ -245,13 +251,13 @@ def test_protocol_that_never_replies_does_not_pass(tmp_path: Path) -> None:
 
 
 def test_saved_finding_replays_and_its_report_has_the_logs(tmp_path: Path) -> None:
-    found = CliRunner().invoke(
+    first = CliRunner().invoke(
         main,
         ["lab", "run", "primary-backup", "--seed=2", "--shrink-time=1", f"--report={tmp_path}"],
     )
-    command = next(line for line in found.output.splitlines() if line.startswith("To replay"))
-    again = CliRunner().invoke(main, command.split()[4:])
-    assert (found.exit_code, again.exit_code) == (1, 1)
-    assert found.output.splitlines()[1:8] == again.output.splitlines()[1:8]
+    command = next(line for line in first.output.splitlines() if line.startswith("To replay"))
+    replayed = CliRunner().invoke(main, command.split()[4:])
+    assert (first.exit_code, replayed.exit_code) == (1, 1)
+    assert first.output.splitlines()[1:8] == replayed.output.splitlines()[1:8]
     assert re.search(r'"logs":.*?\[\d+,"write k0', (tmp_path / "seed-2.html").read_text())
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("failures") == "1"

@@ -38,7 +38,7 @@ from kube_actors.lab.system import Subject
 
 PAXOS = load_protocol("multi-paxos")
 PROFILE = Profile(0.3, 0.02, ("accept", "promise"), ("promise",), elects=True, takes_five=True)
-ALONE = Setup(nodes=1, duration_s=0.5)
+SINGLE_NODE = Setup(nodes=1, duration_s=0.5)
 
 
 class Single(Node):
@@ -74,7 +74,7 @@ def test_time_scale_is_the_failover_time_and_not_the_tick(tick_s: float) -> None
     assert "VoteReply" in profile.acknowledgements
 
 
-def test_nodes_and_keys_vary_only_for_a_protocol_that_is_written_for_that() -> None:
+def test_calibration_detects_support_for_five_nodes_and_several_keys() -> None:
     class Narrow(Abd):
         def on_start(self, out: Effects, records: Sequence[Any]) -> None:
             super().on_start(out, records)
@@ -88,7 +88,7 @@ def test_nodes_and_keys_vary_only_for_a_protocol_that_is_written_for_that() -> N
         assert (profile.takes_five, profile.takes_keys) == (expected, expected)
 
 
-def test_seeds_draw_only_the_settings_that_are_left_open() -> None:
+def test_swarm_randomizes_only_settings_left_at_their_defaults() -> None:
     assert {mix_of(seed, Setup(), SIZES).overrides.nodes for seed in range(30)} == {3, 5}
     drawn = mix_of(0, Setup(reads=0.9, think_s=lambda _: 1)).overrides
     assert (drawn.nodes, drawn.clients, drawn.reads, drawn.think_s) == (0, 0, 0, 0)
@@ -107,8 +107,9 @@ def test_every_fault_can_be_generated_by_name() -> None:
         assert [*run_mix(load_protocol(Node), 0, mix, setup).outcome.evidence.injected] == [name]
 
 
-def test_fault_follows_the_event_that_it_is_aimed_at() -> None:
-    rule, setup = Rule("kill", "send promise", "subject", 0.01, 0.01), Setup(duration_s=1)
+def test_nemesis_injects_a_fault_right_after_its_trigger_event() -> None:
+    rule = Rule("kill", "send promise", "subject", 0.01, 0.01)
+    setup = Setup(duration_s=1)
     trial = run_mix(PAXOS, 0, Mix(faults.RunSetup(), (), (rule,), None, 0.3, 1), setup)
     messages = replay(PAXOS, 0, trial.schedule, setup).recording.messages
     promises = [message for message in messages if message.kind == "promise"]
@@ -147,16 +148,22 @@ def test_seeds_that_reach_new_states_get_variants(monkeypatch: pytest.MonkeyPatc
     mixes: dict[int, Mix] = {}
     monkeypatch.setattr(campaign, "_ROUND_SEEDS", 3)
     monkeypatch.setattr(
-        campaign, "run_mix", lambda p, n, mix, s: run_mix(p, n, mixes.setdefault(n, mix), s)
+        campaign,
+        "run_mix",
+        lambda protocol, seed, mix, setup: run_mix(
+            protocol, seed, mixes.setdefault(seed, mix), setup
+        ),
     )
-    run_seeds(load_protocol(Single), range(7), ALONE, faults=["none"], seek_new=True)
+    run_seeds(load_protocol(Single), range(7), SINGLE_NODE, faults=["none"], seek_new=True)
     assert [*mixes] == [0, 1, 2, VARIANT_STRIDE, 3, 4, 5]
     assert mixes[0] == mixes[VARIANT_STRIDE] != mixes[1]
 
 
 def test_every_kind_of_request_must_complete_after_the_faults() -> None:
     def violation(node: type[Node]) -> str:
-        finding = run_seeds(load_protocol(node), [0], ALONE, faults=["crash"], shrink_s=0).finding
+        finding = run_seeds(
+            load_protocol(node), [0], SINGLE_NODE, faults=["crash"], shrink_s=0
+        ).finding
         return f"{finding.violation.invariant}: {finding.violation.text}" if finding else ""
 
     assert violation(ReadOnlyAfterRestart).startswith("progress: no write completed")
@@ -164,19 +171,26 @@ def test_every_kind_of_request_must_complete_after_the_faults() -> None:
     assert violation(Single) == ""
 
 
-def test_kind_of_request_that_is_never_served_fails_whatever_the_protocol_declares() -> None:
+def test_request_type_that_is_never_served_is_reported_even_if_recovers_is_false() -> None:
     class ReadOnly(Node):
         recovers = False
 
         def on_request(self, out: Effects, request: Request) -> None:
-            (out.reply if request.function == "read" else out.reject)(request.id)
+            if request.function == "read":
+                out.reply(request.id)
+            else:
+                out.reject(request.id)
 
-    assert run_seeds(load_protocol(ReadOnly), range(3), ALONE).unanswered == ("write",)
+    assert run_seeds(load_protocol(ReadOnly), range(3), SINGLE_NODE).unanswered == ("write",)
 
 
-def test_violation_is_announced_first_and_then_its_workload_is_shrunk() -> None:
-    announced, protocol, setup = [], load_protocol(Single), Setup(clients=5, duration_s=0.3)
-    summary = run_seeds(protocol, [0], setup, on_violation=lambda *found: announced.append(found))
+def test_on_violation_gets_the_original_run_and_the_workload_is_then_shrunk() -> None:
+    announced = []
+    protocol = load_protocol(Single)
+    setup = Setup(clients=5, duration_s=0.3)
+    summary = run_seeds(
+        protocol, [0], setup, on_violation=lambda *arguments: announced.append(arguments)
+    )
     finding = summary.finding
     assert finding is not None
     assert announced == [(0, simulate(protocol, 0, finding.original, setup).violation)]
@@ -186,7 +200,7 @@ def test_violation_is_announced_first_and_then_its_workload_is_shrunk() -> None:
     assert len(shrunk.operations) < 20
 
 
-def test_nothing_is_shrunk_without_time() -> None:
+def test_zero_shrink_time_keeps_the_original_schedule() -> None:
     finding = run_seeds(load_protocol(Single), [0], Setup(duration_s=1), shrink_s=0).finding
     assert finding is not None
     assert finding.schedule == finding.original

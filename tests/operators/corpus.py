@@ -15,7 +15,7 @@ SCENARIOS = {
 }
 
 
-def trial(name: str, *, mended: bool = False, **options: Any) -> OperatorTest:
-    program = Program(FOLDER / f"{name}.py", {"MENDED": "1" * mended})
+def example_test(name: str, *, fixed: bool = False, **options: Any) -> OperatorTest:
+    program = Program(FOLDER / f"{name}.py", {"MENDED": "1" if fixed else ""})
     scenario = {"setup": SETUP, "steps": SCENARIOS.get(name, (RESIZE,)), "schedules": 1}
     return OperatorTest(program, **scenario | options)

@@ -42,7 +42,7 @@ def finding(point: str, path: str = ".data.size", value: str = "1", wrote: str =
     return Diagnosis("final-state", (parse_point(point),), record, differences=(difference,))
 
 
-def test_an_id_depends_on_the_symptom_and_the_situation_only() -> None:
+def test_finding_id_depends_only_on_symptom_and_fault_category() -> None:
     # Users keep ids in files, so this value must never change.
     assert (
         finding(CRASH).id == finding("kill:operator,step=2", value="2").id == "final-state-0712d6ff"
@@ -56,7 +56,7 @@ def test_faults_after_the_same_write_are_one_cause(wrote: str, same: bool) -> No
 
 
 @pytest.mark.parametrize(("searched", "indexes"), [(True, [None, 0]), (False, [0, 1])])
-def test_only_new_findings_remain(searched: bool, indexes: Any) -> None:
+def test_accepted_findings_are_removed_only_if_the_search_ran(searched: bool, indexes: Any) -> None:
     old, new = finding(CRASH), finding(ERROR)
     results = [RunResult("", (), True, index) for index in (0, 1)]
     verdict = Verdict(Record(0), Mask(), [old, new], results=results)
@@ -72,8 +72,12 @@ def test_a_new_symptom_does_not_hide_behind_an_accepted_cause() -> None:
     assert [is_accepted(grouped, ids) for ids in ([old.id], grouped.ids)] == [False, True]
 
 
-def test_adding_keeps_comments_and_a_bad_line_is_named(tmp_path: Path) -> None:
-    old, new, path = finding(CRASH), finding(ERROR), tmp_path / "accepted"
+def test_accepted_file_keeps_comments_on_append_and_reports_a_malformed_line(
+    tmp_path: Path,
+) -> None:
+    old = finding(CRASH)
+    new = finding(ERROR)
+    path = tmp_path / "accepted"
     path.write_text(f"\r\n  id: {old.id.upper()} # ours", encoding="utf-16")
     assert add_accepted(path, [old, new]) == 1
     assert (read_accepted(path), "# ours\n" in path.read_text()) == ({old.id, new.id}, True)

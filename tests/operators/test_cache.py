@@ -34,28 +34,30 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def opened(**options: Any) -> Cache:
+def open_cache(**options: Any) -> Cache:
     command = Command("../scripts/start ../source/main.js", skip_idle=False)
     return Cache.open("kept", OperatorTest(command, steps=["step.yaml"], **options))
 
 
 @pytest.mark.parametrize("name", FILES)
 def test_a_changed_file_invalidates_the_cache(root: Path, name: str) -> None:
-    opened().save("run", Record(7))
+    open_cache().save("run", Record(7))
     Path("output.log").write_text("This is no input.")
-    assert opened().load("run") == Record(7)
+    assert open_cache().load("run") == Record(7)
     before = (root / name).stat()
     (root / name).write_text(FILES[name] + "\n")
     os.utime(root / name, ns=(before.st_atime_ns, before.st_mtime_ns))
-    assert opened().load("run") is None
+    assert open_cache().load("run") is None
 
 
-def test_options_and_variables_are_inputs(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    opened().save("run", Record(7))
-    assert opened(nodes=2).load("run") is None
-    assert "the cache is not used" in opened(expect=lambda objects: True).notes[0]
+def test_changed_options_or_environment_invalidate_the_cache(
+    root: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    open_cache().save("run", Record(7))
+    assert open_cache(nodes=2).load("run") is None
+    assert "the cache is not used" in open_cache(expect=lambda objects: True).notes[0]
     monkeypatch.setenv("MODE", "other")
-    assert opened().load("run") is None
+    assert open_cache().load("run") is None
 
 
 @pytest.mark.parametrize(
@@ -69,25 +71,25 @@ def test_a_damaged_or_foreign_entry_is_ignored(tmp_path: Path, content: bytes) -
     assert (Cache(tmp_path).load("run"), Cache(tmp_path).turn("a")) == (None, 0)
 
 
-def test_a_run_with_a_finding_comes_first_and_the_others_take_turns(tmp_path: Path) -> None:
+def test_cache_ranks_failed_runs_first_and_others_by_run_count(tmp_path: Path) -> None:
     for run in "abb":
         Cache(tmp_path).add(run, revealed=run == "a")
     assert list(map(Cache(tmp_path).turn, "abc")) == [-1, 2, 0]
 
 
-def test_a_search_continues_unless_the_operator_behaves_differently(
+def test_search_resumes_from_the_cache_unless_the_operator_behaves_differently(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # This stands for a change to an input that the fingerprint misses.
     monkeypatch.setattr("kube_actors.operators.cache.entries.fingerprint", lambda *_: "0" * 32)
 
-    def searched(name: str) -> Any:
+    def run_search(name: str) -> Any:
         program = Program(FOLDER / f"{name}.py", {"MENDED": "1"})
         program.linger_s = 0
         test = OperatorTest(program, setup=SETUP, schedules=1, settle_s=5)
         return search(test, explore=True, budget=1, cache=tmp_path)
 
-    first, second, other = map(searched, ("swallowed_conflict", "swallowed_conflict", "hot_loop"))
+    first, second, other = map(run_search, ("swallowed_conflict", "swallowed_conflict", "hot_loop"))
     assert second.fault_free == first.fault_free
     assert second.covered != first.covered
     assert re.search("from the cache: 2.*\n.*earlier commands: 1", str(second))

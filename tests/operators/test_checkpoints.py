@@ -29,7 +29,7 @@ from kube_actors.operators import (
 from kube_actors.operators.checkpoints import Checkpoints, can_fork, worthwhile_steps
 from kube_actors.operators.definition import variant
 from tests.operators import widgets
-from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, trial
+from tests.operators.corpus import FOLDER, NAMES, RESIZE, SETUP, example_test
 from tests.programs import find_program
 
 pytestmark = [
@@ -42,9 +42,9 @@ import asyncio, os, tempfile, time
 from framework import operate, put, settings
 {start}
 async def reconcile(client, database):
-    made = settings(database)
-    {each}
-    await put(client, made)
+    config_map = settings(database)
+    {reconcile}
+    await put(client, config_map)
 asyncio.run(operate(reconcile))
 """
 RESTARTED = "os.listdir(tempfile.gettempdir()) or not tempfile.mkdtemp()"
@@ -57,17 +57,17 @@ AT_STEP_2 = [
 @pytest.fixture
 def from_boot(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     """Allows forks beside other tests' threads, and collects the runs that were not forked."""
-    made: list[object] = []
+    calls: list[object] = []
 
     def counted(*arguments: Any, **options: Any) -> Record:
-        made.append(arguments)
+        calls.append(arguments)
         return run_once(*arguments, **options)
 
     monkeypatch.setattr("kube_actors.simulation.runner.forks._has_threads", lambda: False)
     monkeypatch.setattr(checkpoints, "run_once", counted)
-    if not can_fork(trial("kopf_twice")):
+    if not can_fork(example_test("kopf_twice")):
         pytest.skip("coverage or a debugger is running")
-    return made
+    return calls
 
 
 @pytest.fixture(scope="module")
@@ -76,22 +76,24 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("checkpoints")
 
 
-def written(folder: Path, start: str = "", each: str = "") -> OperatorTest:
-    (folder / "o.py").write_text(OPERATOR.format(start=start, each=each))
+def write_operator(folder: Path, start: str = "", reconcile: str = "") -> OperatorTest:
+    (folder / "o.py").write_text(OPERATOR.format(start=start, reconcile=reconcile))
     program = Program(folder / "o.py", {"PYTHONPATH": str(FOLDER)})
     options: Any = {"schedules": 1, "settle_s": 10, "without": ["idempotent"]}
     return OperatorTest(program, setup=SETUP, steps=[RESIZE], **options)
 
 
-def forked(test: OperatorTest, planned: Any = None) -> tuple[list[Record], list[Record], set[int]]:
+def run_forked_and_from_boot(
+    test: OperatorTest, planned: Any = None
+) -> tuple[list[Record], list[Record], set[int]]:
     """Return the records of forked runs, those of runs from boot, and the checkpoints that held."""
     verdict = search(test)
-    planned = planned or [[each] for each in verdict.possible]
-    given = verdict.fault_free, verdict.mask
-    with Checkpoints(test, *given, worthwhile_steps(planned)) as points:
-        records = [points.run(test, 0, faults, *given) for faults in planned]
-        held = points._controls.keys() - points._failed
-    return records, [run_once(test, 0, faults, *given) for faults in planned], held
+    planned = planned or [[point] for point in verdict.possible]
+    arguments = verdict.fault_free, verdict.mask
+    with Checkpoints(test, *arguments, worthwhile_steps(planned)) as forks:
+        records = [forks.run(test, 0, faults, *arguments) for faults in planned]
+        usable = forks._controls.keys() - forks._failed
+    return records, [run_once(test, 0, faults, *arguments) for faults in planned], usable
 
 
 def test_a_forked_run_equals_the_run_from_boot(from_boot: list[object]) -> None:
@@ -102,24 +104,26 @@ def test_a_forked_run_equals_the_run_from_boot(from_boot: list[object]) -> None:
         [InjectionPoint("time-travel", 2, span=1)],
         [InjectionPoint("api-cut-watch", 2, "watch", "databases", 1)],
     ]
-    records, expected, held = forked(trial("kopf_twice", settle_s=10), planned)
+    records, expected, usable = run_forked_and_from_boot(
+        example_test("kopf_twice", settle_s=10), planned
+    )
     assert records == expected
-    assert (held, from_boot) == ({0, 1, 2}, [])
-    assert [len(each.happened) for each in records] == list(map(len, planned))
+    assert (usable, from_boot) == ({0, 1, 2}, [])
+    assert [len(record.happened) for record in records] == list(map(len, planned))
     assert "final-state" in records[1].violations
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", sorted(set(NAMES) - {"hot_loop"}))
 def test_every_explored_run_equals_the_run_from_boot(name: str, from_boot: list[object]) -> None:
-    records, expected, _ = forked(trial(name, settle_s=10))
+    records, expected, _ = run_forked_and_from_boot(example_test(name, settle_s=10))
     assert records == expected
     assert not from_boot
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("masters", [1, 3])
-def test_so_does_one_with_a_pod_threads_and_webhooks(
+def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
     masters: int, from_boot: list[object], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if not (helm := find_program("helm")):
@@ -133,27 +137,27 @@ def test_so_does_one_with_a_pod_threads_and_webhooks(
         masters=masters,
         schedules=1,
     )
-    records, expected, held = forked(test)
+    records, expected, usable = run_forked_and_from_boot(test)
     assert records == expected
-    assert (held, from_boot) == ({0, 1, 2}, [])
+    assert (usable, from_boot) == ({0, 1, 2}, [])
 
 
-def test_each_fork_has_the_temporary_files_of_its_own_past(
-    folder: Path, from_boot: list[object]
-) -> None:
-    each = (
+def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object]) -> None:
+    reconcile = (
         "path = tempfile.gettempdir() + '/seen'; open(path, 'ab', 0).write(b'x'); "
         "print(os.path.getsize(path))"
     )
-    records, expected, held = forked(written(folder, each=each), AT_STEP_2)
+    records, expected, usable = run_forked_and_from_boot(
+        write_operator(folder, reconcile=reconcile), AT_STEP_2
+    )
     assert records == expected
-    assert (held, records[0].log.split()[:3]) == ({0, 2}, ["1", "2", "3"])
+    assert (usable, records[0].log.split()[:3]) == ({0, 2}, ["1", "2", "3"])
 
 
 @pytest.mark.parametrize(
-    ("start", "each"),
+    ("start", "reconcile"),
     [
-        ("", "made['metadata']['labels'] = {'pid': str(os.getpid())}"),
+        ("", "config_map['metadata']['labels'] = {'pid': str(os.getpid())}"),
         pytest.param(
             "if time.monotonic() % 4096 < 0.1: raise SystemExit", "", marks=pytest.mark.soak
         ),
@@ -161,60 +165,69 @@ def test_each_fork_has_the_temporary_files_of_its_own_past(
     ids=["does not repeat itself", "has restarted"],
 )
 def test_an_operator_that_cannot_be_replayed_is_forked_before_it_starts(
-    folder: Path, from_boot: list[object], start: str, each: str
+    folder: Path, from_boot: list[object], start: str, reconcile: str
 ) -> None:
-    records, _, held = forked(written(folder, start, each), AT_STEP_2)
-    assert (held, from_boot) == ({0}, [])
+    records, _, usable = run_forked_and_from_boot(
+        write_operator(folder, start, reconcile), AT_STEP_2
+    )
+    assert (usable, from_boot) == ({0}, [])
     assert all(record.happened for record in records)
 
 
-def test_other_steps_share_the_boot_and_other_seeds_nothing(
+def test_run_with_other_steps_is_forked_but_one_with_another_seed_is_not(
     folder: Path, from_boot: list[object]
 ) -> None:
-    test = written(folder)
+    test = write_operator(folder)
     verdict = search(test)
-    record, mask, faults = verdict.fault_free, verdict.mask, AT_STEP_2[0]
+    record = verdict.fault_free
+    mask = verdict.mask
+    faults = AT_STEP_2[0]
     assert record.timing
-    other, timing = variant(test, test.steps[::-1]), evolve(record.timing, steps_s=(0, 5, 5))
-    with Checkpoints(test, record, mask, [2]) as points:
-        made = points.run(other, 0, faults, None, mask, timing=timing)
+    other = variant(test, test.steps[::-1])
+    timing = evolve(record.timing, steps_s=(0, 5, 5))
+    with Checkpoints(test, record, mask, [2]) as forks:
+        forked_record = forks.run(other, 0, faults, None, mask, timing=timing)
         assert not from_boot
-        assert points.run(test, 1, faults, record, mask).seed == len(from_boot) == 1
-    assert made == run_once(other, 0, faults, None, mask, timing=timing)
+        assert forks.run(test, 1, faults, record, mask).seed == len(from_boot) == 1
+    assert forked_record == run_once(other, 0, faults, None, mask, timing=timing)
 
 
 def test_generated_scenarios_are_forked(folder: Path, from_boot: list[object]) -> None:
-    test = OperatorTest(written(folder).operator, setup=SETUP, example=RESIZE, schedules=1)
+    test = OperatorTest(write_operator(folder).operator, setup=SETUP, example=RESIZE, schedules=1)
     verdict = search_scenarios(test, scenarios="delete", budget=2)
     assert (verdict.runs, verdict.missed, from_boot) == (2, 0, [])
 
 
-def test_runs_go_on_from_boot_if_the_checkpoints_die(folder: Path, from_boot: list[object]) -> None:
-    test = written(folder)
+def test_runs_fall_back_to_booting_if_the_checkpoint_process_dies(
+    folder: Path, from_boot: list[object]
+) -> None:
+    test = write_operator(folder)
     verdict = search(test)
-    given = AT_STEP_2[0], verdict.fault_free, verdict.mask
-    with Checkpoints(test, *given[1:], [2]) as points:
-        first = points.run(test, 0, *given)
-        os.killpg(points._pid, signal.SIGKILL)
-        assert points.run(test, 0, *given) == first
+    arguments = AT_STEP_2[0], verdict.fault_free, verdict.mask
+    with Checkpoints(test, *arguments[1:], [2]) as forks:
+        first = forks.run(test, 0, *arguments)
+        os.killpg(forks._pid, signal.SIGKILL)
+        assert forks.run(test, 0, *arguments) == first
     assert len(from_boot) == 1
-    assert not points._directory.exists()
+    assert not forks._directory.exists()
 
 
-def test_what_cannot_run_after_a_fault_is_named(folder: Path, from_boot: list[object]) -> None:
-    test = written(folder, f"if {RESTARTED}: os.fork()")
+def test_unsupported_call_in_a_forked_run_is_reported_with_its_line(
+    folder: Path, from_boot: list[object]
+) -> None:
+    test = write_operator(folder, f"if {RESTARTED}: os.fork()")
     with pytest.raises(InvalidTest, match=r"it forks a process at .*o\.py:4"):
         search(test, explore=True)
     assert not from_boot
 
 
-def test_functions_of_the_caller_run_in_its_process(from_boot: list[object]) -> None:
+def test_runs_with_caller_supplied_functions_are_not_forked(from_boot: list[object]) -> None:
     async def function(*_: object) -> None:
         pass
 
-    assert can_fork(trial("kopf_twice", expect={"kind": "Database"}))
-    assert not can_fork(trial("kopf_twice", always=lambda objects: True))
-    assert not can_fork(trial("kopf_twice", steps=[function]))
+    assert can_fork(example_test("kopf_twice", expect={"kind": "Database"}))
+    assert not can_fork(example_test("kopf_twice", always=lambda objects: True))
+    assert not can_fork(example_test("kopf_twice", steps=[function]))
     assert not can_fork(OperatorTest(Program(function)))
 
 
@@ -239,10 +252,10 @@ def test_an_xdist_worker_is_forked_unless_it_has_another_thread() -> None:
 
 def processes_with(marker: bytes) -> Iterator[int]:
     """Yield a pidfd for each process that has ``marker`` in its environment."""
-    for each in Path("/proc").glob("[0-9]*"):
+    for directory in Path("/proc").glob("[0-9]*"):
         with suppress(OSError):
-            if marker in (each / "environ").read_bytes():
-                yield os.pidfd_open(int(each.name))
+            if marker in (directory / "environ").read_bytes():
+                yield os.pidfd_open(int(directory.name))
 
 
 @pytest.mark.parametrize(
@@ -253,14 +266,16 @@ def processes_with(marker: bytes) -> Iterator[int]:
         pytest.param(2, signal.SIGKILL, marks=pytest.mark.soak),
     ],
 )
-def test_nothing_is_left_when_the_command_is_ended_during_a_forked_run(
+def test_signal_during_a_forked_run_leaves_no_processes_or_files(
     tmp_path: Path, jobs: int, number: signal.Signals
 ) -> None:
     # After a crash, the operator tells the test and then blocks for real.
-    os.mkfifo(stuck := tmp_path / "stuck")
-    tell = f"open({str(stuck)!r}, 'w').write(tempfile.gettempdir())"
-    written(tmp_path, f"if {RESTARTED}: {tell}; os.read(os.pipe()[0], 1)")
-    (temporary := tmp_path / "tmp").mkdir()
+    stuck = tmp_path / "stuck"
+    os.mkfifo(stuck)
+    notify = f"open({str(stuck)!r}, 'w').write(tempfile.gettempdir())"
+    write_operator(tmp_path, f"if {RESTARTED}: {notify}; os.read(os.pipe()[0], 1)")
+    temporary = tmp_path / "tmp"
+    temporary.mkdir()
     path = os.pathsep.join(map(str, (FOLDER, FOLDER.parents[1])))
     env = os.environ | {"TMPDIR": str(temporary), "PYTHONPATH": path, "PYTHON_MARK": str(tmp_path)}
     options = f"--setup {SETUP} --step {RESIZE} --explore --without idempotent --schedules 1"
@@ -269,12 +284,14 @@ def test_nothing_is_left_when_the_command_is_ended_during_a_forked_run(
     with subprocess.Popen(command, env=env, start_new_session=True) as child:
         # The files of a forked run are one level deeper than those of a run from boot.
         assert len(Path(stuck.read_text()).relative_to(temporary).parts) == 3
-        running = list(processes_with(marker := f"PYTHON_MARK={tmp_path}".encode()))
-        (os.killpg if number == signal.SIGINT else os.kill)(child.pid, number)
+        marker = f"PYTHON_MARK={tmp_path}".encode()
+        running = list(processes_with(marker))
+        send_signal = os.killpg if number == signal.SIGINT else os.kill
+        send_signal(child.pid, number)
         assert child.wait(15) == (130 if number == signal.SIGINT else -number)
-    for each in running:
-        assert select.select([each], [], [], 15)[0]
-        os.close(each)
+    for pidfd in running:
+        assert select.select([pidfd], [], [], 15)[0]
+        os.close(pidfd)
     assert len(running) > 5
     assert not list(processes_with(marker))
     assert not list(temporary.iterdir())

@@ -1,4 +1,4 @@
-"""What is expected, and what counts as the same."""
+"""The user's assertions on objects, and the comparison of final states."""
 
 from pathlib import Path
 from typing import Any
@@ -18,13 +18,13 @@ def run(**pods: dict[str, Any]) -> Record:
         Key("", "pods", "n", name): {"kind": "Pod", "metadata": {"name": name}, "status": status}
         for name, status in pods.items()
     }
-    describe = [Traced(at_s=0, verb="create", resource="pods", code=201)]
+    requests = [Traced(at_s=0, verb="create", resource="pods", code=201)]
     changes = [Change(1, key, None, obj) for key, obj in end.items()]
-    return Record(0, [Moment(0, 1, each) for each in (*describe, *changes)], end)
+    return Record(0, [Moment(0, 1, event) for event in (*requests, *changes)], end)
 
 
 @pytest.mark.parametrize(
-    ("check", "said"),
+    ("check", "message"),
     [
         ("{kind: Pod, metadata: {name: 'w*'}, status: {phase: 'Run*', reason: null}}", ""),
         ("{kind: Pod, metadata: {name: x}}", "Pod x: there is none"),
@@ -45,12 +45,12 @@ def run(**pods: dict[str, Any]) -> Record:
         (lambda objects: objects["pods"][0]["spec"], "<lambda> raises KeyError('spec')"),
     ],
 )
-def test_a_check_says_what_is_not_so(check: Any, said: str) -> None:
+def test_failing_check_describes_the_mismatch(check: Any, message: str) -> None:
     state = run(web={"phase": "Running", "conditions": [OTHER, READY]}, db={}).end
-    assert failure(read_checks(check), state) == said
+    assert failure(read_checks(check), state) == message
 
 
-def test_a_python_file_brings_its_check(tmp_path: Path) -> None:
+def test_check_is_loaded_from_a_python_file(tmp_path: Path) -> None:
     (tmp_path / "c.py").write_text("def check(objects): assert objects['pods'], 'no pods'")
     assert failure(read_checks(tmp_path / "c.py"), {}) == "no pods"
 
@@ -68,7 +68,7 @@ WIDGETS = {
 
 
 @pytest.mark.parametrize(
-    ("check", "said"),
+    ("check", "message"),
     [
         (
             "kind: configmap\ncount: 0",
@@ -99,13 +99,13 @@ WIDGETS = {
         ("cel: objects.widgets.size() + objects.jobs.size() == 0", ""),
     ],
 )
-def test_a_name_that_no_object_can_have_is_reported(check: Any, said: str) -> None:
+def test_unknown_kind_resource_or_field_in_a_check_is_reported(check: Any, message: str) -> None:
     state = {Key("apiextensions.k8s.io", "customresourcedefinitions", "", "w"): WIDGETS}
-    assert unknown_name(read_checks(check), state) == said
+    assert unknown_name(read_checks(check), state) == message
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "said"),
+    ("name", "text", "message"),
     [
         ("e.yaml", "# nothing\n---\n", "e.yaml: there is no check in it"),
         ("e.yaml", "kind: Pod\n---\n{}", "e.yaml, line 3: say cel, or a kind"),
@@ -122,33 +122,36 @@ def test_a_name_that_no_object_can_have_is_reported(check: Any, said: str) -> No
         ("notes.txt", "kind: Pod", "the directory has no .yaml"),
     ],
 )
-def test_a_file_that_checks_nothing_is_rejected_with_its_line(
-    name: str, text: str, said: str, tmp_path: Path
+def test_empty_or_malformed_check_file_is_rejected_with_its_line(
+    name: str, text: str, message: str, tmp_path: Path
 ) -> None:
     (tmp_path / name).write_text(text)
-    with pytest.raises(ValueError, match=said):
+    with pytest.raises(ValueError, match=message):
         read_checks(tmp_path)
 
 
-def test_expectations_are_kubernetes_yaml_in_any_encoding(tmp_path: Path) -> None:
+def test_check_file_may_be_utf16_and_dates_stay_strings(tmp_path: Path) -> None:
     (tmp_path / "e.yaml").write_text("kind: ConfigMap\r\ndata: {since: 2026-03-04}", "utf-16")
-    checks, key = read_checks(tmp_path / "e.yaml"), Key("", "configmaps", "n", "d")
-    there = {"kind": "ConfigMap", "metadata": {"name": "d"}, "data": {"since": "2026-03-04"}}
-    assert failure(checks, {key: there}) == ""
-    assert failure(checks, {key: there | {"data": {}}}).endswith("is None, not '2026-03-04'")
+    checks = read_checks(tmp_path / "e.yaml")
+    key = Key("", "configmaps", "n", "d")
+    config_map = {"kind": "ConfigMap", "metadata": {"name": "d"}, "data": {"since": "2026-03-04"}}
+    assert failure(checks, {key: config_map}) == ""
+    assert failure(checks, {key: config_map | {"data": {}}}).endswith("is None, not '2026-03-04'")
 
 
 def differs(mask: Mask, one: Record, other: Record) -> str:
     return mask.difference(one.end, other.end, {"pods"})
 
 
-def test_times_addresses_and_the_order_of_conditions_are_no_difference() -> None:
-    one = run(a={"said": "at 2026-01-01T00:00:00Z", "podIP": "1", "conditions": [READY, OTHER]})
-    other = run(a={"said": "at 2027-01-01T01:00:00Z", "podIP": "2", "conditions": [OTHER, READY]})
+def test_comparison_ignores_timestamps_pod_ips_and_condition_order() -> None:
+    one = run(a={"message": "at 2026-01-01T00:00:00Z", "podIP": "1", "conditions": [READY, OTHER]})
+    other = run(
+        a={"message": "at 2027-01-01T01:00:00Z", "podIP": "2", "conditions": [OTHER, READY]}
+    )
     assert differs(Mask(), one, other) == ""
 
 
-def test_what_differs_without_faults_is_masked_for_that_object_alone() -> None:
+def test_field_that_varies_without_faults_is_masked_only_for_its_object() -> None:
     first = run(a={"x": 1}, b={"x": 1})
     mask = Mask().learn(first, run(a={"x": 2}, b={"x": 1}))
     third = run(a={"x": 3}, b={"x": 3})
@@ -157,7 +160,7 @@ def test_what_differs_without_faults_is_masked_for_that_object_alone() -> None:
     assert differs(Mask(("pods.status.*",)), third, first) == ""
 
 
-def test_objects_whose_names_are_drawn_are_counted() -> None:
+def test_objects_with_generated_names_are_compared_by_count() -> None:
     mask = Mask().learn(run(a={}), run(b={}))
     assert differs(mask, run(c={}), run(a={})) == ""
     assert differs(mask, run(c={}, d={}), run(a={})) == "pods n/*: there are 2, not 1"

@@ -43,13 +43,13 @@ def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) 
 
 def test_a_failed_build_ends_the_command_with_its_output(tmp_path: Path) -> None:
     build = "expr 6000 + 7; exit 3"
-    done = kube_actors("test", "--operator", "touch started", "--build", build, cwd=tmp_path)
-    assert done.returncode == 2
-    assert re.search(r"(?s)--build failed with exit code 3.*6007", done.stderr)
+    result = kube_actors("test", "--operator", "touch started", "--build", build, cwd=tmp_path)
+    assert result.returncode == 2
+    assert re.search(r"(?s)--build failed with exit code 3.*6007", result.stderr)
     assert not (tmp_path / "started").exists()
 
 
-def test_what_ran_on_virtual_time_runs_as_a_process_beside_a_hurried_cluster() -> None:
+def test_python_operator_runs_as_a_process_with_an_accelerated_cluster_clock() -> None:
     command = Command([sys.executable, FOLDER / "hot_loop.py"], {"MENDED": "1"}, pace=2)
     expect = "{kind: Database, status: {size: 1}}"
     record = run_once(OperatorTest(command, setup=SETUP, expect=expect, without="idempotent"), 0)
@@ -61,30 +61,30 @@ def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: P
     scenario = ("--python", str(FOLDER / "client_half_done.py"), "--setup", str(SETUP))
     replayed = ("--schedules", "2", "--jobs", "2", "--fault", "crash-after", "--settle", "5")
     search = ("--explore", *replayed)
-    done = kube_actors("test", *scenario, *search, "--report", "out", cwd=tmp_path, timeout_s=500)
-    assert (done.returncode, "Traceback" in done.stderr) == (1, False)
-    assert "fails in 1 of 2 runs" in done.stdout
+    result = kube_actors("test", *scenario, *search, "--report", "out", cwd=tmp_path, timeout_s=500)
+    assert (result.returncode, "Traceback" in result.stderr) == (1, False)
+    assert "fails in 1 of 2 runs" in result.stdout
     assert '"fault":"lose-answer"' in (tmp_path / "out" / "finding-1.jsonl").read_text()
-    (replay,) = re.findall("replay: kube-actors (.*)", done.stdout)
+    (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     assert shlex.split(replay) == ["test", *scenario, *replayed, "--point", "1"]
 
 
-def test_a_package_of_handlers_takes_kopfs_options_and_is_replayed_as_typed(tmp_path: Path) -> None:
+def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_path: Path) -> None:
     (tmp_path / "backups").mkdir()
     (tmp_path / "backups" / "__init__.py").write_text(
         "import kopf\nkopf.on.create('databases')(lambda **_: None)"
     )
     scenario = ["--python", "-m", "backups", "--setup", str(SETUP), "--settle", "5"]
     options = ["--", "--namespace", "elsewhere"]
-    done = kube_actors("test", *scenario, "--schedules=1", "--seeds=0", *options, cwd=tmp_path)
-    assert "it writes nothing" in done.stdout
-    (replay,) = re.findall("replay: kube-actors (.*)", done.stdout)
+    result = kube_actors("test", *scenario, "--schedules=1", "--seeds=0", *options, cwd=tmp_path)
+    assert "it writes nothing" in result.stdout
+    (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     words = shlex.split(replay)
     assert (words[1:6], words[-5:]) == (scenario[:5], ["--seeds", "0", *options])
 
 
 @pytest.mark.parametrize(
-    ("arguments", "code", "said"),
+    ("arguments", "code", "message"),
     [
         ((), 2, "give either --operator"),
         (("--operator", "true", "--masters", "2"), 2, "use 1, 3 or 5"),
@@ -93,8 +93,8 @@ def test_a_package_of_handlers_takes_kopfs_options_and_is_replayed_as_typed(tmp_
         (("--list",), 0, "time-travel"),
     ],
 )
-def test_the_command_says_what_is_wrong(
-    tmp_path: Path, arguments: tuple[str, ...], code: int, said: str
+def test_command_prints_usage_errors_and_the_fault_list(
+    tmp_path: Path, arguments: tuple[str, ...], code: int, message: str
 ) -> None:
-    done = kube_actors("test", *arguments, cwd=tmp_path)
-    assert (done.returncode, said in done.stdout + done.stderr) == (code, True)
+    result = kube_actors("test", *arguments, cwd=tmp_path)
+    assert (result.returncode, message in result.stdout + result.stderr) == (code, True)

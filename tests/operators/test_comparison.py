@@ -18,14 +18,14 @@ def obj(resource: str, name: str, owner: str = "", metadata: Any = None, **field
 
 
 def run(*objects: Any) -> Record:
-    for number, (_, each) in enumerate(objects):
-        each["metadata"]["uid"] = f"{number:08x}-0000-0000-0000-000000000000"
-    uids = {key.name: each["metadata"]["uid"] for key, each in reversed(objects)}
-    for _, each in objects:
-        for owner in each["metadata"].get("ownerReferences", ()):
+    for number, (_, body) in enumerate(objects):
+        body["metadata"]["uid"] = f"{number:08x}-0000-0000-0000-000000000000"
+    uids = {key.name: body["metadata"]["uid"] for key, body in reversed(objects)}
+    for _, body in objects:
+        for owner in body["metadata"].get("ownerReferences", ()):
             owner["uid"] = uids[owner["name"]]
     lines = [Traced(at_s=0, verb="create", resource=key.resource, code=201) for key, _ in objects]
-    return Record(0, [Moment(0, 1, each) for each in lines], dict(objects))
+    return Record(0, [Moment(0, 1, line) for line in lines], dict(objects))
 
 
 def differences(mask: Mask, one: Record, other: Record) -> list[str]:
@@ -34,8 +34,9 @@ def differences(mask: Mask, one: Record, other: Record) -> list[str]:
 
 
 def deployment(seed: int, image: str = "v1") -> Record:
-    name, hashed, suffix = (Random(f"{seed}{n}").randbytes(4).hex() for n in range(3))
-    worker, labels = f"worker-{name}", {"labels": {"pod-template-hash": hashed}}
+    name, hashed, suffix = (Random(f"{seed}{number}").randbytes(4).hex() for number in range(3))
+    worker = f"worker-{name}"
+    labels = {"labels": {"pod-template-hash": hashed}}
     replicas = f"{worker}-{hashed}"
     generated = labels | {"generateName": f"{replicas}-"}
     return run(
@@ -57,13 +58,13 @@ def test_the_dependents_of_a_generated_name_are_compared_in_full(seed: int) -> N
     ]
 
 
-def test_objects_with_one_prefix_are_paired_by_owner_and_then_by_shape() -> None:
+def test_objects_with_one_generate_name_are_matched_by_owner_then_similarity() -> None:
     def jobs(*owners_and_data: tuple[str, str]) -> Record:
-        made = (
-            obj("jobs", f"job-{n}", owner, {"generateName": "job-"}, data=data)
-            for n, (owner, data) in enumerate(owners_and_data)
+        job_objects = (
+            obj("jobs", f"job-{number}", owner, {"generateName": "job-"}, data=data)
+            for number, (owner, data) in enumerate(owners_and_data)
         )
-        return run(obj("widgets", "a"), obj("widgets", "b"), *made)
+        return run(obj("widgets", "a"), obj("widgets", "b"), *job_objects)
 
     expected = jobs(("a", "1"), ("a", "2"), ("b", "3"))
     assert differences(Mask(), jobs(("b", "3"), ("a", "2"), ("a", "1")), expected) == []
@@ -78,11 +79,11 @@ def test_objects_with_one_prefix_are_paired_by_owner_and_then_by_shape() -> None
     [("[2026-01-01 00:00:07,123| INFO] Deploying", False), ("backup-2026-01-01T00:00:07Z", True)],
 )
 def test_the_length_of_a_list_is_compared_unless_it_is_a_log(item: str, compared: bool) -> None:
-    short, long = (run(obj("widgets", "a", status={"past": [item] * n})) for n in (1, 2))
+    short, long = (run(obj("widgets", "a", status={"past": [item] * number})) for number in (1, 2))
     assert bool(differences(Mask(), long, short)) == compared
 
 
-def test_kopfs_count_of_a_handlers_attempts_is_not_compared_but_its_outcome_is() -> None:
+def test_kopf_retry_count_is_ignored_but_the_handlers_outcome_is_compared() -> None:
     def handled(retries: int, success: bool) -> Record:
         progress = {"retries": retries, "success": success}
         annotations = {"example.com/create": orjson.dumps(progress).decode()}
@@ -94,19 +95,23 @@ def test_kopfs_count_of_a_handlers_attempts_is_not_compared_but_its_outcome_is()
 
 
 def test_a_map_with_generated_keys_is_masked_and_its_siblings_are_not() -> None:
-    def one(key: str, size: int = 1) -> Record:
+    def run_with(key: str, size: int = 1) -> Record:
         return run(obj("widgets", "a", status={"sessions": {key: 1}, "size": size}))
 
-    mask = Mask().learn(one("x1"), one("x2"))
-    assert differences(mask, one("x3", 2), one("x1")) == ["widgets n/a: .status.size is 2, not 1"]
+    mask = Mask().learn(run_with("x1"), run_with("x2"))
+    assert differences(mask, run_with("x3", 2), run_with("x1")) == [
+        "widgets n/a: .status.size is 2, not 1"
+    ]
 
 
-def test_real_fields_come_before_annotations_and_copies_are_left_out() -> None:
-    def one(value: str) -> Record:
-        notes = {"annotations": {"a": value, "kopf.zalando.org/last-handled-configuration": value}}
-        return run(obj("a", "a", "", notes), obj("z", "z", status={"phase": value}))
+def test_differences_list_annotations_last_and_omit_kopfs_last_handled_copy() -> None:
+    def run_with(value: str) -> Record:
+        metadata = {
+            "annotations": {"a": value, "kopf.zalando.org/last-handled-configuration": value}
+        }
+        return run(obj("a", "a", "", metadata), obj("z", "z", status={"phase": value}))
 
-    assert differences(Mask(), one("x"), one("y")) == [
+    assert differences(Mask(), run_with("x"), run_with("y")) == [
         "z n/z: .status.phase is 'x', not 'y'",
         "a n/a: .metadata.annotations.a is 'x', not 'y'",
     ]
@@ -125,8 +130,9 @@ def test_real_fields_come_before_annotations_and_copies_are_left_out() -> None:
 def test_kopf_results_are_compared_only_if_the_same_handlers_ran(log: str, paths: Any) -> None:
     expected = run(obj("widgets", "a", status={"made": {"size": 1}, "grown": "yes", "size": 3}))
     record = run(obj("widgets", "a", status={"made": {"size": 3}, "size": 1}))
-    expected.log, record.log = "Handler 'made' succeeded. Handler 'grown' succeeded.", log
-    assert [each.path for each in Mask().compare(record, expected)] == paths
+    expected.log = "Handler 'made' succeeded. Handler 'grown' succeeded."
+    record.log = log
+    assert [difference.path for difference in Mask().compare(record, expected)] == paths
 
 
 @pytest.mark.parametrize(
@@ -144,9 +150,8 @@ def test_times_in_a_secret_are_masked_before_hashing(one: str, other: str, equal
         )
         for text in (one, other)
     )
-    assert (first["data"] == second["data"], first["metadata"] == second["metadata"]) == (
-        equal,
-    ) * 2
+    assert (first["data"] == second["data"]) == equal
+    assert (first["metadata"] == second["metadata"]) == equal
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,11 @@
-"""The manual's table of operators is true: each bug shows in its run, and no twin's does."""
+"""Each example operator's bug is found in the documented run, and its fixed version passes."""
 
 import re
 
 import pytest
 
 from kube_actors.operators import InjectionPoint, run_once, search
-from tests.operators.corpus import FOLDER, NAMES, trial
+from tests.operators.corpus import FOLDER, NAMES, example_test
 
 PAGE = (FOLDER.parents[1] / "docs" / "operator-reference.md").read_text(encoding="utf-8")
 TABLE = {
@@ -18,25 +18,25 @@ TABLE = {
 
 @pytest.mark.sample(6)
 @pytest.mark.parametrize("name", NAMES)
-def test_the_bug_shows_where_the_table_says(name: str) -> None:
+def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: str) -> None:
     fault, invariant, run = TABLE[name]
-    verdict = search(trial(name, settle_s=10), explore=(run,) if run else ())
+    verdict = search(example_test(name, settle_s=10), explore=(run,) if run else ())
     (finding,) = verdict.warnings if invariant in ("idempotent", "no-leak") else verdict.findings
     assert (finding.invariant, finding.repeats) == (invariant, True)
-    assert ([each.fault for each in finding.faults] or ["none"]) == [fault]
-    twin = trial(name, mended=True)
-    fault_free = search(twin)
+    assert ([point.fault for point in finding.faults] or ["none"]) == [fault]
+    fixed = example_test(name, fixed=True)
+    fault_free = search(fixed)
     assert not fault_free.findings + fault_free.warnings, fault_free
-    # This twin never asks for what was refused to the other.
+    # The fixed version of this one never sends the request that the fault hit.
     faults = (
         (InjectionPoint("kill:operator", 2),) if name == "kr8s_missed_deletion" else finding.faults
     )
-    injected = run_once(twin, 0, faults, fault_free.fault_free, fault_free.mask)
+    injected = run_once(fixed, 0, faults, fault_free.fault_free, fault_free.mask)
     assert (injected.violations, len(injected.happened)) == ({}, len(faults))
 
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", NAMES)
-def test_the_twin_survives_every_place_and_200_seeds(name: str) -> None:
-    verdict = search(trial(name, mended=True, schedules=5), explore=True, seeds=range(200))
+def test_fixed_example_survives_every_injection_point_and_200_seeds(name: str) -> None:
+    verdict = search(example_test(name, fixed=True, schedules=5), explore=True, seeds=range(200))
     assert not verdict.findings, verdict

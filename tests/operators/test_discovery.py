@@ -39,7 +39,7 @@ def repository(files: dict[str, str], **container: Any) -> None:
         Path(name).write_text(text)
 
 
-def chosen() -> list[str]:
+def discovered_options() -> list[str]:
     return [f"{choice.option} {choice.value}" for choice in discover({})]
 
 
@@ -104,14 +104,14 @@ def run(*words: str) -> tuple[int, str]:
         ),
     ],
 )
-def test_the_program_is_found_as_its_container_runs_it(
+def test_program_is_discovered_from_the_containers_command(
     files: dict[str, str], container: Any, expected: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(shutil, "which", str)
     repository(files, **container)
     installation = ["from deploy/workload.yaml", "from deploy/rbac.yaml"]
     scenario = ["setup crds/widget.yaml", "example examples/widget.yaml"]
-    assert chosen() == [*installation, *expected, *scenario]
+    assert discovered_options() == [*installation, *expected, *scenario]
 
 
 def test_a_webhooks_deployment_is_not_taken_for_the_operator():
@@ -120,27 +120,32 @@ def test_a_webhooks_deployment_is_not_taken_for_the_operator():
     bundle = "\n---\n".join([CRD.read_text(), *map(json.dumps, [*named, binding])])
     repository({"h.py": HANDLERS + "podAntiAffinity = {}", "bundle.yaml": bundle})
     assert next(discover({})).reason.startswith("it has operator, ")
-    assert {"from bundle.yaml", "nodes 3"} <= set(chosen())
+    assert {"from bundle.yaml", "nodes 3"} <= set(discovered_options())
 
 
 def test_a_sample_comes_from_the_readme_or_else_from_the_schema() -> None:
     block = "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: one}\nspec: {size: 2}"
     repository({"h.py": HANDLERS, "README.md": f"```sh\nls\n```\n```yaml\n{block}\n```\n"})
     shutil.rmtree("examples")
-    assert json.loads(chosen()[-1].removeprefix("example "))["spec"] == {"size": 2}
+    assert json.loads(discovered_options()[-1].removeprefix("example "))["spec"] == {"size": 2}
     Path("README.md").unlink()
-    assert json.loads(chosen()[-1].removeprefix("example "))["metadata"] == {"name": "sample"}
+    assert json.loads(discovered_options()[-1].removeprefix("example "))["metadata"] == {
+        "name": "sample"
+    }
     shutil.rmtree("crds")
     with pytest.raises(NotDiscovered, match="--step FILE"):
-        chosen()
+        discovered_options()
 
 
 def test_the_sample_goes_to_the_namespace_that_the_operator_watches() -> None:
     repository({"h.py": ""}, command=["kopf", "run", "h.py", "--namespace=events"])
-    assert json.loads(chosen()[-1].removeprefix("example "))["metadata"]["namespace"] == "events"
+    assert (
+        json.loads(discovered_options()[-1].removeprefix("example "))["metadata"]["namespace"]
+        == "events"
+    )
 
 
-def test_a_process_gets_paths_from_its_working_directory() -> None:
+def test_process_mode_makes_paths_relative_to_the_working_directory() -> None:
     image = "FROM a\nCOPY . /app\nWORKDIR /app/src\nENV PYTHONPATH=/app\nCMD python op.py"
     repository({"src/op.py": "", ".venv/pyvenv.cfg": "", "Dockerfile": image})
     assert [choice[:2] for choice in discover({}, as_process=True)][2:-2] == [
@@ -149,7 +154,7 @@ def test_a_process_gets_paths_from_its_working_directory() -> None:
     ]
 
 
-def test_the_bare_command_runs_the_operator_with_its_images_files() -> None:
+def test_command_without_options_gives_the_operator_the_files_of_its_dockerfile() -> None:
     text = """
 assert open("local.txt").read() + open("/opt/shop-test/a.txt").read() + os.environ["C"] == "abc"
 while not api("/apis/example.com/v1/widgets")["items"]:
@@ -163,7 +168,7 @@ api(MAPS, {"metadata": {"name": "done"}}), time.sleep(9999)
     assert (code, "delete widget/one" in output) == (0, True), output
 
 
-def test_saved_options_replace_discovery_and_yield_to_the_command_line() -> None:
+def test_saved_config_replaces_discovery_and_flags_override_it() -> None:
     repository({"h.py": HANDLERS})
     _, first = run("--save-config", "--dry-run", "--strict", "--env", "A=1", "--", "-v")
     _, again = run("--dry-run")
@@ -195,7 +200,9 @@ def test_a_sample_comes_from_restructured_text() -> None:
     block = "  apiVersion: example.com/v1\n  kind: Widget\n\n  metadata:\n    name: a"
     repository({"h.py": HANDLERS, "README.rst": f".. code-block:: yaml\n\n{block}\n\nApply it.\n"})
     shutil.rmtree("examples")
-    assert json.loads(chosen()[-1].removeprefix("example "))["metadata"] == {"name": "a"}
+    assert json.loads(discovered_options()[-1].removeprefix("example "))["metadata"] == {
+        "name": "a"
+    }
 
 
 def test_samples_of_other_kinds_are_named_as_not_tested() -> None:
@@ -206,7 +213,7 @@ def test_samples_of_other_kinds_are_named_as_not_tested() -> None:
     assert sample.reason == "a sample of Widget; test separately: WidgetJob (examples/job.yaml)"
 
 
-def test_a_dockerfile_apart_from_the_source_is_built_from_the_root() -> None:
+def test_dockerfile_without_adjacent_source_uses_the_repository_root_as_context() -> None:
     image = "FROM a\nCOPY . /app\nWORKDIR /app\nCMD python -m shop"
     repository({"shop/__main__.py": "", "docker/Dockerfile": image})
-    assert chosen()[2:-2] == ["python -m shop"]
+    assert discovered_options()[2:-2] == ["python -m shop"]

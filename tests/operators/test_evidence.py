@@ -56,13 +56,18 @@ def paths(record: Record, expected: Record) -> list[str]:
     ],
 )
 def test_revisions_of_one_object_are_equivalent(one: Any, other: Any, differs: bool) -> None:
-    runs = [run((SECRET, {}), widget(synced=v), first=n) for v, n in ((one, 100), (other, 200))]
+    runs = [
+        run((SECRET, {}), widget(synced=value), first=number)
+        for value, number in ((one, 100), (other, 200))
+    ]
     assert (bool(paths(*runs)), bool(Mask().variations(runs))) == (differs, differs)
 
 
 @pytest.mark.parametrize("name", ["seen", "observedGeneration"])
 @pytest.mark.parametrize(("values", "differs"), [((1, 3), False), ((1, 2), True), ((3, 3), True)])
-def test_a_generation_is_equivalent_if_current(name: str, values: Any, differs: bool) -> None:
+def test_stored_generation_is_not_a_difference_if_it_is_current(
+    name: str, values: Any, differs: bool
+) -> None:
     def version(generation: int, size: int, value: int) -> tuple[Key, Any]:
         return WIDGET, widget(generation, **{name: value})[1] | {"spec": {"size": size}}
 
@@ -72,13 +77,13 @@ def test_a_generation_is_equivalent_if_current(name: str, values: Any, differs: 
 
 @pytest.mark.parametrize(("ip", "differs"), [("10.0.0.7", False), ("10.0.0.6", True)])
 def test_a_pod_address_is_equivalent_unless_the_pod_is_gone(ip: str, differs: bool) -> None:
-    old, new, other = ((POD, {"status": {"podIP": f"10.0.0.{n}"}}) for n in (6, 7, 8))
+    old, new, other = ((POD, {"status": {"podIP": f"10.0.0.{number}"}}) for number in (6, 7, 8))
     record = run(old, (POD, None), new, widget(url=f"http://{ip}:80"))
     assert bool(paths(record, run(other, widget(url="http://10.0.0.8:80")))) == differs
 
 
 @pytest.mark.parametrize("name", ["nodeName", "generation", "volumeName", "podIP"])
-def test_a_familiar_field_name_hides_nothing(name: str) -> None:
+def test_custom_field_named_like_a_server_assigned_one_is_compared(name: str) -> None:
     one, other = (run((WIDGET, {"status": {name: value}})) for value in "ab")
     assert paths(one, other) == [f".status.{name}"]
 
@@ -93,14 +98,16 @@ def test_a_familiar_field_name_hides_nothing(name: str) -> None:
         "0000000{}-0000-0000-0000-000000000000",
     ],
 )
-def test_times_and_uuids_are_compared_only_if_the_user_gave_them(pattern: str) -> None:
-    values = [pattern.format(n) for n in (1, 2)]
+def test_timestamps_and_uuids_are_compared_only_if_they_come_from_the_manifests(
+    pattern: str,
+) -> None:
+    values = [pattern.format(number) for number in (1, 2)]
     runs = [run(widget(note=f"until {value}")) for value in values]
     assert paths(*runs) == []
     assert Mask(given=given_values([{"spec": values}])).compare(*runs)
 
 
-def timed(states: list[str]) -> list[Any]:
+def timestamped(states: list[str]) -> list[Any]:
     return [{"to": state, "at": NOW} for state in states]
 
 
@@ -109,62 +116,69 @@ def conditions(states: list[str]) -> list[Any]:
 
 
 HISTORIES = {
-    "appended": lambda states: {"past": timed(states)},
-    "prepended": lambda states: {"past": timed(states)[::-1]},
-    "bounded": lambda states: {"past": timed(states)[-2:]},
-    "json": lambda states: {"past": orjson.dumps(timed(states)).decode()},
+    "appended": lambda states: {"past": timestamped(states)},
+    "prepended": lambda states: {"past": timestamped(states)[::-1]},
+    "bounded": lambda states: {"past": timestamped(states)[-2:]},
+    "json": lambda states: {"past": orjson.dumps(timestamped(states)).decode()},
     "lines": lambda states: {"past": "\n".join(f"{state} at {NOW}" for state in states)},
     "untimed": lambda states: {"past": states, "now": states[-1]},
     "conditions": lambda states: {"conditions": conditions(states), "now": states[-1]},
     "chained": lambda states: {
-        "past": [e | {"n": n, "from": ["", *states][n]} for n, e in enumerate(timed(states))]
+        "past": [
+            entry | {"n": number, "from": ["", *states][number]}
+            for number, entry in enumerate(timestamped(states))
+        ]
     },
 }
 
 
-def passing(status: Any, *states: str) -> Record:
-    return run(*(widget(**status(list(states[: n + 1]))) for n in range(len(states))))
+def run_through_states(status: Any, *states: str) -> Record:
+    return run(*(widget(**status(list(states[: number + 1]))) for number in range(len(states))))
 
 
 @pytest.mark.parametrize("status", HISTORIES.values(), ids=list(HISTORIES))
 def test_only_the_newest_entry_of_a_history_is_compared(status: Any) -> None:
-    expected = passing(status, "ready")
-    assert paths(passing(status, "new", "error", "ready"), expected) == []
-    assert paths(passing(status, "ready", "error"), expected)
+    expected = run_through_states(status, "ready")
+    assert paths(run_through_states(status, "new", "error", "ready"), expected) == []
+    assert paths(run_through_states(status, "ready", "error"), expected)
 
 
 @pytest.mark.parametrize(
     "status", [lambda names: {"members": names}, lambda types: {"conditions": conditions(types)}]
 )
-def test_members_and_ordinary_conditions_are_no_history(status: Any) -> None:
-    assert paths(passing(status, "Degraded", "Ready"), passing(status, "Ready"))
+def test_member_lists_and_ordinary_conditions_are_compared_in_full(status: Any) -> None:
+    assert paths(
+        run_through_states(status, "Degraded", "Ready"), run_through_states(status, "Ready")
+    )
 
 
-def test_a_timed_list_of_objects_is_no_history() -> None:
+def test_timestamped_list_of_object_names_is_compared_in_full() -> None:
     def listing(*lists: list[str]) -> Record:
-        return run((POD, {}), (SECRET, {}), *(widget(made=timed(names)) for names in lists))
+        return run((POD, {}), (SECRET, {}), *(widget(made=timestamped(names)) for names in lists))
 
     assert paths(listing(["login"]), listing(["server"], ["server", "login"]))
 
 
 @pytest.mark.parametrize(("values", "errors"), [("12", 0), ("22", 1)])
-def test_an_annotation_is_a_counter_only_if_it_counted(values: str, errors: int) -> None:
+def test_numeric_annotation_is_ignored_only_if_it_was_incremented(values: str, errors: int) -> None:
     changed, direct = (
-        run(*((SECRET, {"metadata": {"annotations": {"version": v}}}) for v in versions))
+        run(*((SECRET, {"metadata": {"annotations": {"version": value}}}) for value in versions))
         for versions in (values, "1")
     )
     assert len(compare_paths(changed, direct, Mask()).errors) == errors
 
 
 @pytest.mark.parametrize(("supplied", "counts"), [({SECRET}, (0, 1)), (set(), (1, 0))])
-def test_a_users_object_that_went_with_a_deletion_is_a_warning(supplied: Any, counts: Any) -> None:
+def test_user_object_lost_in_a_cascading_delete_is_only_a_warning(
+    supplied: Any, counts: Any
+) -> None:
     changed, direct = run((SECRET, {}), (SECRET, None)), run((SECRET, {}))
     changed.moments.insert(0, Moment(0, 1, Remark("user", "delete widget/a")))
     direct.supplied = supplied
     assert tuple(map(len, compare_paths(changed, direct, Mask()))) == counts
 
 
-def test_a_missing_subtree_is_one_row() -> None:
+def test_missing_subtree_is_collapsed_into_one_difference() -> None:
     record = run(widget(kept={"a": 1}))
     expected = run(widget(kept={"a": 1, "b": 2, "c": 3}, lost={"x": [1, 2], "y": 3}))
     rows = collapse(Mask().compare(record, expected), record.end, expected.end)
@@ -214,11 +228,12 @@ def test_a_failure_that_returns_after_a_restart_is_an_unmet_goal(
 ) -> None:
     record = run(widget())
     record.moments.append(Moment(10, 2, Remark("user", "restart the operator")))
-    record.lasted_s, record.refusals = 40, [(at_s, "database") for at_s in times_s]
+    record.lasted_s = 40
+    record.refusals = [(at_s, "database") for at_s in times_s]
     assert bool(unfinished_work(record, 1)) == is_stuck
 
 
-def test_a_revision_in_a_secrets_annotation_stays_recognizable() -> None:
+def test_resource_version_in_a_secrets_annotation_is_not_hashed() -> None:
     secret = {"metadata": {"annotations": {"source": "100", "pin": "4711"}}}
     annotations = redact_secret(secret, revisions={"100"})["metadata"]["annotations"]
     assert (annotations["source"], annotations["pin"][0]) == ("100", "#")
@@ -231,13 +246,15 @@ def test_a_secret_that_json_has_escaped_is_redacted() -> None:
 
 @pytest.mark.parametrize(("later_code", "optional"), [(201, 1), (403, 0)])
 def test_a_write_that_is_denied_only_at_the_start_is_optional(later_code, optional):
-    lines = (Traced(at_s=0, verb="create", resource="pods", code=c) for c in (403, later_code))
+    lines = (
+        Traced(at_s=0, verb="create", resource="pods", code=code) for code in (403, later_code)
+    )
     record = Record(0, [Moment(0, step, line) for step, line in enumerate(lines)])
     assert forbidden_at_start(record) == ["create pods"] * optional
 
 
 @pytest.mark.parametrize(("skips_idle", "expected_s"), [(True, 29), (False, 0)])
-def test_on_skipped_time_a_step_lasts_while_the_operator_dials(skips_idle, expected_s):
+def test_failed_connections_extend_a_steps_wait_when_idle_time_is_skipped(skips_idle, expected_s):
     operator = SimpleNamespace(pace=1, linger_s=35, skips_idle=skips_idle)
     test = SimpleNamespace(operator=operator, steps=[None], settle_s=30, quiet_s=1)
     moments = [Moment(at_s, step, Remark("user", "")) for step, at_s in enumerate((0, 1, 40))]
@@ -246,7 +263,7 @@ def test_on_skipped_time_a_step_lasts_while_the_operator_dials(skips_idle, expec
     assert learn_timing(test, record, Mask()).steps_s == (0, expected_s)
 
 
-def test_the_users_own_times_in_a_secrets_annotations_are_compared():
+def test_user_supplied_timestamps_in_secret_annotations_are_compared():
     times = ["2030-01-01T00:00:00Z", "2031-01-01T00:00:00Z"]
     first, second = ({"metadata": {"annotations": {"expires": time}}} for time in times)
     assert redact_secret(first) == redact_secret(second)

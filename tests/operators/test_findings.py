@@ -25,14 +25,16 @@ from tests.operators.corpus import SETUP
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_point_is_read_as_it_is_written(fault: str) -> None:
-    step, nth, span = (Random(f"{fault}{n}").randint(low, 3) for n, low in enumerate((3, 1, 1)))
+def test_injection_point_round_trips_through_its_string_form(fault: str) -> None:
+    step, nth, span = (
+        Random(f"{fault}{index}").randint(low, 3) for index, low in enumerate((3, 1, 1))
+    )
     point = InjectionPoint(fault, step, "patch", "widgets/status", nth, span)
     assert parse_point(str(point)) == point
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("meteor,step=1", "unknown fault 'meteor'; the faults are crash-before"),
         ("conflict,step=1,verb=update", "needs resource="),
@@ -42,12 +44,12 @@ def test_a_point_is_read_as_it_is_written(fault: str) -> None:
         ("time-travel,step=1,span=2", "a span from 1 to its step"),
     ],
 )
-def test_a_bad_point_is_rejected_with_the_reason(text: str, said: str) -> None:
-    with pytest.raises(ValueError, match=said):
+def test_malformed_injection_point_is_rejected_with_the_reason(text: str, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         parse_point(text)
 
 
-def test_a_line_has_the_time_of_its_first_byte_and_no_part_of_a_secret() -> None:
+def test_log_lines_are_timed_by_their_first_byte_and_multiline_secrets_are_redacted() -> None:
     output = b"\x1b[31mone\x1b[0m\ntwo: first half\nsecond half\n"
     lines = split_log(
         output, [(0, 1.0, 0), (13, 2.0, 5), (16, 3.0, 9)], {"first half\nsecond half": "?"}
@@ -65,7 +67,7 @@ ERROR: will retry"""
 
 
 @pytest.mark.parametrize(
-    ("log", "said"),
+    ("log", "message"),
     [
         (TRACEBACK, "httpx.ReadError: closed (handlers.py, line 7)"),
         ('ok\n{"level":"error","msg":"no"}\nok', "ERROR no"),
@@ -76,13 +78,13 @@ ERROR: will retry"""
         ("0 errors", None),
     ],
 )
-def test_the_last_exception_is_found_in_the_log(log: str, said: str | None) -> None:
+def test_the_last_exception_is_found_in_the_log(log: str, message: str | None) -> None:
     error = last_error(split_log(log.encode(), [(0, 0.0, 0)], {}))
-    assert (error and error.text) == said
+    assert (error and error.text) == message
 
 
 @pytest.mark.parametrize(
-    ("annotation", "status", "said"),
+    ("annotation", "status", "message"),
     [
         (
             '{"retries":3,"success":false,"message":"no"}',
@@ -103,20 +105,23 @@ def test_the_last_exception_is_found_in_the_log(log: str, said: str | None) -> N
         ('{"retries":1,"success":true}', {"phase": "Running"}, ""),
     ],
 )
-def test_an_unfinished_object_is_an_unmet_goal(annotation: str, status: Any, said: str) -> None:
+def test_an_unfinished_object_is_an_unmet_goal(annotation: str, status: Any, message: str) -> None:
     key = Key("example.com", "widgets", "n", "a")
     widget = {"metadata": {"annotations": {"kopf.zalando.org/made": annotation}}, "status": status}
     record = Record(0, [Moment(0, 1, Change(1, key, None, widget))], {key: widget})
-    assert unmet_goals(record, 0) == [f"widgets n/a {said}"] * bool(said)
+    assert unmet_goals(record, 0) == ([f"widgets n/a {message}"] if message else [])
 
 
-def test_the_pytest_test_repeats_the_arguments_and_the_faults() -> None:
-    line, point = 'run "a\\b" \n é', InjectionPoint("conflict", 1, "update", "pods", 2)
+def test_generated_regression_test_repeats_the_arguments_and_faults() -> None:
+    line = 'run "a\\b" \n é'
+    point = InjectionPoint("conflict", 1, "update", "pods", 2)
     test = OperatorTest(Command(line, {"A": "1"}), setup=Path(SETUP), without=("no-leak",))
     module: dict[str, Any] = {}
     exec(regression_tests(test, [Diagnosis("final-state", (point,), Record(7))]), module)
     calls = []
-    module["test_survives_conflict_update_pods"](lambda who, **more: calls.append((who, more)))
+    module["test_survives_conflict_update_pods"](
+        lambda operator, **options: calls.append((operator, options))
+    )
     ((operator, options),) = calls
     assert operator.arguments == {"command": line, "env": {"A": "1"}}
     assert options == {

@@ -47,7 +47,8 @@ def run(
 ) -> list[str]:
     """Return the program's output, its notes, and how it ended."""
     (folder / "o.py").write_text(text)
-    output, notes = bytearray(), list[str]()
+    output = bytearray()
+    notes: list[str] = []
 
     async def main() -> None:
         async with running_timers() as timers, anyio.create_task_group() as tasks:
@@ -127,7 +128,7 @@ stream.close()
     assert run(folder, text) == ["it has exited"]
 
 
-def test_a_buffer_is_filled_from_a_stream_that_is_partly_read(folder: Path) -> None:
+def test_readinto_works_on_a_partly_read_socket_file(folder: Path) -> None:
     text = """
 import socket
 with socket.create_server(("", 80)) as server:
@@ -151,9 +152,10 @@ print(round(time.time()))
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs seccomp")
-def test_c_code_reaches_neither_a_port_nor_a_unix_socket(folder: Path) -> None:
+def test_c_code_cannot_connect_to_real_tcp_udp_or_unix_sockets(folder: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as tcp, socket.socket(socket.AF_UNIX) as unix:
-        unix.bind(path := str(folder / "s"))
+        path = str(folder / "s")
+        unix.bind(path)
         unix.listen()
         text = f"""
 import _socket, errno
@@ -161,17 +163,17 @@ for family, address in (_socket.AF_INET, {tcp.getsockname()}), (_socket.AF_UNIX,
     print(errno.errorcode.get(_socket.socket(family).connect_ex(address)))
 _socket.socket(type=_socket.SOCK_DGRAM).sendto(b"x", {tcp.getsockname()})
 """
-        said = run(folder, text)
-    assert said[:2] == ["ECONNREFUSED"] * 2
-    assert said[-1].startswith("ConnectionRefusedError")
+        output = run(folder, text)
+    assert output[:2] == ["ECONNREFUSED"] * 2
+    assert output[-1].startswith("ConnectionRefusedError")
 
 
-def test_an_interpreter_that_fails_is_quoted(folder: Path) -> None:
+def test_interpreter_start_failure_includes_its_output(folder: Path) -> None:
     with pytest.raises(Unsupported, match=r"does not start .*PYTHONHASHSEED must be"):
         run(folder, "", hash_seed="none")
 
 
-def test_it_sees_its_arguments_and_files_and_none_of_our_modules(folder: Path) -> None:
+def test_guest_sees_its_arguments_and_files_but_no_host_modules(folder: Path) -> None:
     text = """
 import os, pathlib, sys
 print(sys.argv[1:], os.listdir("/no/such"), pathlib.Path("/no/such/folder/tls.key").read_text())
@@ -229,7 +231,9 @@ def test_the_host_connects_to_a_listening_port(folder: Path, name: str) -> None:
 
 
 @pytest.mark.parametrize("host", ["192.0.2.1", "db.invalid"])
-def test_another_address_is_not_dialled_and_the_line_is_named(folder: Path, host: str) -> None:
+def test_connection_outside_the_simulation_fails_and_names_the_source_line(
+    folder: Path, host: str
+) -> None:
     *_, note, ending = run(folder, f"import socket\nsocket.create_connection(({host!r}, 22501))")
     assert host in note
     assert "o.py:2" in note
@@ -275,7 +279,7 @@ print(round(time.time()))
 
 
 @pytest.mark.parametrize(
-    ("line", "said"),
+    ("line", "message"),
     [
         ("while True: pass", "loops without waiting"),
         ("open(os.pipe()[0]).read()", "blocks in a call that is not simulated"),
@@ -286,13 +290,13 @@ print(round(time.time()))
         ("os.system('helm version')", "runs helm"),
     ],
 )
-def test_what_cannot_run_is_named_with_its_line(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, line: str, said: str
+def test_unsupported_operation_is_reported_with_its_source_line(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, line: str, message: str
 ) -> None:
     run(folder, "")
     monkeypatch.setattr(process, "CPU_S", 0.1)
     monkeypatch.setattr(channel, "BLOCKED_S", 1 if "read" in line else 60)
-    with pytest.raises(Unsupported, match=f"{said}.* at .*o.py:2$"):
+    with pytest.raises(Unsupported, match=f"{message}.* at .*o.py:2$"):
         run(folder, f"import os, subprocess\n{line}")
 
 
@@ -326,12 +330,12 @@ def test_a_command_line_is_parsed(
     Path("pkg").mkdir()
     Path("pkg/__init__.py").touch()
     Path("pkg/__main__.py").write_text("from . import handlers")
-    found = parse_invocation(command)
-    assert (found.target, found.is_module, found.arguments) == expected
+    invocation = parse_invocation(command)
+    assert (invocation.target, invocation.is_module, invocation.arguments) == expected
 
 
 @pytest.mark.parametrize(
-    ("source", "options", "said"),
+    ("source", "options", "message"),
     [
         ("nowhere.py", {}, "not 'nowhere.py'"),
         ("sh -c true", {}, "not a Python program"),
@@ -339,6 +343,6 @@ def test_a_command_line_is_parsed(
         ("-m pkg", {"files": {"tls.key": ""}}, "absolute paths"),
     ],
 )
-def test_a_program_that_cannot_start_is_rejected(source: str, options: Any, said: str) -> None:
-    with pytest.raises(ValueError, match=said):
+def test_a_program_that_cannot_start_is_rejected(source: str, options: Any, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         Program(source, **options)

@@ -20,8 +20,11 @@ def creating(*names: str) -> Record:
     return Record(0, [Moment(0, 1, line) for line in lines])
 
 
-def test_a_crash_after_a_create_comes_first_and_a_new_object_before_a_repeat() -> None:
-    plans = [plan("api-status:500", "get"), *(plan("crash-after", "create", n) for n in (1, 2, 3))]
+def test_crash_after_create_is_tried_first_and_prefers_untried_objects() -> None:
+    plans = [
+        plan("api-status:500", "get"),
+        *(plan("crash-after", "create", number) for number in (1, 2, 3)),
+    ]
     queue = PlanQueue(plans, creating("a", "a", "b"), lambda run: 0)
     assert [queue.pop(), queue.pop()] == [plans[1], plans[3]]
 
@@ -35,7 +38,7 @@ def test_a_crash_after_a_create_comes_first_and_a_new_object_before_a_repeat() -
         (Record(0, output=[LogLine(0, 0, "rolling back")]), 0, "list"),
     ],
 )
-def test_findings_new_requests_and_new_log_lines_attract_runs(
+def test_findings_and_novel_behaviour_raise_the_priority_of_similar_runs(
     record: Any, found: int, verb: str
 ) -> None:
     plans = [plan("api-status:429", verb, nth) for nth in (1, 2) for verb in ("get", "list")]
@@ -48,7 +51,9 @@ def test_findings_new_requests_and_new_log_lines_attract_runs(
 def test_time_travel_across_a_recreation_comes_first() -> None:
     key = Key("", "pods", "n", "a")
     changes = [Moment(0, 2, Change(1, key, {}, None)), Moment(0, 3, Change(2, key, None, {}))]
-    plans = [Plan(0, (InjectionPoint("time-travel", n, span=2),), "--point 1") for n in (2, 3)]
+    plans = [
+        Plan(0, (InjectionPoint("time-travel", number, span=2),), "--point 1") for number in (2, 3)
+    ]
     assert PlanQueue(plans, Record(0, changes), lambda run: 0).pop() == plans[1]
 
 

@@ -1,4 +1,4 @@
-"""Programs that know nothing of us, on virtual time."""
+"""Unmodified Python programs on virtual time."""
 
 import asyncio
 import os
@@ -23,8 +23,8 @@ from kube_actors.operators import InvalidTest, OperatorTest, Program, run_once
 from tests.operators.corpus import FOLDER
 
 
-async def curious() -> None:
-    names = [each.metadata.name async for each in lightkube.AsyncClient().list(Namespace)]
+async def print_time_and_randomness() -> None:
+    names = [namespace.metadata.name async for namespace in lightkube.AsyncClient().list(Namespace)]
     began = time.time(), time.monotonic(), datetime.now(UTC)
     await asyncio.sleep(1)
     print(round(time.time() - began[0], 3), round(time.monotonic() - began[1], 3), began[2].date())
@@ -33,10 +33,10 @@ async def curious() -> None:
     await asyncio.Future()
 
 
-def test_time_and_chance_are_the_seeds_and_it_is_alone_in_its_loop() -> None:
+def test_function_operator_gets_seeded_time_and_randomness_and_its_own_event_loop() -> None:
     before = dict(os.environ), time.monotonic, socket.socket.connect
     other, first, second = (
-        run_once(OperatorTest(Program(curious)), seed).log for seed in (2, 1, 1)
+        run_once(OperatorTest(Program(print_time_and_randomness)), seed).log for seed in (2, 1, 1)
     )
     assert first == second
     assert first.splitlines()[:2] == ["1.0 1.0 2026-01-02", f"default 1 {threading.get_ident()}"]
@@ -45,7 +45,7 @@ def test_time_and_chance_are_the_seeds_and_it_is_alone_in_its_loop() -> None:
 
 
 @pytest.mark.parametrize(
-    ("deed", "said"),
+    ("operation", "message"),
     [
         (lambda: socket.create_connection(("127.0.0.1", 1)), "it blocks on a socket"),
         (lambda: threading.Event().wait(9), "waits for a thread"),
@@ -53,12 +53,14 @@ def test_time_and_chance_are_the_seeds_and_it_is_alone_in_its_loop() -> None:
         (lambda: asyncio.start_server(print, port=0), "it listens"),
     ],
 )
-def test_what_cannot_be_here_is_refused_though_it_is_swallowed(deed: Any, said: str) -> None:
+def test_unsupported_call_is_reported_even_if_the_operator_swallows_the_error(
+    operation: Any, message: str
+) -> None:
     async def swallowing() -> None:
         with suppress(Exception):
-            await deed()
+            await operation()
 
-    with pytest.raises(InvalidTest, match=said):
+    with pytest.raises(InvalidTest, match=message):
         run_once(OperatorTest(Program(swallowing)), 0)
 
 
@@ -71,14 +73,16 @@ asyncio.new_event_loop().run_until_complete(httpx.AsyncClient().get("http://exam
 
 
 @pytest.mark.parametrize(
-    ("text", "said"), [(FILE, "not in the simulated world"), ("raise SystemExit(3)", "Exit: 3")]
+    ("text", "message"), [(FILE, "not in the simulated world"), ("raise SystemExit(3)", "Exit: 3")]
 )
-def test_a_file_is_a_process_of_its_own(tmp_path: Path, text: str, said: str) -> None:
+def test_file_operator_runs_as_main_and_its_exit_reason_is_reported(
+    tmp_path: Path, text: str, message: str
+) -> None:
     (tmp_path / "o.py").write_text(text)
-    assert said in run_once(OperatorTest(Program(tmp_path / "o.py")), 0).violations["alive"].text
+    assert message in run_once(OperatorTest(Program(tmp_path / "o.py")), 0).violations["alive"].text
 
 
-def test_one_that_spins_ends_its_run() -> None:
+def test_busy_looping_operator_violates_quiescence() -> None:
     async def spin() -> None:
         while True:  # noqa: ASYNC110
             await asyncio.sleep(0)
@@ -89,19 +93,19 @@ def test_one_that_spins_ends_its_run() -> None:
 DIGESTS = """
 import sys
 from kube_actors.operators import search
-from tests.operators.corpus import trial
+from tests.operators.corpus import example_test
 for name in ("kopf_twice", "kr8s_missed_deletion", "client_half_done"):
-    print(search(trial(name, mended=True), seeds=map(int, sys.argv[1:])).digests[7])
+    print(search(example_test(name, fixed=True), seeds=map(int, sys.argv[1:])).digests[7])
 """
 
 
 @pytest.mark.soak
-def test_a_seed_is_the_same_run_in_another_process_and_after_other_seeds() -> None:
+def test_seed_gives_the_same_digest_in_another_process_and_after_other_seeds() -> None:
     env = os.environ | {"PYTHONHASHSEED": "0"}
-    said = {
+    digests = {
         subprocess.check_output(
             [sys.executable, "-c", DIGESTS, *seeds], cwd=FOLDER.parents[1], env=env
         )
         for seeds in ("7", "37")
     }
-    assert len(said) == 1
+    assert len(digests) == 1

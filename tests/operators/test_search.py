@@ -1,4 +1,4 @@
-"""Searches as a whole: every kind of mishap, shrinking, what is said, and what is refused."""
+"""Whole searches: every kind of fault, shrinking, reports, and rejected options."""
 
 import asyncio
 import time
@@ -23,34 +23,35 @@ from kube_actors.operators import (
 )
 from kube_actors.operators.injection_points import random_points
 from kube_actors.testing import World
-from tests.operators.corpus import FOLDER, RESIZE, SETUP, trial
+from tests.operators.corpus import FOLDER, RESIZE, SETUP, example_test
 
 
-def test_every_kind_strikes_in_the_first_round_and_a_right_operator_survives() -> None:
-    verdict = search(trial("swallowed_conflict", mended=True), explore=range(1, len(FAULTS) + 1))
+def test_first_points_cover_every_fault_and_a_correct_operator_survives_them() -> None:
+    verdict = search(
+        example_test("swallowed_conflict", fixed=True), explore=range(1, len(FAULTS) + 1)
+    )
     assert not verdict.findings, verdict
-    assert {each.fault for each in verdict.covered} == set(FAULTS)
+    assert {point.fault for point in verdict.covered} == set(FAULTS)
 
 
-def test_a_leader_of_three_dies_under_it() -> None:
+def test_operator_survives_a_restart_of_the_leader_among_three_masters() -> None:
     record = run_once(
-        trial("hot_loop", mended=True, masters=3), 0, [InjectionPoint("kill:master", 2)]
+        example_test("hot_loop", fixed=True, masters=3), 0, [InjectionPoint("kill:master", 2)]
     )
     assert (record.violations, record.happened) == ({}, {0})
 
 
-def test_a_crash_is_before_or_after_its_write_and_the_dead_say_nothing() -> None:
+def test_crash_before_drops_the_write_and_crash_after_keeps_it() -> None:
     for kind, codes in (("crash-before", [503, 201, 201]), ("crash-after", [201, 409, 201])):
         point = InjectionPoint(kind, 1, "create", "configmaps", nth=1)
-        record = run_once(trial("client_half_done", mended=True), 0, [point])
-        assert [each.code for each in record.lines if each.verb == "create" and each.code][
-            :3
-        ] == codes
+        record = run_once(example_test("client_half_done", fixed=True), 0, [point])
+        creates = [line.code for line in record.lines if line.verb == "create" and line.code]
+        assert creates[:3] == codes
         assert record.log == ""
 
 
-def test_a_seed_of_several_faults_shrinks_to_the_one_that_matters(tmp_path: Path) -> None:
-    faulty = trial(
+def test_failing_seed_is_shrunk_to_the_one_necessary_fault(tmp_path: Path) -> None:
+    faulty = example_test(
         "client_half_done", settle_s=5, faults=("crash-after", "api-hold-event", "kill:master")
     )
     possible = search(faulty).possible
@@ -59,26 +60,27 @@ def test_a_seed_of_several_faults_shrinks_to_the_one_that_matters(tmp_path: Path
         "it stores nothing"
     )
     seed = next(
-        n
-        for n in range(99)
-        if fatal in random_points(n, possible) and len(random_points(n, possible)) > 2
+        candidate
+        for candidate in range(99)
+        if fatal in random_points(candidate, possible)
+        and len(random_points(candidate, possible)) > 2
     )
     verdict = search(faulty, seeds=(seed,))
-    assert [(each.faults, each.replay) for each in verdict.findings] == [
+    assert [(finding.faults, finding.replay) for finding in verdict.findings] == [
         ((fatal,), f"--seed {seed}")
     ]
     page = write_report(verdict, tmp_path, "<script>").read_text()
     assert ("is killed" in page, "<ins" in page, "<script" in page) == (True, True, False)
 
 
-def test_a_bug_behind_a_back_off_is_found_and_a_timer_or_a_time_is_none() -> None:
+def test_bug_after_a_long_delay_is_found_despite_periodic_writes_and_timestamps() -> None:
     async def slow() -> None:
-        made = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "a"}}
+        config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "a"}}
         async with connect() as client:
             await client.wait_for("database/main", "create")
             await asyncio.sleep(20)
             if "status" not in await client.get("databases", "main", "default"):
-                await client.create(made | {"data": {"at": str(time.time())}})
+                await client.create(config_map | {"data": {"at": str(time.time())}})
             while True:
                 await client.patch(
                     "databases", "main", {"status": {"a": 1}}, "default", subresource="status"
@@ -98,10 +100,11 @@ def test_a_bug_behind_a_back_off_is_found_and_a_timer_or_a_time_is_none() -> Non
     assert "there are 2, not 1" in str(verdict)
 
 
-def test_no_report_holds_a_secret(tmp_path: Path) -> None:
+def test_report_redacts_secret_values(tmp_path: Path) -> None:
     secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {p: 'could not make'}"
     verdict = search(
-        trial("logged_secret", steps=secret, faults="api-lose-answer", settle_s=5), explore=True
+        example_test("logged_secret", steps=secret, faults="api-lose-answer", settle_s=5),
+        explore=True,
     )
     page = write_report(verdict, tmp_path).read_text()
     assert "‹p of secrets default/s›" in page
@@ -109,7 +112,7 @@ def test_no_report_holds_a_secret(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "invariant", "said"),
+    ("options", "invariant", "message"),
     [
         ({"expect": "{kind: Database, status: {size: 4}}"}, "expect", ".status.size is 3, not 4"),
         ({"always": "cel: objects.databases.all(d, d.spec.size < 3)"}, "always", "it is not true"),
@@ -120,30 +123,32 @@ def test_no_report_holds_a_secret(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_what_is_asked_for_is_judged(options: dict[str, Any], invariant: str, said: str) -> None:
-    record = run_once(trial("hot_loop", mended=True, settle_s=5, **options), 0)
-    assert said in record.violations[invariant].text
+def test_expect_always_and_finalizer_violations_are_reported(
+    options: dict[str, Any], invariant: str, message: str
+) -> None:
+    record = run_once(example_test("hot_loop", fixed=True, settle_s=5, **options), 0)
+    assert message in record.violations[invariant].text
 
 
-def test_an_operator_has_the_rights_of_its_account() -> None:
+def test_operator_is_limited_by_its_service_accounts_rbac() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: poor}"
-    record = run_once(trial("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
+    record = run_once(example_test("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
     assert record.violations["progress"].text == "`list databases` is forbidden to it"
 
 
-def test_a_crash_of_the_cluster_is_called_ours(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kube_actors.apiserver.pipeline.apply", apply_badly)
-    verdict = search(trial("stuck_finalizer", settle_s=5))
+def test_api_server_crash_is_reported_as_an_internal_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kube_actors.apiserver.pipeline.apply", crashing_apply)
+    verdict = search(example_test("stuck_finalizer", settle_s=5))
     assert "not your operator's bug" in str(verdict)
 
 
-async def apply_badly(call: Any) -> Any:
+async def crashing_apply(call: Any) -> Any:
     assert call.kind.plural != "configmaps"
     return await apply(call)
 
 
 @pytest.mark.parametrize(
-    ("options", "said"),
+    ("options", "message"),
     [
         ({"faults": ["meteor"]}, "faults takes some of crash-before"),
         ({"faults": ["crash-afer"]}, "did you mean 'crash-after'"),
@@ -161,23 +166,27 @@ async def apply_badly(call: Any) -> Any:
         ({"account": "default/nobody"}, "put it into the setup"),
     ],
 )
-def test_a_wrong_question_is_one_sentence(options: dict[str, Any], said: str) -> None:
-    with pytest.raises(InvalidTest, match=said):
-        search(trial("hot_loop", mended=True, **options))
+def test_invalid_option_is_rejected_with_an_explanation(
+    options: dict[str, Any], message: str
+) -> None:
+    with pytest.raises(InvalidTest, match=message):
+        search(example_test("hot_loop", fixed=True, **options))
 
 
 def test_a_search_that_can_inject_no_fault_does_not_pass() -> None:
     with pytest.raises(InvalidTest, match=r"no fault can be injected .* \(none were chosen\)"):
-        search(trial("hot_loop", mended=True, faults=()), seeds=range(3))
+        search(example_test("hot_loop", fixed=True, faults=()), seeds=range(3))
 
 
 @pytest.mark.world(seeds=2)
-def test_the_world_takes_a_file(world: World) -> None:
+def test_world_fixture_runs_an_operator_file(world: World) -> None:
     world.run_operator(
         FOLDER / "kopf_twice.py", env={"MENDED": "1"}, setup=SETUP, steps=RESIZE, schedules=1
     )
     assert len(set(world.digests.values())) == 2
-    with pytest.raises(OperatorBroken, match=r"test_the_world_takes_a_file --world-point 1"):
+    with pytest.raises(
+        OperatorBroken, match=r"test_world_fixture_runs_an_operator_file --world-point 1"
+    ):
         world.run_operator(
             FOLDER / "kopf_twice.py",
             setup=SETUP,
@@ -189,9 +198,9 @@ def test_the_world_takes_a_file(world: World) -> None:
         )
 
 
-def test_lines_that_never_ran_are_named_when_they_are_counted() -> None:
+def test_verdict_lists_unexecuted_lines_when_coverage_is_running() -> None:
     counter = coverage.Coverage(data_file=None, include=[f"{FOLDER}/*"], config_file=False)
     with counter.collect():
-        verdict = search(trial("logged_secret", steps=()))
+        verdict = search(example_test("logged_secret", steps=()))
     lines = (FOLDER / "logged_secret.py").read_text().splitlines()
     assert f"never ran: {lines.index('    except StatusError:') + 1}-" in str(verdict)

@@ -22,17 +22,19 @@ def scheduler():
     if obstacle := skipping_obstacle():
         pytest.skip(obstacle)
     server = find_program("kube-apiserver")
-    if not (server and (found := shutil.which("kube-scheduler", path=Path(server).parent))):
+    if not (server and (path := shutil.which("kube-scheduler", path=Path(server).parent))):
         pytest.skip("no kube-scheduler on this machine: run .ci/conda")
-    return found
+    return path
 
 
-def remarks(record, who):
-    said = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
-    return [remark.text for remark in said if remark.who == who]
+def remarks(record, source):
+    all_remarks = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
+    return [remark.text for remark in all_remarks if remark.who == source]
 
 
-def test_a_candidate_waits_out_each_lease_and_never_loses_its_own(scheduler, tmp_path):
+def test_leader_election_acquires_and_keeps_the_lease_while_idle_time_is_skipped(
+    scheduler, tmp_path
+):
     (tmp_path / "start.sh").write_text(
         f"#!/bin/sh\nexec {scheduler} --kubeconfig $KUBECONFIG --secure-port 0 "
         "--leader-elect-resource-namespace default --leader-elect-resource-name lock\n"
@@ -50,7 +52,7 @@ def test_a_candidate_waits_out_each_lease_and_never_loses_its_own(scheduler, tmp
     assert record.lasted_s > 60 + 15
 
 
-def test_go_programs_and_scripts_that_execute_something_are_followed(scheduler, tmp_path):
+def test_idle_time_skipping_is_chosen_for_go_programs_and_exec_wrappers(scheduler, tmp_path):
     (tmp_path / "wrapper").write_text('#!/usr/bin/env bash\nexec "$MANAGER"\n')
     (tmp_path / "loop").write_text("#!/bin/sh\nwhile sleep 1; do kubectl get pods; done\n")
     expected = {
@@ -69,7 +71,7 @@ def test_go_programs_and_scripts_that_execute_something_are_followed(scheduler, 
         Command(scheduler, pace=2, skip_idle=True)
 
 
-def test_a_machine_that_cannot_skip_runs_in_real_time_and_says_why(monkeypatch):
+def test_command_falls_back_to_real_time_with_a_note_if_skipping_is_unavailable(monkeypatch):
     monkeypatch.setattr(skipping, "skipping_obstacle", lambda: "ptrace is denied")
     command = Command(f"{KUBECTL} get --raw '/api/v1/pods?watch=1'", skip_idle=True)
     record = run_once(OperatorTest(command, without="idempotent", quiet_s=0.3, settle_s=3), 0)

@@ -83,7 +83,8 @@ def test_a_url_pattern_matches_host_port_path_and_query(
 def test_a_malformed_rule_is_rejected_with_its_line(
     tmp_path: Path, line: str, message: str
 ) -> None:
-    (path := tmp_path / "s.yaml").write_text(f"http:\n- {{url: b.test}}\n- {line}\n")
+    path = tmp_path / "s.yaml"
+    path.write_text(f"http:\n- {{url: b.test}}\n- {line}\n")
     with pytest.raises(ValueError, match=rf"s\.yaml\D+3\b.*{message}"):
         read_script(path)
 
@@ -104,11 +105,11 @@ print(call(users + "/7"), call(users, b"{}"), call(users + "/7"), call("http://i
 print(call("https://other.test/"), call("https://db:81/"))
 api(MAPS), time.sleep(999)
 """
-    program = script(tmp_path, CALL + text)
-    process = real_time and as_process() and Command([sys.executable, tmp_path / "main.py"])
-    test = OperatorTest(
-        process or program, setup=DATABASE, stand_ins=USERS, images={"db": database}, **QUICK
-    )
+    operator = script(tmp_path, CALL + text)
+    if real_time:
+        as_process()  # Skips the test on a machine without namespaces.
+        operator = Command([sys.executable, tmp_path / "main.py"])
+    test = OperatorTest(operator, setup=DATABASE, stand_ins=USERS, images={"db": database}, **QUICK)
     assert run_once(test, 0).log == '404  {"id": 7} 501\nunreachable unreachable\n'
 
 
@@ -123,13 +124,17 @@ def test_exec_gets_the_scripted_streams_and_exit_code(tmp_path: Path) -> None:
     assert [part for part in (r"\x01one", r"\x02two", '"message":"3"') if part not in log] == []
 
 
-def test_a_call_that_is_not_retried_is_found_by_a_fault_at_it(tmp_path: Path) -> None:
+def test_fault_at_a_stand_in_call_finds_a_missing_retry(tmp_path: Path) -> None:
     text = "any(polls()), call('https://idp.test/users', b'{}'), time.sleep(999)"
     test = OperatorTest(script(tmp_path, CALL + text), steps=[ORDER], stand_ins=USERS, **QUICK)
     point = ",step=1,verb=POST,resource=stand-in,nth=1"
     verdict = search(test, inject=[f"api-status:500{point}"])
     assert [str(finding.differences[0].key) for finding in verdict.findings] == ["stand-in user"]
-    points = {place.fault: place for place in verdict.possible if str(place).endswith(point)}
+    points = {
+        candidate.fault: candidate
+        for candidate in verdict.possible
+        if str(candidate).endswith(point)
+    }
     for harmless in ("api-lose-answer", "crash-before"):
         record = run_once(test, 0, [points[harmless]], verdict.fault_free, verdict.mask)
         assert (record.happened, record.violations) == ({0}, {})

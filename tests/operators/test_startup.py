@@ -30,16 +30,19 @@ time.sleep(999)
 
 
 @pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.soak)])
-def test_a_kubeconfig_with_a_client_certificate_covers_the_users_own(
+def test_users_kubeconfig_is_shadowed_by_one_with_the_operators_client_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
 ) -> None:
-    (own := tmp_path / ".kube" / "config").parent.mkdir()
-    own.write_text("production")
+    user_config = tmp_path / ".kube" / "config"
+    user_config.parent.mkdir()
+    user_config.write_text("production")
     monkeypatch.setenv("HOME", str(tmp_path))
-    program = script(tmp_path, WITH_CERTIFICATE)
-    process = real_time and as_process() and Command([sys.executable, tmp_path / "main.py"])
-    record = run_once(OperatorTest(process or program, **QUICK), 0)
-    assert (record.log, own.read_text()) == ("anonymous: True\n", "production")
+    operator = script(tmp_path, WITH_CERTIFICATE)
+    if real_time:
+        as_process()  # Skips the test on a machine without namespaces.
+        operator = Command([sys.executable, tmp_path / "main.py"])
+    record = run_once(OperatorTest(operator, **QUICK), 0)
+    assert (record.log, user_config.read_text()) == ("anonymous: True\n", "production")
     last = record.lines[-1]
     assert (last.user, last.code) == ("system:serviceaccount:default:operator", 200)
 
@@ -85,7 +88,9 @@ def test_custom_objects_of_the_setup_wait_for_the_operators_own_crd(tmp_path: Pa
     ("step", "violated"),
     [("wait 20s", []), ("wait configmap/late create", []), ("wait cm/other create", ["expect"])],
 )
-def test_a_wait_step_delays_the_next(tmp_path: Path, step: str, violated: list[str]) -> None:
+def test_wait_step_blocks_until_its_duration_or_condition(
+    tmp_path: Path, step: str, violated: list[str]
+) -> None:
     text = "api(MAPS), time.sleep(20), api(MAPS, {'metadata': {'name': 'late'}}), time.sleep(999)"
     test = OperatorTest(script(tmp_path, text), steps=[step, "delete configmap/late"], **QUICK)
     assert list(run_once(test, 0).violations) == violated

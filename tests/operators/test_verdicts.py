@@ -33,12 +33,12 @@ def child(database: Object, name: str, kind: str = "ConfigMap", **fields: Any) -
 
 async def poll(client: Client, reconcile: Reconcile, period_s: float = 1.5) -> None:
     """Reconcile each generation of each Database once."""
-    done = set()
+    reconciled = set()
     while True:
-        for each in (await client.list("databases"))["items"]:
-            if (generation := each["metadata"]["generation"]) not in done:
-                await reconcile(client, each)
-                done.add(generation)
+        for database in (await client.list("databases"))["items"]:
+            if (generation := database["metadata"]["generation"]) not in reconciled:
+                await reconcile(client, database)
+                reconciled.add(generation)
         await asyncio.sleep(period_s)
 
 
@@ -51,11 +51,13 @@ def polling(reconcile: Reconcile, period_s: float = 1.5) -> Callable[[], Awaitab
 
 
 def verdict_on(main: Any, **options: Any) -> Verdict:
-    searching = {name: options.pop(name) for name in {"explore", "inject", "strict"} & set(options)}
+    search_options = {
+        name: options.pop(name) for name in {"explore", "inject", "strict"} & set(options)
+    }
     program = Program(main)
     program.linger_s = 0  # Wait no longer than in real time.
     test = OperatorTest(program, **{"setup": SETUP, "schedules": 1, "settle_s": 6} | options)
-    return search(test, **searching)
+    return search(test, **search_options)
 
 
 def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
@@ -71,7 +73,7 @@ def test_a_slow_poller_sees_every_step_and_its_period_is_learned() -> None:
     assert "no fault was injected" in verdict.headline
 
 
-def test_a_bug_behind_the_wait_for_a_lease_is_found() -> None:
+def test_bug_after_leader_election_is_found_by_waiting_for_the_lease() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         await client.apply(child(database, f"part-{uuid.uuid4().hex[:6]}"))
 
@@ -86,10 +88,10 @@ def test_a_bug_behind_the_wait_for_a_lease_is_found() -> None:
             await poll(client, reconcile)
 
     verdict = verdict_on(main, explore=True, faults="crash-after")
-    assert [each.text for each in verdict.findings] == [
+    assert [finding.text for finding in verdict.findings] == [
         "configmaps default/part-*: there are 2, not 1"
     ]
-    assert [each.invariant for each in verdict.warnings] == ["idempotent"]
+    assert [warning.invariant for warning in verdict.warnings] == ["idempotent"]
 
 
 def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> None:
@@ -104,10 +106,10 @@ def test_a_long_back_off_is_no_finding_and_a_leak_does_not_stop_the_search() -> 
     verdict = verdict_on(polling(reconcile), inject=FAILED_WRITE)
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
     assert "1 run recovered only with the longer wait, after up to 25 s" in verdict.coverage
-    assert [each.invariant for each in verdict.warnings] == ["no-leak"]
+    assert [warning.invariant for warning in verdict.warnings] == ["no-leak"]
 
 
-def test_a_write_that_is_due_late_in_any_case_is_not_blamed_on_a_slow_recovery() -> None:
+def test_late_write_that_also_happens_without_faults_is_not_a_finding() -> None:
     async def main() -> None:
         async with connect() as client:
             database = await client.wait_for("database/main", "create")
@@ -123,11 +125,11 @@ def test_a_write_that_is_due_late_in_any_case_is_not_blamed_on_a_slow_recovery()
     assert (verdict.findings, verdict.runs, verdict.missed) == ([], 1, 0)
 
 
-def test_a_race_is_reported_as_one_and_not_blamed_on_a_fault() -> None:
+def test_race_is_reported_without_blaming_a_fault() -> None:
     async def reconcile(client: Client, database: Object) -> None:
-        async def claim(who: str) -> None:
+        async def claim(owner: str) -> None:
             with suppress(StatusError):
-                await client.create(child(database, "lock", data={"by": who, "token": token}))
+                await client.create(child(database, "lock", data={"by": owner, "token": token}))
 
         token = f"{random.random()}"
         await asyncio.gather(claim("a"), claim("b"))
@@ -135,11 +137,11 @@ def test_a_race_is_reported_as_one_and_not_blamed_on_a_fault() -> None:
     verdict = verdict_on(polling(reconcile), explore=True, faults="crash-after", schedules=5)
     (race,) = verdict.findings
     assert (race.invariant, race.faults, verdict.runs, verdict.broken) == ("race", (), 1, 0)
-    assert [each.path for each in race.differences] == [".data.by"]
+    assert [difference.path for difference in race.differences] == [".data.by"]
 
 
 @pytest.mark.soak
-def test_a_fault_that_hides_a_step_is_not_blamed_for_the_fault_free_runs_mistake() -> None:
+def test_path_dependence_revealed_by_a_fault_is_blamed_on_the_fault_free_run() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         size = str(database["spec"]["size"])
         await client.apply(child(database, f"size-{size}"))
@@ -148,11 +150,11 @@ def test_a_fault_that_hides_a_step_is_not_blamed_for_the_fault_free_runs_mistake
     (finding,) = verdict.findings
     assert (finding.invariant, finding.faults, verdict.broken) == ("path-independence", (), 0)
     assert finding.text == "configmaps default/size-1: there are 1, not 0 as after direct creation"
-    assert [each.fault for each in finding.revealed_by] == ["kill:operator"]
+    assert [point.fault for point in finding.revealed_by] == ["kill:operator"]
 
 
 @pytest.mark.parametrize("leaks", [False, True])
-def test_an_object_that_is_created_late_for_the_operator_itself_is_no_leak(leaks: bool) -> None:
+def test_object_created_independently_of_any_step_is_not_a_leak(leaks: bool) -> None:
     def orphan(name: str) -> Object:
         return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
@@ -167,11 +169,11 @@ def test_an_object_that_is_created_late_for_the_operator_itself_is_no_leak(leaks
         async with connect() as client:
             await asyncio.gather(announce(client), poll(client, reconcile))
 
-    warnings = [each.text.partition(" is ")[0] for each in verdict_on(main).warnings]
-    assert warnings == ["configmaps default/settings"] * leaks
+    warnings = [warning.text.partition(" is ")[0] for warning in verdict_on(main).warnings]
+    assert warnings == (["configmaps default/settings"] if leaks else [])
 
 
-def test_a_change_that_falls_due_during_the_restart_is_not_blamed_on_it() -> None:
+def test_timed_change_during_the_restart_does_not_violate_idempotence() -> None:
     due_s = inf
 
     async def main() -> None:
@@ -184,14 +186,16 @@ def test_a_change_that_falls_due_during_the_restart_is_not_blamed_on_it() -> Non
             await asyncio.Future()
 
     moments = run_once(OperatorTest(Program(main), setup=SETUP), 1).moments
-    step_s, restart_s = (next(m.at_s for m in moments if m.step == step) for step in (1, 2))
+    step_s, restart_s = (
+        next(moment.at_s for moment in moments if moment.step == step) for step in (1, 2)
+    )
     due_s = restart_s - step_s + 1.5
     test = OperatorTest(Program(main), setup=SETUP, schedules=1)
     assert "idempotent" in run_once(test, 1).violations
     assert search(test).warnings == []
 
 
-def test_a_pass_warns_of_an_unschedulable_pod_and_fails_if_strict() -> None:
+def test_unschedulable_pod_is_a_goal_finding_in_strict_mode() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
         await client.apply(child(database, "server", "Pod", spec=spec))
@@ -201,7 +205,7 @@ def test_a_pass_warns_of_an_unschedulable_pod_and_fails_if_strict() -> None:
     assert finding.text.startswith("pods default/server is unschedulable: 0/1 nodes")
 
 
-def test_a_pod_of_the_setup_that_does_not_start_is_not_the_operators_goal() -> None:
+def test_unschedulable_pod_from_the_setup_causes_no_goal_warning() -> None:
     spec = {"containers": [{"name": "c", "image": "any"}], "nodeSelector": {"disk": "none"}}
     template = {"metadata": {"labels": {"app": "a"}}, "spec": spec}
     other: Object = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "other"}}
@@ -210,7 +214,7 @@ def test_a_pod_of_the_setup_that_does_not_start_is_not_the_operators_goal() -> N
     assert verdict_on(operator, setup=[SETUP, other]).warnings == []
 
 
-def test_a_pass_without_steps_or_writes_says_that_it_proves_little() -> None:
+def test_pass_without_steps_or_writes_suggests_giving_an_example() -> None:
     idle = polling(lambda client, database: asyncio.sleep(0))
     crd = next(yaml.safe_load_all(Path(SETUP).read_text()))
     verdict = verdict_on(idle, setup=[crd], settle_s=3)
@@ -223,7 +227,7 @@ def test_an_operator_that_only_reads_passes_with_a_warning() -> None:
     assert verdict.headline.endswith("but it never reached its goal")
 
 
-def test_the_search_goes_on_after_findings_that_take_no_fault() -> None:
+def test_search_injects_faults_even_after_fault_free_findings() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         with suppress(StatusError):
             await client.create(child(database, "a", "Secret", stringData={"key": "long-enough"}))
@@ -232,8 +236,8 @@ def test_the_search_goes_on_after_findings_that_take_no_fault() -> None:
 
     expect = ["{kind: Database, spec: {size: 9}}", "{kind: ConfigMap, metadata: {name: settings}}"]
     verdict = verdict_on(polling(reconcile), inject=FAILED_WRITE, expect=expect, settle_s=3)
-    found = [(finding.invariant, len(finding.faults)) for finding in verdict.findings]
-    assert found == [("expect", 0), ("no-secret-logged", 0), ("expect", 1)]
+    findings = [(finding.invariant, len(finding.faults)) for finding in verdict.findings]
+    assert findings == [("expect", 0), ("no-secret-logged", 0), ("expect", 1)]
 
 
 def test_failed_connections_are_recorded(tmp_path: Path) -> None:
@@ -257,7 +261,9 @@ async def two_bugs() -> None:
             print(f"ERROR <b>giving up</b>: {error.code}")
 
     async with connect() as client:
-        old = {each["metadata"]["uid"] for each in (await client.list("databases"))["items"]}
+        old = {
+            database["metadata"]["uid"] for database in (await client.list("databases"))["items"]
+        }
         await poll(client, reconcile)
 
 
@@ -272,17 +278,17 @@ def test_one_symptom_with_two_causes_is_two_findings_with_all_their_faults(
 ) -> None:
     restart, error = two_findings.findings
     assert restart.text == error.text == "configmaps default/settings: there are 0, not 1"
-    behind = [
-        {(f.fault, f.verb) for t in (each, *each.also) for f in t.faults}
-        for each in (restart, error)
+    triggers = [
+        {(point.fault, point.verb) for run in (finding, *finding.also) for point in run.faults}
+        for finding in (restart, error)
     ]
     # The operator exits when a list fails.
-    assert behind[0] == {
+    assert triggers[0] == {
         ("kill:operator", ""),
         ("crash-before", "patch"),
         ("api-status:500", "list"),
     }
-    assert behind[1] == {("api-status:500", "patch")}
+    assert triggers[1] == {("api-status:500", "patch")}
     assert "same symptom, other cause: finding 2" in str(two_findings)
     assert "last exception: ERROR <b>giving up</b>: 500" in str(error)
 

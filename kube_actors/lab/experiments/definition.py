@@ -121,7 +121,7 @@ class Experiment:
 
 
 @contextmanager
-def _at(path: str) -> Iterator[None]:
+def _errors_at(path: str) -> Iterator[None]:
     """Attribute a ValueError to a path."""
     try:
         yield
@@ -131,76 +131,86 @@ def _at(path: str) -> Iterator[None]:
         raise Malformed(path, str(error)) from None
 
 
-def _object(value: Any, path: str, known: Sequence[str] = ()) -> dict[str, Any]:
+def _require_object(value: Any, path: str, known: Sequence[str] = ()) -> dict[str, Any]:
     if not isinstance(value, dict):
         raise Malformed(path, f"expected an object, got {shown(value)}")
-    for name in value if known else ():
-        if name not in known:
+    for name in value:
+        if known and name not in known:
             close = get_close_matches(str(name), known, 1)
             hint = f"did you mean {close[0]}?" if close else f"known are {', '.join(known)}"
             raise Malformed(path, f"unknown field {shown(name)}; {hint}")
     return value
 
 
-def _list(value: Any, path: str) -> Sequence[Any]:
+def _require_list(value: Any, path: str) -> Sequence[Any]:
     if not isinstance(value, list | tuple) or not value:
         raise Malformed(path, f"expected a list that is not empty, got {shown(value)}")
     return value
 
 
 def _parse(data: Any, directory: Path) -> Experiment:
-    _object(data, "", _FIELDS)
+    _require_object(data, "", _FIELDS)
     if data.get("format", FORMAT) != FORMAT:
         raise Malformed(
             "format", f"this release reads format {FORMAT}, not {shown(data['format'])}"
         )
-    with _at("seeds"):
+    with _errors_at("seeds"):
         seeds = data.get("seeds", "0..9")
         seeds = seeds if isinstance(seeds, range) and seeds else parse_seeds(str(seeds))
-    metrics = tuple(_list(data.get("metrics", DEFAULT), "metrics"))
+    metrics = tuple(_require_list(data.get("metrics", DEFAULT), "metrics"))
     plot = data.get("plot", metrics[:6])
-    plot = tuple(_list([plot] if isinstance(plot, str) else plot, "plot"))
+    plot = tuple(_require_list([plot] if isinstance(plot, str) else plot, "plot"))
     for index, name in enumerate(metrics):
-        with _at(f"metrics[{index}]"):
+        with _errors_at(f"metrics[{index}]"):
             find_metric(name)
+    possible = (*metrics, *PLOTTED_SAMPLES)
     for name in plot:
-        if name not in (possible := (*metrics, *PLOTTED_SAMPLES)):
+        if name not in possible:
             raise Malformed("plot", f"expected some of {', '.join(possible)}, got {shown(name)}")
-    base = _given({name: value for name, value in data.items() if name in _SETTINGS}, "")
-    sweep = _object(data.get("sweep", {}), "sweep")
+    base = _flatten_settings({name: value for name, value in data.items() if name in _SETTINGS}, "")
+    sweep = _require_object(data.get("sweep", {}), "sweep")
     axes = [_axis(name, values) for name, values in sweep.items()]
     if (count := math.prod(map(len, axes))) > POINTS_MAX:
         raise Malformed("sweep", f"it has {count:,} combinations; the limit is {POINTS_MAX:,}")
-    points, settings = [], []
+    points = []
+    settings = []
     for combination in product(*axes):
-        given = {
-            name: value for _, case in [("", base), *combination] for name, value in case.items()
-        }
+        merged = dict(base)
+        for _, overrides in combination:
+            merged |= overrides
         labels = {name: label for name, (label, _) in zip(sweep, combination, strict=True)}
-        settings.append(_Settings(given))
+        settings.append(_Settings(merged))
         points.append(_point(labels, settings[-1], directory))
     _check_regions(points, settings)
     return Experiment(str(data.get("title") or ""), seeds, tuple(points), metrics, plot)
 
 
-def _given(settings: Any, path: str) -> Given:
+def _flatten_settings(settings: Any, path: str) -> Given:
     prefix = f"{path}." if path else ""
-    given = {n: (v, prefix + n) for n, v in _object(settings, path, [*_SETTINGS]).items()}
-    options, where = given.pop("options", ({}, ""))
-    return given | {f"options.{n}": (v, f"{where}.{n}") for n, v in _object(options, where).items()}
+    flattened = {
+        name: (value, prefix + name)
+        for name, value in _require_object(settings, path, [*_SETTINGS]).items()
+    }
+    options, options_path = flattened.pop("options", ({}, ""))
+    for name, value in _require_object(options, options_path).items():
+        flattened[f"options.{name}"] = (value, f"{options_path}.{name}")
+    return flattened
 
 
 def _axis(name: str, values: Any) -> list[tuple[str, Given]]:
     """Return the label and the settings of each value of a setting, an option or named cases."""
     path = f"sweep.{name}"
     if isinstance(values, dict) and values:
-        return [(str(label), _given(case, f"{path}.{label}")) for label, case in values.items()]
+        return [
+            (str(label), _flatten_settings(case, f"{path}.{label}"))
+            for label, case in values.items()
+        ]
     if name == "options":
         raise Malformed(path, "name the option itself, as in pre_vote: [true, false]")
     key = name if name in _SETTINGS else f"options.{name}"
     return [
         (_label(value), {key: (value, f"{path}[{index}]")})
-        for index, value in enumerate(_list(values, path))
+        for index, value in enumerate(_require_list(values, path))
     ]
 
 
@@ -224,7 +234,7 @@ class _Settings:
         return value
 
 
-def _count(value: Any, path: str, least: int, most: int) -> int:
+def _require_count(value: Any, path: str, least: int, most: int) -> int:
     if type(value) is not int or not least <= value <= most:
         raise Malformed(path, f"expected an integer from {least} to {most}, got {shown(value)}")
     return value
@@ -249,21 +259,25 @@ def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol:
     source, path = settings["protocol"]
     if not isinstance(source, str | type):
         raise Malformed(path, f"expected a name or file.py:Class, got {shown(source)}")
-    with _at(path):
+    with _errors_at(path):
         is_file = isinstance(source, str) and ":" in source
         node = load_protocol(str(directory / str(source)) if is_file else source).node
     options = {}
-    for key, (value, where) in settings.given.items():
+    for key, (value, option_path) in settings.given.items():
         if key.startswith("options."):
-            options[name := key.removeprefix("options.")], path = value, where
-            with _at(path):
+            name = key.removeprefix("options.")
+            options[name] = value
+            path = option_path
+            with _errors_at(path):
                 load_protocol(node, {name: value})
     protocol = load_protocol(node, options)
     try:
         protocol.validate(nodes)
     except LabError as error:
-        named = (settings.given[f"options.{n}"][1] for n in options if n in str(error).split())
-        raise Malformed(next(named, path), str(error)) from None
+        blamed_paths = (
+            settings.given[f"options.{name}"][1] for name in options if name in str(error).split()
+        )
+        raise Malformed(next(blamed_paths, path), str(error)) from None
     return protocol
 
 
@@ -273,8 +287,9 @@ def _schedule(faults: Any, path: str, setup: Setup) -> Schedule:
         raise Malformed(path, f"expected a list of faults, got {shown(faults)}")
     checked = []
     for index, item in enumerate(entries):
-        with _at(f"{path}[{index}]"):
-            checked.append(entry := item if isinstance(item, Entry) else Entry.from_data(item))
+        with _errors_at(f"{path}[{index}]"):
+            entry = item if isinstance(item, Entry) else Entry.from_data(item)
+            checked.append(entry)
             check_fault(entry, setup)
             if entry.at_s >= setup.duration_s:
                 raise ValueError(f"the run ends at {setup.duration_s:g} s, before this fault")
@@ -285,39 +300,41 @@ def _locations(settings: _Settings) -> tuple[list[str], list[str]]:
     """Return the region of each node and of each client; all are empty if there are no regions."""
     nodes, path = settings["nodes"]
     if isinstance(nodes, list | tuple):
-        if not 1 <= len(nodes) <= 64 or not all(
-            region and isinstance(region, str) for region in nodes
-        ):
+        are_names = all(region and isinstance(region, str) for region in nodes)
+        if not (are_names and 1 <= len(nodes) <= 64):
             raise Malformed(path, f"expected the regions of 1 to 64 nodes, got {shown(nodes)}")
     else:
-        nodes = [""] * _count(nodes, path, 1, 64)
+        nodes = [""] * _require_count(nodes, path, 1, 64)
     clients, path = settings["clients"]
     if not isinstance(clients, dict):
-        count = _count(clients, path, 0, 10_000)
+        count = _require_count(clients, path, 0, 10_000)
         return list(nodes), [nodes[client % len(nodes)] for client in range(count)]
     if not nodes[0]:
         raise Malformed(path, "clients in regions need nodes in regions, as in nodes: [us, eu, eu]")
-    counts = {name: _count(count, f"{path}.{name}", 0, 1000) for name, count in clients.items()}
+    counts = {
+        name: _require_count(count, f"{path}.{name}", 0, 1000) for name, count in clients.items()
+    }
     return list(nodes), [name for name, count in counts.items() for _ in range(count)]
 
 
 def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -> None:
     """Check the names of regions against those that any point of the sweep defines."""
-    of_nodes = {region for point in points for region in point.setup.regions}
-    of_clients = {region for settings in all_settings for region in _locations(settings)[1]}
+    node_regions = {region for point in points for region in point.setup.regions}
+    client_regions = {region for settings in all_settings for region in _locations(settings)[1]}
     pairs = {pair for settings in all_settings for pair in matrix_pairs(settings["latency_ms"][0])}
     for point, settings in zip(points, all_settings, strict=True):
         clients, path = settings["clients"]
-        for region in clients if isinstance(clients, dict) else ():
-            require_region(region, of_nodes.union(*pairs), f"{path}.{region}")
-        check_matrix(*settings["latency_ms"], point.setup.regions, of_nodes | of_clients)
+        if isinstance(clients, dict):
+            for region in clients:
+                require_region(region, node_regions.union(*pairs), f"{path}.{region}")
+        check_matrix(*settings["latency_ms"], point.setup.regions, node_regions | client_regions)
         for entry in point.schedule.entries:
-            check_selectors(entry.fault, settings["faults"][1], of_nodes)
+            check_selectors(entry.fault, settings["faults"][1], node_regions)
 
 
 def _setup(settings: _Settings, duration_s: float) -> Setup:
     nodes, clients = _locations(settings)
-    between = latencies(*settings["latency_ms"], dict.fromkeys([*nodes, *clients]))
+    latency = latencies(*settings["latency_ms"], dict.fromkeys([*nodes, *clients]))
     jitter, disk = distribution(*settings["jitter_ms"]), distribution(*settings["disk_ms"])
     route, path = settings["route"]
     if route not in ROUTES:
@@ -327,15 +344,17 @@ def _setup(settings: _Settings, duration_s: float) -> Setup:
         nodes=len(nodes),
         clients=len(clients),
         duration_s=duration_s,
-        link_s=lambda random, a, b: between[nodes[a - 1], nodes[b - 1]](random) + jitter(random),
+        link_s=lambda random, source, target: (
+            latency[nodes[source - 1], nodes[target - 1]](random) + jitter(random)
+        ),
         disk_s=lambda random, _: disk(random),
-        client_link_s=lambda random, c, n: (
-            between[clients[c], nodes[n - 1]](random) + jitter(random)
+        client_link_s=lambda random, client, node: (
+            latency[clients[client], nodes[node - 1]](random) + jitter(random)
         ),
         think_s=distribution(*settings["think_ms"]),
         cpu_s=number(*settings["cpu_ms"], 0, 1000) / 1000,
         ordered=settings.flag("ordered"),
-        keys=_count(*settings["keys"], 1, 1_000_000),
+        keys=_require_count(*settings["keys"], 1, 1_000_000),
         reads=reads,
         cas=number(*settings["cas"], 0, round(1 - reads, 9), "share"),
         timeout_s=number(*settings["timeout_ms"], 1) / 1000,

@@ -15,7 +15,10 @@ _TIME: Final = r"([0-9]+(?:\.[0-9]+)?) ?(us|ms|s|m|h)?"
 _RANGE: Final = re.compile(rf"{_TIME} *\.\. *{_TIME}")
 _KINDS: Final[Mapping[str, tuple[tuple[str, ...], Callable[..., float]]]] = {
     "uniform": (("LEAST", "MOST"), Random.uniform),
-    "normal": (("MEAN", "DEVIATION"), lambda random, *both: max(random.normalvariate(*both), 0)),
+    "normal": (
+        ("MEAN", "DEVIATION"),
+        lambda random, mean, deviation: max(random.normalvariate(mean, deviation), 0),
+    ),
     "exponential": (("MEAN",), lambda random, mean: mean * random.expovariate(1)),
     "lognormal": (
         ("MEDIAN", "SIGMA"),
@@ -34,9 +37,10 @@ def number(value: Any, path: str, least: float = 0, most: float = 1e9, unit: str
 
 def distribution(value: Any, path: str) -> Distribution:
     """Parse milliseconds: ``5``, ``30..40``, or such as ``{normal: [35, 5]}``. Raises Malformed."""
-    if isinstance(value, str) and (found := _RANGE.fullmatch(value.strip())):
-        unit = found[4] or "ms"
-        value = {"uniform": [found[1] + (found[2] or unit), found[3] + unit]}
+    if isinstance(value, str) and (match := _RANGE.fullmatch(value.strip())):
+        low, low_unit, high, high_unit = match.groups()
+        unit = high_unit or "ms"
+        value = {"uniform": [low + (low_unit or unit), high + unit]}
     if isinstance(value, int | float) or (isinstance(value, str) and re.fullmatch(_TIME, value)):
         constant_s = number(value, path) / 1000
         return lambda random: constant_s
@@ -46,11 +50,11 @@ def distribution(value: Any, path: str) -> Distribution:
             "expected milliseconds as a number, a range such as 30..40, or {KIND: [...]} with the "
             f"kind {', '.join(_KINDS)}; got {shown(value)}",
         )
-    ((kind, given),) = value.items()
+    ((kind, parameters),) = value.items()
     names, draw = _KINDS[kind]
-    listed = given if isinstance(given, list | tuple) else [given]
+    listed = parameters if isinstance(parameters, list | tuple) else [parameters]
     if len(listed) != len(names):
-        raise Malformed(f"{path}.{kind}", f"expected [{', '.join(names)}], got {shown(given)}")
+        raise Malformed(f"{path}.{kind}", f"expected [{', '.join(names)}], got {shown(parameters)}")
     arguments = [number(argument, f"{path}.{kind}") for argument in listed]
     if kind == "uniform" and arguments[0] > arguments[1]:
         raise Malformed(path, "the range runs backwards")
@@ -77,18 +81,18 @@ def latencies(
         raise Malformed(
             path, "a matrix needs regions: list one per node, as in nodes: [us, eu, eu]"
         )
-    given = {}
+    matrix = {}
     for source, row in value.items():
         if not isinstance(row, dict):
             raise Malformed(f"{path}.{source}", f"expected latencies by region, got {shown(row)}")
         for target, cell in row.items():
-            given[source, target] = distribution(cell, f"{path}.{source}.{target}")
-    found = {}
+            matrix[source, target] = distribution(cell, f"{path}.{source}.{target}")
+    by_pair = {}
     for source, target in pairs:
-        latency = given.get((source, target)) or given.get((target, source))
+        latency = matrix.get((source, target)) or matrix.get((target, source))
         if latency is None and source != target:
             raise Malformed(
                 path, f"there is no latency between {shown(source)} and {shown(target)}"
             )
-        found[source, target] = latency or (lambda random: 0.0)
-    return found
+        by_pair[source, target] = latency or (lambda random: 0.0)
+    return by_pair

@@ -20,7 +20,8 @@ class ElectionTimer:
 
     def __init__(self, nodes: int, warmup_s: float) -> None:
         self.durations_ms: list[float] = []
-        self._nodes, self._warmup_s = nodes, warmup_s
+        self._nodes = nodes
+        self._warmup_s = warmup_s
         self._leader: tuple[int, int] | None = None
         self._lost_s: float | None = 0.0
         self._absent: set[int] = set()
@@ -38,7 +39,9 @@ class ElectionTimer:
             self._absent.clear()
         if now_s:
             self._absent |= {*range(1, self._nodes + 1)} - running.keys()
-        leaders = {(s.term, node) for node, s in running.items() if s.role == "leader"}
+        leaders = {
+            (status.term, node) for node, status in running.items() if status.role == "leader"
+        }
         if self._lost_s is None:
             self._lost_s = now_s
         for term, leader in sorted(leaders, key=lambda pair: (-pair[0], pair != self._leader)):
@@ -51,7 +54,8 @@ class ElectionTimer:
                 is_measured = now_s >= self._warmup_s if self._leader else not self._warmup_s
                 if is_measured and not is_incumbent:
                     self.durations_ms.append(1000 * (now_s - self._lost_s))
-                self._leader, self._lost_s = (term, leader), None
+                self._leader = (term, leader)
+                self._lost_s = None
                 break
         if self._leader:
             self._is_in_office = self._leader in leaders

@@ -24,7 +24,8 @@ def _student(freedom: int) -> float:
     """Return the 97.5th percentile of Student's t: from a table, or by Fisher's expansion."""
     if freedom <= len(_STUDENT):
         return _STUDENT[freedom - 1]
-    first, second = (_Z**3 + _Z) / 4, (5 * _Z**5 + 16 * _Z**3 + 3 * _Z) / 96
+    first = (_Z**3 + _Z) / 4
+    second = (5 * _Z**5 + 16 * _Z**3 + 3 * _Z) / 96
     return _Z + first / freedom + second / freedom**2
 
 
@@ -34,12 +35,19 @@ def _finite(value: float) -> float | None:
 
 def ratio(totals: Sequence[float], counts: Sequence[float]) -> Estimate:
     """Estimate a quotient of sums from each seed's non-negative numerator and denominator."""
-    seeds, count = len(counts), sum(counts)
-    if not count or not math.isfinite(value := math.fsum(totals) / count):
+    seeds = len(counts)
+    count = sum(counts)
+    if not count:
         return Estimate()
-    if sum(map(bool, counts)) < 2:
+    value = math.fsum(totals) / count
+    if not math.isfinite(value):
+        return Estimate()
+    if sum(seed_count != 0 for seed_count in counts) < 2:
         return Estimate(value)
-    squares = math.fsum((a - value * b) ** 2 for a, b in zip(totals, counts, strict=True))
+    squares = math.fsum(
+        (seed_total - value * seed_count) ** 2
+        for seed_total, seed_count in zip(totals, counts, strict=True)
+    )
     margin = _student(seeds - 1) * math.sqrt(squares * seeds / (seeds - 1)) / count
     return Estimate(value, max(value - margin, 0.0), value + margin)
 
@@ -60,15 +68,17 @@ def percentile(samples: Sequence[Sequence[float]], percent: float) -> Estimate:
     if not pooled:
         return Estimate()
 
-    def at(share: float) -> float:
-        return pooled[min(max(math.ceil(share * len(pooled) - 1e-9), 1), len(pooled)) - 1]
+    def quantile(share: float) -> float:
+        rank = math.ceil(share * len(pooled) - 1e-9)  # The nearest rank, despite rounding errors.
+        rank = min(max(rank, 1), len(pooled))
+        return pooled[rank - 1]
 
     share = percent / 100
-    value = at(share)
-    below = ratio([sum(v <= value for v in run) for run in samples], [*map(len, samples)])
+    value = quantile(share)
+    below = ratio([sum(sample <= value for sample in run) for run in samples], [*map(len, samples)])
     if below.high is None or below.value is None or value == math.inf:
         return Estimate(_finite(value))
     # With too few samples above the percentile, their share says nothing about its spread.
     margin = max(below.high - below.value, _Z * math.sqrt(share * (1 - share) / len(pooled)))
-    high = _finite(at(share + margin)) if share + margin <= 1 else None
-    return Estimate(value, at(share - margin) if share >= margin else None, high)
+    high = _finite(quantile(share + margin)) if share + margin <= 1 else None
+    return Estimate(value, quantile(share - margin) if share >= margin else None, high)

@@ -48,14 +48,15 @@ def compare(
         experiment = Experiment.read(experiment)
     elif not isinstance(experiment, Experiment):
         experiment = Experiment.from_data(experiment)
-    points, used = experiment.points, experiment.seeds if seeds is None else seeds
-    if not used:
+    points = experiment.points
+    run_seeds = experiment.seeds if seeds is None else seeds
+    if not run_seeds:
         raise LabError("an experiment needs at least one seed")
     counts_bytes = "bytes_per_op" in experiment.metrics
     for point in points:
-        brief = evolve(point.setup, duration_s=point.warmup_s + _AUDITED_S, check=False)
-        check_determinism(point.protocol, used[0], point.schedule, brief)
-    tasks = ((index, seed) for index in range(len(points)) for seed in used)
+        short_setup = evolve(point.setup, duration_s=point.warmup_s + _AUDITED_S, check=False)
+        check_determinism(point.protocol, run_seeds[0], point.schedule, short_setup)
+    tasks = ((index, seed) for index in range(len(points)) for seed in run_seeds)
     runs = run_in_order(
         lambda task: _measure(points[task[0]], task[1], counts_bytes), tasks, jobs=jobs
     )
@@ -63,13 +64,13 @@ def compare(
     with closing(runs):
         for point in points:
             measured = {}
-            for seed, result in zip(used, runs, strict=False):
+            for seed, result in zip(run_seeds, runs, strict=False):
                 if isinstance(result, Lost):
                     raise LabError(f"seed {seed}: {result.reason}")
                 measured[seed] = result
-                on_run(len(rows) * len(used) + len(measured), len(points) * len(used))
+                on_run(len(rows) * len(run_seeds) + len(measured), len(points) * len(run_seeds))
             rows.append(_row(experiment, point, measured))
-    return Results(experiment.title, len(used), tuple(rows), experiment.plot)
+    return Results(experiment.title, len(run_seeds), tuple(rows), experiment.plot)
 
 
 def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Violation]) -> Row:
@@ -106,7 +107,9 @@ class _Meter(Watcher):
     """Counts messages and times elections, after the warm-up."""
 
     def __init__(self, simulation: Simulation, point: Point, counts_bytes: bool) -> None:
-        self._simulation, self._point, self._counts_bytes = simulation, point, counts_bytes
+        self._simulation = simulation
+        self._point = point
+        self._counts_bytes = counts_bytes
         self._messages = self._bytes = 0
         self._seen: dict[int, object] = {}
         self._elections = ElectionTimer(point.setup.nodes, point.warmup_s)
@@ -115,10 +118,12 @@ class _Meter(Watcher):
         is_counted = packet.original is None and packet.source != packet.target
         if is_counted and self._point.warmup_s <= packet.sent_s <= self._point.setup.duration_s:
             self._messages += 1
-            self._bytes += encoded_size(packet.message) if self._counts_bytes else 0
+            if self._counts_bytes:
+                self._bytes += encoded_size(packet.message)
 
     def on_status(self, node: int, status: Status) -> None:
-        if self._seen.get(node) != (view := (status.role, status.term, status.leader)):
+        view = (status.role, status.term, status.leader)
+        if self._seen.get(node) != view:
             self._seen[node] = view
             self.on_faults()
 
@@ -127,12 +132,17 @@ class _Meter(Watcher):
         self.on_faults()
 
     def on_faults(self) -> None:
-        simulation, links = self._simulation, self._simulation.links.items()
+        simulation = self._simulation
+        links = self._simulation.links.items()
         if simulation.now_s > self._point.setup.duration_s:
             return
         self._elections.observe(
             simulation.now_s,
-            {h.id: h.status for h in simulation.hosts.values() if h.node and not h.state.paused},
+            {
+                host.id: host.status
+                for host in simulation.hosts.values()
+                if host.node and not host.state.paused
+            },
             cut={pair for pair, link in links if link.cut or link.held or link.loss >= 1},
             lossy={pair for pair, link in links if link.loss},
         )
@@ -161,7 +171,8 @@ class _Meter(Watcher):
             election=self._elections.finish(max((sent_s for _, sent_s in replies), default=0)),
             duration_s=end_s - begin_s,
             availability=100 * len(served) / windows,
-            downtime_ms=1000 * max(b - a for a, b in pairwise([begin_s, *times_s, end_s])),
+            downtime_ms=1000
+            * max(later - earlier for earlier, later in pairwise([begin_s, *times_s, end_s])),
             messages=self._messages,
             bytes=self._bytes,
         )
@@ -174,14 +185,19 @@ def encoded_size(value: Any) -> int:
     if isinstance(value, Enum):
         return encoded_size(value.value)
     if isinstance(value, int):
+        if -32 <= value < 128:  # A fixint.
+            return 1
         bits = value.bit_length() if value >= 0 else (~value).bit_length() + 1
-        return 1 if -32 <= value < 128 else 1 + next((n for n in (1, 2, 4) if bits <= 8 * n), 8)
+        return 1 + next((width for width in (1, 2, 4) if bits <= 8 * width), 8)
     if isinstance(value, float):
         return 9
     if isinstance(value, str | bytes):
         size = len(value.encode() if isinstance(value, str) else value)
-        is_short = size < 32 and isinstance(value, str)
-        return size + (1 if is_short else 2 if size < 1 << 8 else 3 if size < 1 << 16 else 5)
+        if size < 32 and isinstance(value, str):  # A fixstr.
+            return 1 + size
+        if size < 1 << 8:
+            return 2 + size
+        return _long_header_size(size) + size
     if isinstance(value, Mapping):
         items = [part for pair in value.items() for part in pair]
     elif isinstance(value, Sequence | set | frozenset):
@@ -193,5 +209,10 @@ def encoded_size(value: Any) -> int:
             *getattr(value, "__dict__", ()),
         ]
         value = items = [getattr(value, name) for name in names]
-    header = 1 if len(value) < 16 else 3 if len(value) < 1 << 16 else 5
+    header = 1 if len(value) < 16 else _long_header_size(len(value))
     return header + sum(map(encoded_size, items))
+
+
+def _long_header_size(length: int) -> int:
+    """Return the size of a type byte followed by a length of 16 or 32 bits."""
+    return 3 if length < 1 << 16 else 5

@@ -37,8 +37,13 @@ class Sample:
 Metric = Callable[[Sequence[Sample]], Estimate]
 
 DEFAULT: Final = (
-    *("election_ms", "availability_%", "latency_p50_ms", "latency_p99_ms"),
-    *("throughput_per_s", "messages_per_op", "bytes_per_op"),
+    "election_ms",
+    "availability_%",
+    "latency_p50_ms",
+    "latency_p99_ms",
+    "throughput_per_s",
+    "messages_per_op",
+    "bytes_per_op",
 )
 _PERCENTILE: Final = re.compile(r"(latency|election)_p([0-9]{1,2}(?:\.[0-9]{1,3})?|100)_ms")
 
@@ -50,7 +55,9 @@ def _quotient(total: Callable[[Sample], float], count: Callable[[Sample], float]
 def _at_most_100(metric: Metric) -> Metric:
     def capped(samples: Sequence[Sample]) -> Estimate:
         estimate = metric(samples)
-        return evolve(estimate, high=estimate.high and min(estimate.high, 100.0))
+        if estimate.high is None:
+            return estimate
+        return evolve(estimate, high=min(estimate.high, 100.0))
 
     return capped
 
@@ -60,20 +67,24 @@ def _completed(sample: Sample) -> int:
 
 
 _METRICS: Final[Mapping[str, Metric]] = {
-    "election_ms": _quotient(lambda s: sum(s.election), lambda s: len(s.election)),
+    "election_ms": _quotient(
+        lambda sample: sum(sample.election), lambda sample: len(sample.election)
+    ),
     "elections": lambda samples: mean([len(sample.election) for sample in samples]),
     "elected_%": _at_most_100(
         _quotient(
-            lambda s: 100 * sum(duration < float("inf") for duration in s.election),
-            lambda s: len(s.election),
+            lambda sample: 100 * sum(duration < float("inf") for duration in sample.election),
+            lambda sample: len(sample.election),
         )
     ),
-    "availability_%": _at_most_100(lambda samples: mean([s.availability for s in samples])),
+    "availability_%": _at_most_100(
+        lambda samples: mean([sample.availability for sample in samples])
+    ),
     "downtime_ms": lambda samples: mean([sample.downtime_ms for sample in samples]),
-    "latency_ms": _quotient(lambda s: sum(s.latency), lambda s: len(s.latency)),
-    "throughput_per_s": _quotient(_completed, lambda s: s.duration_s),
-    "messages_per_op": _quotient(lambda s: s.messages, _completed),
-    "bytes_per_op": _quotient(lambda s: s.bytes, _completed),
+    "latency_ms": _quotient(lambda sample: sum(sample.latency), lambda sample: len(sample.latency)),
+    "throughput_per_s": _quotient(_completed, lambda sample: sample.duration_s),
+    "messages_per_op": _quotient(lambda sample: sample.messages, _completed),
+    "bytes_per_op": _quotient(lambda sample: sample.bytes, _completed),
 }
 
 
@@ -99,8 +110,9 @@ def find_metric(name: object) -> Metric:
     """Return the metric with a name. Raises ValueError."""
     if isinstance(name, str) and name in _METRICS:
         return _METRICS[name]
-    if isinstance(name, str) and (found := _PERCENTILE.fullmatch(name)):
-        field, percent = found[1], float(found[2])
+    if isinstance(name, str) and (match := _PERCENTILE.fullmatch(name)):
+        field = match[1]
+        percent = float(match[2])
         return lambda samples: percentile([getattr(sample, field) for sample in samples], percent)
     raise ValueError(
         f"unknown metric {name!r}; the metrics are {', '.join(_METRICS)}, and percentiles such as "

@@ -36,7 +36,7 @@ def draw(
     """
     require_extra("plots", "a plot", "matplotlib")
     parts = list(_parts(axes, labels, panels))
-    columns = len(parts) if len(parts) < 4 else 2 if len(parts) == 4 else 3
+    columns = 2 if len(parts) == 4 else min(len(parts), 3)
     rows = math.ceil(len(parts) / columns)
     bars = len(labels) if any(isinstance(values[0][0], Estimate) for *_, values in parts) else 0
     with import_module("matplotlib").rc_context(_STYLE):
@@ -44,21 +44,25 @@ def draw(
         figure = import_module("matplotlib.figure").Figure(size, layout="constrained")
         figure.suptitle(title)
         legend: dict[str, Any] = {}
-        for index, (name, heading, shown, values) in enumerate(parts):
+        for index, (name, heading, panel_labels, values) in enumerate(parts):
             panel = figure.add_subplot(rows, columns, index + 1)
             if isinstance(values[0][0], Estimate):
                 _bars(panel, name, labels, values, is_first=index % columns == 0)
                 panel.set_ylabel(axes[0] if index % columns == 0 else "")
             else:
-                _distributions(panel, name, shown, values)
+                _distributions(panel, name, panel_labels, values)
                 panel.set_title(heading, size=9)
             if len(axes) > 1:
-                legend = dict(zip(*reversed(panel.get_legend_handles_labels()), strict=True))
+                handles, texts = panel.get_legend_handles_labels()
+                legend = dict(zip(texts, handles, strict=True))
             elif not isinstance(values[0][0], Estimate):
                 panel.legend(title=axes[0], loc="center right")
         if legend:
-            place = {"loc": "outside lower center", "ncols": len(legend) if len(legend) <= 4 else 3}
-            figure.legend(legend.values(), legend, title=", ".join(axes[1:]), **place)
+            placement = {
+                "loc": "outside lower center",
+                "ncols": len(legend) if len(legend) <= 4 else 3,
+            }
+            figure.legend(legend.values(), legend, title=", ".join(axes[1:]), **placement)
         figure.savefig(
             path, metadata={"Date": None, "Creator": None} if path.suffix == ".svg" else None
         )
@@ -75,7 +79,7 @@ def _parts(
         for group in dict.fromkeys(label[0] for label in labels):
             rows = [index for index, label in enumerate(labels) if label[0] == group]
             heading = f"{axes[0]}: {group}"
-            yield name, heading, [labels[i][1:] for i in rows], [values[i] for i in rows]
+            yield name, heading, [labels[row][1:] for row in rows], [values[row] for row in rows]
 
 
 def _bars(
@@ -94,7 +98,7 @@ def _bars(
         y = groups.index(label[0]) - 0.4 + height * (colour + 0.5)
         value = estimate.value or 0
         low, high = (value if end is None else end for end in (estimate.low, estimate.high))
-        is_unsure = estimate.low is None and estimate.high is None
+        lacks_interval = estimate.low is None and estimate.high is None
         panel.barh(y, value, height * 0.9, color=f"C{colour}", label=series[colour] or None)
         if high > low:
             panel.plot([low, high], [y, y], color="black", linewidth=1)
@@ -102,8 +106,10 @@ def _bars(
             _mark_missing(panel, y, height * 0.9, f"C{colour}", note)
             continue
         text = f"{value:.3g}" if value < 100 else f"{value:,.0f}"
-        text += f" ({note})" if note else ""
-        text += " (too few runs)" if value and is_unsure else ""
+        if note:
+            text += f" ({note})"
+        if value and lacks_interval:
+            text += " (too few runs)"
         panel.annotate(text, (high, y), (3, 0), textcoords="offset points", va="center", size=8)
     panel.set_yticks(range(len(groups)), groups if is_first else [""] * len(groups))
     panel.set_ylim(len(groups) - 0.5, -0.5)
@@ -119,8 +125,8 @@ def _mark_missing(panel: Any, y: float, height: float, colour: str, note: str) -
         style = {"fill": False, "hatch": "////", "edgecolor": colour, "linewidth": 0}
         panel.axhspan(y - height / 2, y + height / 2, **style)
     box = {"facecolor": "white", "linewidth": 0, "pad": 0.5}
-    place = {"transform": panel.get_yaxis_transform(), "ha": "center", "va": "center"}
-    panel.text(0.5, y, note or "no data", size=8, bbox=box, **place)
+    placement = {"transform": panel.get_yaxis_transform(), "ha": "center", "va": "center"}
+    panel.text(0.5, y, note or "no data", size=8, bbox=box, **placement)
 
 
 def _distributions(
@@ -142,8 +148,8 @@ def _distributions(
             dashes = (3 * len(notes), (3, 6))
             panel.axhline(0, color=line.get_color(), linestyle=dashes, clip_on=False, zorder=3)
     for index, (text, colour) in enumerate(reversed(notes)):
-        place = {"xycoords": "axes fraction", "textcoords": "offset points", "ha": "right"}
-        panel.annotate(text, (1, 0), (-3, 6 + 10 * index), color=colour, size=8, **place)
+        placement = {"xycoords": "axes fraction", "textcoords": "offset points", "ha": "right"}
+        panel.annotate(text, (1, 0), (-3, 6 + 10 * index), color=colour, size=8, **placement)
     panel.set_xlabel(f"{name.removesuffix('_cdf')} time (ms)")
     panel.set_ylabel("cumulative %")
     panel.set_xlim(left=0)

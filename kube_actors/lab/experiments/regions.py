@@ -38,8 +38,9 @@ def check_matrix(latency: Any, path: str, nodes: Collection[str], used: Collecti
 def check_selectors(fault: Fault, path: str, used: Collection[str]) -> None:
     """Raise Malformed for an unknown region or label, which a negated selector would accept."""
     selectors = " ".join((*getattr(fault, "targets", ()), *getattr(fault, "peers", ())))
-    for label, one, several in _REQUIREMENT.findall(",".join(re.findall(r"\[(.*?)]", selectors))):
+    requirements = ",".join(re.findall(r"\[(.*?)]", selectors))
+    for label, value, values in _REQUIREMENT.findall(requirements):
         if label != "region":
             raise Malformed(path, f"unknown label {shown(label)}; nodes have only region")
-        for region in (one or several).split(","):
+        for region in (value or values).split(","):
             require_region(region.strip(), used, path)

@@ -58,15 +58,16 @@ class Results:
 
     def to_csv(self) -> str:
         """Return CSV with the columns NAME, NAME_low and NAME_high for each metric."""
-        text, first = io.StringIO(), self.rows[0]
+        text = io.StringIO()
+        first = self.rows[0]
         writer = csv.writer(text, lineterminator="\n")
-        columns = [name + end for name in first.metrics for end in ("", "_low", "_high")]
+        columns = [name + suffix for name in first.metrics for suffix in ("", "_low", "_high")]
         writer.writerow(map(_escape_formula, [*first.labels, "seeds", "violations", *columns]))
         for row in self.rows:
             values = [
-                v
+                value
                 for metric in row.metrics.values()
-                for v in (metric.value, metric.low, metric.high)
+                for value in (metric.value, metric.low, metric.high)
             ]
             labels = map(_escape_formula, row.labels.values())
             writer.writerow([*labels, self.seeds, len(row.violations), *values])
@@ -78,7 +79,10 @@ class Results:
             {
                 "labels": dict(row.labels),
                 "metrics": {name: asdict(metric) for name, metric in row.metrics.items()},
-                "violations": [{"seed": seed, **asdict(v)} for seed, v in row.violations.items()],
+                "violations": [
+                    {"seed": seed, **asdict(violation)}
+                    for seed, violation in row.violations.items()
+                ],
                 "notes": {name: note for name, note in row.notes.items() if name in row.metrics},
             }
             for row in self.rows
@@ -106,19 +110,17 @@ class Results:
 def _cell(estimate: Estimate, missing: str) -> str:
     if estimate.value is None:
         return missing
+    # Three significant digits, with at most four decimals.
     digits = min(max(2 - math.floor(math.log10(estimate.value)), 0), 4) if estimate.value else 0
     value, low, high = (
         "?" if number is None else f"{number:.{digits}f}"
         for number in (estimate.value, estimate.low, estimate.high)
     )
-    is_single = estimate.low is None and estimate.high is None
-    return (
-        f"{value} [?]"
-        if is_single
-        else value
-        if low == high == value
-        else f"{value} [{low}, {high}]"
-    )
+    if estimate.low is None and estimate.high is None:
+        return f"{value} [?]"
+    if low == high == value:
+        return value
+    return f"{value} [{low}, {high}]"
 
 
 def _escape_formula(text: str) -> str:

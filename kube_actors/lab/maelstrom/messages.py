@@ -53,7 +53,9 @@ def error_body(code: int, text: str) -> dict[str, Any]:
 
 def request_body(request: Request, workload: str = "") -> dict[str, Any]:
     """Return the body of a client's message, given the ``name`` of the workload."""
-    function, key, value = request.function, request.key, request.value
+    function = request.function
+    key = request.key
+    value = request.value
     fields: dict[str, Any]
     match function:
         case "cas":
@@ -81,7 +83,8 @@ def answer(out: Effects, request: Request, body: Mapping[str, Any], workload: st
     Raises:
         ValueError: The reply lacks the field with its result.
     """
-    function, code = request.function, body.get("code")
+    function = request.function
+    code = body.get("code")
     if body.get("type") == f"{_TYPES.get(function, function)}_ok":
         out.reply(request.id, _result(request, body, workload))
     elif body.get("type") != "error":

@@ -27,8 +27,10 @@ class NodeProcess:
                 "Maelstrom nodes need POSIX signals, which Windows lacks: "
                 "use Linux, for example in WSL"
             )
-        self.name, self._log = name, log
-        self._unsent, self._unread = bytearray(), b""
+        self.name = name
+        self._log = log
+        self._unsent = bytearray()
+        self._unread = b""
         with log.open("ab") as stderr:
             try:
                 self._process = subprocess.Popen(
@@ -43,7 +45,8 @@ class NodeProcess:
                 raise LabError(f"cannot run {command[0]}: {error.strerror}") from error
         assert self._process.stdin
         assert self._process.stdout
-        self._input, self._output = self._process.stdin.fileno(), self._process.stdout.fileno()
+        self._input = self._process.stdin.fileno()
+        self._output = self._process.stdout.fileno()
         os.set_blocking(self._input, False)
         os.set_blocking(self._output, False)
 
@@ -60,7 +63,8 @@ class NodeProcess:
         """
         with suppress(BlockingIOError, BrokenPipeError):
             if self._unsent:
-                del self._unsent[: os.write(self._input, self._unsent)]
+                written = os.write(self._input, self._unsent)
+                del self._unsent[:written]
         try:
             data = os.read(self._output, 1 << 20)
         except BlockingIOError:
@@ -83,7 +87,10 @@ class NodeProcess:
         with self._log.open("rb") as file:
             file.seek(max(0, self._log.stat().st_size - 1000))
             tail = file.read().decode(errors="replace").strip()
-        return LabError(f"{self.name} {what}" + (f". Its stderr ends with:\n{tail}" * bool(tail)))
+        message = f"{self.name} {what}"
+        if tail:
+            message += f". Its stderr ends with:\n{tail}"
+        return LabError(message)
 
     def pause(self, paused: bool) -> None:
         """Stop or continue the process and its children."""

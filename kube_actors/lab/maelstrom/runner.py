@@ -30,19 +30,19 @@ DEFAULT_FAULTS: Final = ("partition", "loss", "delay", "reorder", "pause")
 INIT_S: Final = 30.0
 _POLL_S: Final = 0.002
 _SERVICE_S: Final = 0.002
-_SLOWER: Final = 10
+_SLOWDOWN: Final = 10
 """Maelstrom's nodes usually have timeouts of seconds, about this much above the lab's."""
 
 
 def maelstrom_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Schedule:
     """Generate a seed's faults as ``random_schedule`` does, but ten times as long."""
-    short = evolve(setup, duration_s=setup.duration_s / _SLOWER)
+    short = evolve(setup, duration_s=setup.duration_s / _SLOWDOWN)
     return Schedule(
         [
             evolve(
                 entry,
-                at_s=round(entry.at_s * _SLOWER, 3),
-                for_s=entry.for_s and round(entry.for_s * _SLOWER, 3),
+                at_s=round(entry.at_s * _SLOWDOWN, 3),
+                for_s=None if entry.for_s is None else round(entry.for_s * _SLOWDOWN, 3),
             )
             for entry in random_schedule(seed, short, faults or DEFAULT_FAULTS).entries
         ]
@@ -92,20 +92,22 @@ class _Bridge(Watcher):
     """Starts, pauses and kills each child process when the simulation does so to its node."""
 
     def __init__(self, command: Sequence[str], seed: int, setup: Setup, logs: Path) -> None:
-        self._command, self._logs = command, logs
-        self._names = {f"n{each}": each for each in setup.ids}
+        self._command = command
+        self._logs = logs
+        self._names = {f"n{node}": node for node in setup.ids}
         self.processes: dict[int, NodeProcess] = {}
-        self._printed: dict[int, list[dict[str, Any]]] = {each: [] for each in setup.ids}
+        self._outboxes: dict[int, list[dict[str, Any]]] = {node: [] for node in setup.ids}
         self._requests: dict[tuple[str, int], Request] = {}
         self._clients: set[str] = {"c0"}
         self._random = Random(seed)
         self._services = new_services(self._random)
         workload = maelstrom_workload(setup.workload)
-        self._workload, setup = workload.name, evolve(setup, workload=workload)
+        self._workload = workload.name
+        setup = evolve(setup, workload=workload)
         self._origin_s = 0.0
         self.failure: LabError | None = None
         self.simulation = Simulation(load_protocol(_adapter(self)), seed, setup)
-        self.simulation.after(_POLL_S, self._pace)
+        self.simulation.after(_POLL_S, self._poll)
 
     def start(self, node: int) -> None:
         name = f"n{node}"
@@ -117,13 +119,15 @@ class _Bridge(Watcher):
 
     def _configure(self, node: int, body: dict[str, Any]) -> None:
         """Send a message that precedes the workload, and wait for its reply."""
-        process, printed, kind = self.processes[node], self._printed[node], body["type"]
+        process = self.processes[node]
+        outbox = self._outboxes[node]
+        kind = body["type"]
         process.send(encode("c0", node, body))
         deadline_s = time.monotonic() + INIT_S
-        while not any(message["body"].get("type") == f"{kind}_ok" for message in printed):
-            for message in list(printed):
+        while not any(message["body"].get("type") == f"{kind}_ok" for message in outbox):
+            for message in list(outbox):
                 if message["dest"] in self._services:  # A node may need one to initialize.
-                    printed.remove(message)
+                    outbox.remove(message)
                     self._serve(node, message["dest"], message["body"])
                 elif message["dest"] == "c0" and message["body"].get("type") == "error":
                     raise process.failure(
@@ -132,10 +136,10 @@ class _Bridge(Watcher):
             if time.monotonic() > deadline_s:
                 raise process.failure(f"did not answer {kind} in {INIT_S:g} s: flush its stdout")
             time.sleep(_POLL_S)
-            printed += process.exchange()
+            outbox += process.exchange()
 
     def on_stopped(self, node: int) -> None:
-        self._printed[node].clear()
+        self._outboxes[node].clear()
         if process := self.processes.pop(node, None):
             process.kill()
 
@@ -143,7 +147,7 @@ class _Bridge(Watcher):
         for node, process in self.processes.items():
             process.pause(self.simulation.hosts[node].state.paused)
 
-    def _pace(self) -> None:
+    def _poll(self) -> None:
         """Start the nodes that are up, wait for real time, and exchange lines with each."""
         for node in self.simulation.running():
             if node not in self.processes:
@@ -155,8 +159,8 @@ class _Bridge(Watcher):
         elif ahead_s < -10 * _POLL_S:
             self._origin_s -= ahead_s  # Catching up would time requests out too early.
         for node, process in self.processes.items():
-            self._printed[node] += process.exchange()
-        self.simulation.after(_POLL_S, self._pace)
+            self._outboxes[node] += process.exchange()
+        self.simulation.after(_POLL_S, self._poll)
 
     def deliver(self, node: int, line: bytes) -> None:
         if process := self.processes.get(node):
@@ -176,20 +180,24 @@ class _Bridge(Watcher):
 
     def route(self, out: Effects, node: int) -> None:
         """Turn what a node has printed into sends and replies."""
-        printed, self._printed[node] = self._printed[node], []
-        for message in printed:
-            destination, body = message["dest"], message["body"]
+        outbox = self._outboxes[node]
+        self._outboxes[node] = []
+        for message in outbox:
+            destination = message["dest"]
+            body = message["body"]
             if target := self._names.get(destination):
                 out.send(target, encode(message["src"], target, body))
             elif destination in self._clients:
-                self._answer(out, node, destination, body)
+                self._reply_to_client(out, node, destination, body)
             else:
                 delay_s = _SERVICE_S * self._random.random()
                 self.simulation.after(delay_s, self._serve, node, destination, body)
 
-    def _answer(self, out: Effects, node: int, client: str, body: dict[str, Any]) -> None:
-        number = body.get("in_reply_to")
-        if isinstance(number, int) and (request := self._requests.pop((client, number), None)):
+    def _reply_to_client(self, out: Effects, node: int, client: str, body: dict[str, Any]) -> None:
+        request_id = body.get("in_reply_to")
+        if not isinstance(request_id, int):
+            return
+        if request := self._requests.pop((client, request_id), None):
             try:
                 answer(out, request, body, self._workload)
             except ValueError as error:

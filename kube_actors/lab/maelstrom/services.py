@@ -86,7 +86,8 @@ class _SequentialStore(_Store):
     """Serves a request that changes nothing from any version since the last that its node saw."""
 
     def __init__(self, random: Random) -> None:
-        self._random, self._latest = random, 0
+        self._random = random
+        self._latest = 0
         self._versions: dict[str, list[tuple[int, str | None]]] = {}
         self._seen: dict[str, int] = {}
 
@@ -98,7 +99,8 @@ class _SequentialStore(_Store):
         value, reply = _execute(past, body)
         if value != past:
             value, reply = _execute(versions[-1][1], body)
-            self._seen[client] = self._latest = self._latest + 1
+            self._latest += 1
+            self._seen[client] = self._latest
             versions[:] = [*versions[-_STALE_VERSIONS_MAX:], (self._latest, value)]
         return reply
 
@@ -107,7 +109,8 @@ class _EventualStore(_Store):
     """Serves each request at a random replica. When replicas gossip, the last write wins."""
 
     def __init__(self, random: Random) -> None:
-        self._random, self._clock = random, 0
+        self._random = random
+        self._clock = 0
         self._replicas: dict[str, list[tuple[float, str | None]]] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:

@@ -17,8 +17,10 @@ class _Echo(Workload):
         return Request(id, "echo", f"echo {id}")
 
     def check(self, history: Sequence[Call]) -> str | None:
-        wrong = (call for call in history if call.outcome == "ok" and call.result != call.value)
-        return next((f"{call} returned {call.result!r:.60}" for call in wrong), None)
+        for call in history:
+            if call.outcome == "ok" and call.result != call.value:
+                return f"{call} returned {call.result!r:.60}"
+        return None
 
 
 class _Kafka(LogWorkload):
@@ -27,7 +29,8 @@ class _Kafka(LogWorkload):
     functions = (*LogWorkload.functions, "commit", "committed")
 
     def generate(self, random: Random, id: int, client: int) -> Request:
-        request, draw = super().generate(random, id, client), random.random()
+        request = super().generate(random, id, client)
+        draw = random.random()
         if draw < 0.1 and request.key in self.offsets:
             return Request(id, "commit", max(self.offsets[request.key]), request.key)
         return Request(id, "committed", None, request.key) if draw > 0.9 else request
@@ -55,8 +58,8 @@ def maelstrom_workload(source: str | type | None) -> type[Workload]:
 def grid(names: Sequence[str]) -> dict[str, list[str]]:
     """Return each node's neighbours in a square grid, the topology for ``broadcast``."""
     side = math.ceil(math.sqrt(len(names)))
-    places = {name: divmod(index, side) for index, name in enumerate(names)}
+    positions = {name: divmod(index, side) for index, name in enumerate(names)}
     return {
-        name: [other for other in names if math.dist(places[name], places[other]) == 1]
+        name: [other for other in names if math.dist(positions[name], positions[other]) == 1]
         for name in names
     }

@@ -35,9 +35,9 @@ def find_model(source: str | type[Node] | type[Model]) -> str | type[Node] | typ
     if not Path(path).is_file():
         raise LabError(f"{path}: no such file")
     try:
-        found = runpy.run_path(path).get(name)
+        loaded = runpy.run_path(path).get(name)
     except Exception as error:
         raise LabError(describe_error(error)) from error
-    if isinstance(found, type) and issubclass(found, Node | Model):
-        return found
+    if isinstance(loaded, type) and issubclass(loaded, Node | Model):
+        return loaded
     raise LabError(f"{path} has no subclass of kube_actors.lab.Node or Model named {name!r}")

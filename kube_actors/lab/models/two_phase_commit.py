@@ -16,19 +16,22 @@ State = tuple[tuple[str, ...], str, tuple[str, ...]]
 
 def consistent(state: State) -> str | None:
     """Check that no two resource managers reach different decisions."""
-    if "committed" in state[0] and "aborted" in state[0]:
-        return f"the resource managers are {', '.join(state[0])}"
+    managers = state[0]
+    if "committed" in managers and "aborted" in managers:
+        return f"the resource managers are {', '.join(managers)}"
     return None
 
 
 def all_commit(state: State) -> bool:
     """Check whether every resource manager has committed."""
-    return state[0].count("committed") == len(state[0])
+    managers = state[0]
+    return managers.count("committed") == len(managers)
 
 
 def all_abort(state: State) -> bool:
     """Check whether every resource manager has aborted."""
-    return state[0].count("aborted") == len(state[0])
+    managers = state[0]
+    return managers.count("aborted") == len(managers)
 
 
 class TwoPhaseCommit(Model):
@@ -49,18 +52,19 @@ class TwoPhaseCommit(Model):
             if self.may_commit(votes):
                 yield "commit", (managers, "committed", votes)
             yield "abort", (managers, "aborted", votes)
-        for i, own in enumerate(managers):
-            if decision == "undecided" and votes[i] == "sent":
-                counted = (*votes[:i], "counted", *votes[i + 1 :])
-                yield ("count-vote", i + 1), (managers, decision, counted)
-            if own == "working":
-                before, after = managers[:i], managers[i + 1 :]
-                sent = (*votes[:i], "sent", *votes[i + 1 :])
-                yield ("prepare", i + 1), ((*before, "prepared", *after), decision, sent)
-                yield ("give-up", i + 1), ((*before, "aborted", *after), decision, votes)
-            if decision != "undecided" and own != decision:
-                told = (*managers[:i], decision, *managers[i + 1 :])
-                yield ("learn", i + 1), (told, decision, votes)
+        for index, manager in enumerate(managers):
+            if decision == "undecided" and votes[index] == "sent":
+                counted = (*votes[:index], "counted", *votes[index + 1 :])
+                yield ("count-vote", index + 1), (managers, decision, counted)
+            if manager == "working":
+                before = managers[:index]
+                after = managers[index + 1 :]
+                sent = (*votes[:index], "sent", *votes[index + 1 :])
+                yield ("prepare", index + 1), ((*before, "prepared", *after), decision, sent)
+                yield ("give-up", index + 1), ((*before, "aborted", *after), decision, votes)
+            if decision != "undecided" and manager != decision:
+                decided = (*managers[:index], decision, *managers[index + 1 :])
+                yield ("learn", index + 1), (decided, decision, votes)
 
     def may_commit(self, votes: tuple[str, ...]) -> bool:
         """Check whether the transaction manager has counted every vote."""

@@ -15,7 +15,8 @@ def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
     An arrow's ``sent`` and ``ended`` are step numbers. An earlier message counts as sent at the
     first moment, and is left out unless it arrives or is dropped.
     """
-    columns, arrows = [], []
+    columns = []
+    arrows = []
     sent = dict.fromkeys(moments[0].state.messages, moments[0].depth)
 
     def add_arrow(message: Any, fate: str, ended: int | None) -> None:
@@ -23,8 +24,10 @@ def describe_diagram(moments: Sequence[Moment]) -> dict[str, Any]:
         arrows.append({**ends, "sent": sent.pop(message), "text": str(message)[:_TEXT_MAX]})
 
     for before, moment in pairwise(moments):
-        step, state = parse_step(moment.step), moment.state
-        label = " ".join(map(str, (step.action, *step.arguments[bool(step.node) :])))
+        step = parse_step(moment.step)
+        state = moment.state
+        arguments = step.arguments[1:] if step.node else step.arguments
+        label = " ".join(map(str, (step.action, *arguments)))
         label = label.removeprefix("timeout ")
         for message in sent.keys() - state.messages:
             add_arrow(message, "dropped" if step.action == "drop" else "delivered", moment.depth)

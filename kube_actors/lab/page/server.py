@@ -49,7 +49,8 @@ class StepperServer(ThreadingHTTPServer):
             raise LabError(f"cannot listen on port {port}: {error}") from error
         self.token = secrets.token_hex(16)
         self.url = f"http://127.0.0.1:{self.server_address[1]}/#{self.token}"
-        self._session, self._lock = Session(stepper), threading.Lock()
+        self._session = Session(stepper)
+        self._lock = threading.Lock()
         self._calls: SimpleQueue[tuple[str, bytes, Future[tuple[int, Any]]]] | None = None
 
     def serve_until_interrupted(self) -> None:
@@ -117,13 +118,13 @@ class _Handler(BaseHTTPRequestHandler):
             self._send_json(404, {"error": "not found"})
 
     def do_POST(self) -> None:
-        given = self.headers.get("Authorization", "").encode(errors="replace")
+        authorization = self.headers.get("Authorization", "").encode(errors="replace")
         length = self.headers.get("Content-Length", "0")
         if not (length.isdecimal() and len(length) < 10 and int(length) <= BODY_BYTES_MAX):
             self._send_json(413, {"error": f"a request may have {BODY_BYTES_MAX} bytes"})
             return
         body = self.rfile.read(int(length))
-        if hmac.compare_digest(given, f"Bearer {self.server.token}".encode()):
+        if hmac.compare_digest(authorization, f"Bearer {self.server.token}".encode()):
             self._send_json(*self.server.respond(self.path, body))
         else:
             self._send_json(401, {"error": "Open the whole address that lab step printed."})

@@ -28,11 +28,11 @@ class Session:
             self.stepper.step(text)
         path = self.stepper.moment.path()
         steps = [moment.step for moment in path]
-        order = sorted(range(len(self._branches)), key=lambda index: index != self._branch)
-        for index in order:
-            known = [moment.step for moment in self._branches[index]]
-            if known[: len(steps)] == steps[: len(known)]:
-                self._branches[index] += path[len(known) :]
+        current_first = sorted(range(len(self._branches)), key=lambda index: index != self._branch)
+        for index in current_first:
+            branch_steps = [moment.step for moment in self._branches[index]]
+            if branch_steps[: len(steps)] == steps[: len(branch_steps)]:
+                self._branches[index] += path[len(branch_steps) :]
                 break
         else:
             index = len(self._branches)
@@ -43,13 +43,21 @@ class Session:
         """Move to the state after ``depth`` steps of a branch."""
         if not (0 <= branch < len(self._branches) and 0 <= depth < len(self._branches[branch])):
             raise LabError(f"there is no step {depth} on branch {branch + 1}")
-        self._branch, self.stepper.moment = branch, self._branches[branch][depth]
+        self._branch = branch
+        self.stepper.moment = self._branches[branch][depth]
 
     def view(self) -> dict[str, Any]:
         """Return all that the page shows, as JSON data."""
-        stepper, moments = self.stepper, self._branches[self._branch]
-        depth, violation = stepper.moment.depth, stepper.violation
+        stepper = self.stepper
+        moments = self._branches[self._branch]
+        depth = stepper.moment.depth
+        violation = stepper.violation
         shown = moments[max(1, depth - STEPS_SHOWN) : depth + STEPS_SHOWN]
+        violation_text = None
+        if violation:
+            violation_text = (
+                f"Step {violation.step} violates {violation.invariant}: {violation.text}"
+            )
         return {
             "name": stepper.subject.name,
             "settings": stepper.subject.describe(),
@@ -67,7 +75,6 @@ class Session:
                 }
                 for moment in shown
             ],
-            "violation": violation
-            and f"Step {violation.step} violates {violation.invariant}: {violation.text}",
+            "violation": violation_text,
             **describe_state(stepper),
         }

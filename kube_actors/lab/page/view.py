@@ -14,7 +14,8 @@ TEXT_CHARACTERS_MAX: Final = 2_000
 
 def describe_state(stepper: Stepper) -> dict[str, Any]:
     """Return ``nodes``, ``messages`` and ``requests``, or for a plain model ``model``."""
-    moment, enabled = stepper.moment, stepper.enabled()
+    moment = stepper.moment
+    enabled = stepper.enabled()
     before = (moment.parent or moment).state
     if not stepper.is_protocol:
         rows = _changes(_parts(stepper, stepper.state), _parts(stepper, before.value))
@@ -72,22 +73,25 @@ def _parts(stepper: Stepper, value: Any) -> dict[str, str]:
     if isinstance(value, tuple):
         assert isinstance(stepper.machine, ModelMachine)
         names = getattr(value, "_fields", stepper.machine.model.fields)
-        return {names[i] if i < len(names) else f"[{i}]": show(e) for i, e in enumerate(value)}
+        return {
+            names[index] if index < len(names) else f"[{index}]": show(item)
+            for index, item in enumerate(value)
+        }
     return dict(attributes(value)) or {"state": show(value)}
 
 
 def _attributes(process: Process) -> dict[str, str]:
-    found = dict(attributes(process.node)) if process.node else {}
-    rows = {name: found[name] for name in sorted(found.keys() - {"id", "nodes"})}
+    values = dict(attributes(process.node)) if process.node else {}
+    rows = {name: values[name] for name in sorted(values.keys() - {"id", "nodes"})}
     rows["(disk)"] = f"{len(process.disk)} records, ending with {show(process.disk[-3:])}"
     rows["(unfinished writes)"] = show([record for record, _ in process.writes])
     return rows
 
 
-def _changes(now: dict[str, str], before: dict[str, str]) -> list[dict[str, Any]]:
+def _changes(current: dict[str, str], before: dict[str, str]) -> list[dict[str, Any]]:
     return [
         {"name": name, "text": _text(text), "changed": before.get(name) != text}
-        for name, text in now.items()
+        for name, text in current.items()
     ]
 
 
@@ -95,9 +99,12 @@ def _requests(state: GroupState) -> list[dict[str, str]]:
     rows = {}
     for kind, request, value in state.observer.history:
         words = [f"#{request.id}", request.function]
-        words += [f"{request.expected} →"] if request.function == "cas" else []
-        words += [] if request.function == "read" else [str(request.value)]
-        words += [f"on key {request.key}"] if request.key else []
+        if request.function == "cas":
+            words.append(f"{request.expected} →")
+        if request.function != "read":
+            words.append(str(request.value))
+        if request.key:
+            words.append(f"on key {request.key}")
         result = "done" if request.function == "write" else f"returned {_text(value)}"
         outcome = {"invoke": "no reply", "fail": "rejected", "ok": result}[kind]
         rows[request.id] = {"text": " ".join(words), "outcome": outcome}

@@ -5,7 +5,7 @@ from typing import Any
 
 from kube_actors.lab.node import Effects, Node, Request
 
-_FIRST = (0, 0, None)
+_INITIAL_VERSION = (0, 0, None)
 
 
 class Abd(Node):
@@ -32,29 +32,30 @@ class Abd(Node):
         """Answer as a replica, or count an answer as the coordinator."""
         kind, request, version = message
         if kind == "query":
-            out.send(source, ("version", request, self.versions.get(request.key, _FIRST)))
+            out.send(source, ("version", request, self.versions.get(request.key, _INITIAL_VERSION)))
         elif kind == "store":
             out.write((request.key, version), (source, request, version))
         elif ("version", request.id) in self.answers:
             # Late answers to a request from before a crash would store its write a second time.
-            answers = self.answers.setdefault((kind, request.id), {})
-            is_new = source not in answers
-            answers[source] = version
-            if is_new and len(answers) == len(self.nodes) // 2 + 1:
-                self._end_phase(out, kind, request, max(answers.values()))
+            replies = self.answers.setdefault((kind, request.id), {})
+            is_new = source not in replies
+            replies[source] = version
+            if is_new and len(replies) == len(self.nodes) // 2 + 1:
+                self._end_phase(out, kind, request, max(replies.values()))
 
     def on_durable(self, out: Effects, token: Any) -> None:
         """Adopt a stored version if it is newer, and acknowledge it."""
         source, request, version = token
-        self.versions[request.key] = max(self.versions.get(request.key, _FIRST), version)
+        self.versions[request.key] = max(self.versions.get(request.key, _INITIAL_VERSION), version)
         out.send(source, ("stored", request, version))
 
     def _end_phase(self, out: Effects, kind: str, request: Request, version: Any) -> None:
+        counter, _, value = version
         if kind == "stored" or (request.function == "read" and not self.write_back):
-            out.reply(request.id, version[2] if request.function == "read" else None)
+            out.reply(request.id, value if request.function == "read" else None)
             return
         if request.function == "write":
-            version = (version[0] + 1, request.id, request.value)
+            version = (counter + 1, request.id, request.value)
         for node in self.nodes:
             out.send(node, ("store", request, version))
 

@@ -60,12 +60,11 @@ def consistency(nodes: Sequence["EPaxos"]) -> str | None:
         for instance in node.latest_commit:
             value = node.committed[instance]
             for other in nodes:
-                if (
-                    theirs := other.committed.get(instance, value)
-                ) is not value and theirs != value:
+                other_value = other.committed.get(instance, value)
+                if other_value is not value and other_value != value:
                     return (
                         f"in instance {_name(instance)}, node/{node.id} committed {value}, "
-                        f"but node/{other.id} committed {theirs}"
+                        f"but node/{other.id} committed {other_value}"
                     )
     return None
 
@@ -150,7 +149,8 @@ class EPaxos(Node):
             out.send(target, message)
         kind, instance, _, value = message
         if kind == "commit":
-            self.committed[instance], self.latest_commit = value, (instance,)
+            self.committed[instance] = value
+            self.latest_commit = (instance,)
             self._execute(out, instance[0])
 
     def status(self) -> Status:
@@ -212,6 +212,7 @@ class EPaxos(Node):
     def _begin(
         self, out: Effects, phase: str, instance: Instance, ballot: Ballot, value: Value | None
     ) -> None:
+        """Start a phase: vote in it, and send it to the peers once that vote is durable."""
         record, reply = self._vote(phase, instance, ballot, value)
         self.replies[instance] = phase, {self.id: reply}
         payload = None if phase == "prepare" else record.value
@@ -219,6 +220,7 @@ class EPaxos(Node):
         self._advance(out, instance, ballot)
 
     def _advance(self, out: Effects, instance: Instance, ballot: Ballot) -> None:
+        """Go on to the next phase, or commit, if the current phase has its quorum."""
         phase, replies = self.replies[instance]
         if not self._is_majority(replies):
             return
@@ -240,17 +242,17 @@ class EPaxos(Node):
         _, leader, number = instance
         if accepted := [record for record in replies.values() if record.status == "accepted"]:
             return "accept", max(accepted, key=lambda record: record.voted).value
-        seen = [record for record in replies.values() if record.value]
-        if not seen:
+        pre_accepted = [record for record in replies.values() if record.value]
+        if not pre_accepted:
             return "accept", Value(None, self._vector(leader, number - 1), 0)
         if leader not in replies:
             # Only an unchanged value can have been committed on the fast path, so it goes first.
-            seen.sort(key=lambda record: not record.unchanged)
-            values = [record.value for record in seen if record.voted == _INITIAL]
+            pre_accepted.sort(key=lambda record: not record.unchanged)
+            values = [record.value for record in pre_accepted if record.voted == _INITIAL]
             for value in values:
                 if values.count(value) >= len(self.nodes) // 2:
                     return "accept", value
-        return "pre-accept", seen[0].value
+        return "pre-accept", pre_accepted[0].value
 
     def _commit(
         self, out: Effects, instance: Instance, value: Value | None, targets: Sequence[int]
@@ -270,18 +272,21 @@ class EPaxos(Node):
         while closures := list(filter(None, (self._closure(key, node) for node in self.nodes))):
             before = self.executed.get(key, self._vector())
             self.executed[key] = min(closures, key=sum)
-            component = map(self.committed.__getitem__, _between(key, before, self.executed[key]))
+            instances = _between(key, before, self.executed[key])
+            component = [self.committed[instance] for instance in instances]
             for value in sorted(component, key=lambda value: value.seq):
                 if value.command:
                     self.registers.execute(out, value.command)
-                    self.log += [value.command] if key == 0 else []
+                    if key == 0:
+                        self.log.append(value.command)
 
     def _closure(self, key: int, leader: int) -> Vector | None:
         """Return all that a leader's next instance depends on; None if any is uncommitted."""
         visited = self.executed.get(key, self._vector())
         closure = tuple(map(max, visited, self._vector(leader, visited[leader - 1] + 1)))
         while closure != visited:
-            frontier, visited = _between(key, visited, closure), closure
+            frontier = _between(key, visited, closure)
+            visited = closure
             for instance in frontier:
                 if instance not in self.committed:
                     return None
@@ -289,6 +294,7 @@ class EPaxos(Node):
         return closure
 
     def _vector(self, leader: int = 0, number: int = 0) -> Vector:
+        """Return the vector of one leader's instances up to ``number``; by default, of none."""
         if not leader:
             return (0,) * len(self.nodes)
         return (0,) * (leader - 1) + (number,) + (0,) * (len(self.nodes) - leader)
@@ -314,6 +320,7 @@ def _union(values: Sequence[Value]) -> Value:
 
 
 def _between(key: int, low: Vector, high: Vector) -> Iterator[Instance]:
+    """Yield the instances that are in ``high`` and not in ``low``."""
     for leader, (first, last) in enumerate(zip(low, high, strict=True), 1):
         for number in range(first + 1, last + 1):
             yield key, leader, number

@@ -31,22 +31,25 @@ class MultiPaxos(Node):
     def on_start(self, out: Effects, records: Sequence[Any]) -> None:
         """Recover the acceptor's promise and its accepted values."""
         self.promised: Ballot = max((ballot for ballot, _, _ in records), default=(0, 0))
-        self.accepted = {slot: (b, value) for b, slot, value in records if slot is not None}
+        self.accepted = {
+            slot: (ballot, value) for ballot, slot, value in records if slot is not None
+        }
         self.leader = 0
         self.promises: dict[int, Any] | None = None
         self.proposals: dict[int, tuple[Request | None, set[int]]] = {}
         self.log: list[Request | None] = []
         self.registers = Registers()
-        self._wait(out)
+        self._reset_election_timer(out)
 
     def on_timer(self, out: Effects, name: str) -> None:
         """Begin phase 1; or, as the leader, send heartbeats or repeat stalled proposals."""
         if name == "election":
             self.promised = ballot = (self.promised[0] + 1, self.id)
-            self.leader, self.promises = 0, {}
+            self.leader = 0
+            self.promises = {}
             # The ballot is durable before it is sent, so that no restart can use it again.
             out.write((ballot, None, None), (self.nodes, ("prepare", ballot, len(self.log))))
-            self._wait(out)
+            self._reset_election_timer(out)
         elif self.leader == self.id and name == "heartbeat":
             self._broadcast(out, "heartbeat", len(self.log))
             out.set_timer(name, self.options["heartbeat_s"])
@@ -67,7 +70,9 @@ class MultiPaxos(Node):
         """Adopt a higher ballot, and ignore a message with a lower one."""
         kind, ballot, *arguments = message
         if ballot > self.promised:
-            self.promised, self.leader, self.promises = ballot, 0, None
+            self.promised = ballot
+            self.leader = 0
+            self.promises = None
         if ballot == self.promised:
             getattr(self, f"_{kind}")(out, source, *arguments)
 
@@ -79,11 +84,15 @@ class MultiPaxos(Node):
 
     def status(self) -> Status:
         """Report the role, the round and the chosen prefix of the log."""
-        role = "follower" if self.promises is None else "candidate"
-        role = "leader" if self.leader == self.id else role
+        if self.leader == self.id:
+            role = "leader"
+        elif self.promises is not None:
+            role = "candidate"
+        else:
+            role = "follower"
         return Status(role, self.promised[0], self.log, len(self.log), self.leader)
 
-    def _wait(self, out: Effects) -> None:
+    def _reset_election_timer(self, out: Effects) -> None:
         out.set_timer("election", self.options["election_s"] * out.random.uniform(1, 2))
 
     def _broadcast(self, out: Effects, kind: str, *arguments: object) -> None:
@@ -93,17 +102,21 @@ class MultiPaxos(Node):
     # Phase 1, once for all slots from the first that the proposer has not learned.
 
     def _prepare(self, out: Effects, source: int, first: int) -> None:
-        known = tuple(pair for pair in sorted(self.accepted.items()) if pair[0] >= first)
-        out.write((self.promised, None, None), ((source,), ("promise", self.promised, known)))
-        self._wait(out)
+        """Phase 1b: promise the ballot, and report the votes from slot ``first`` on."""
+        votes = tuple((slot, vote) for slot, vote in sorted(self.accepted.items()) if slot >= first)
+        out.write((self.promised, None, None), ((source,), ("promise", self.promised, votes)))
+        self._reset_election_timer(out)
 
     def _promise(self, out: Effects, source: int, accepted: Any) -> None:
+        """Count a promise. With a majority, become the leader and propose the open slots again."""
         if self.promises is None:
             return
         self.promises[source] = accepted
         if 2 * len(self.promises) > len(self.nodes):
             values = self._values_to_keep(self.promises)
-            self.leader, self.promises, self.proposals = self.id, None, {}
+            self.leader = self.id
+            self.promises = None
+            self.proposals = {}
             for slot in range(len(self.log), max(values, default=-1) + 1):
                 self._request(out, self.id, values.get(slot))  # None, a no-op, fills a gap.
             out.set_timer("retry", self.options["election_s"])
@@ -111,28 +124,42 @@ class MultiPaxos(Node):
 
     def _values_to_keep(self, promises: dict[int, Any]) -> dict[int, Request | None]:
         """Return for each slot the reported value with the highest ballot."""
-        reported = [pair for promise in promises.values() for pair in promise]
-        return {slot: value for slot, (_, value) in sorted(reported, key=lambda p: p[1][0])}
+        votes = [
+            (ballot, slot, value)
+            for promise in promises.values()
+            for slot, (ballot, value) in promise
+        ]
+        votes.sort(key=lambda vote: vote[0])  # By ballot, so that the highest is stored last.
+        return {slot: value for _, slot, value in votes}
 
     # Phase 2, once for each slot.
 
     def _request(self, out: Effects, source: int, value: Request | None) -> None:
+        """Phase 2a: propose a value for the next free slot."""
         if self.leader == self.id:
             slot = len(self.log) + len(self.proposals)
             self.proposals[slot] = (value, set())
             self._broadcast(out, "accept", slot, value, len(self.log))
 
     def _accept(self, out: Effects, source: int, slot: int, value: Any, chosen: int) -> None:
+        """Phase 2b: vote for a proposal, and reply once the vote is durable."""
         self.accepted[slot] = (self.promised, value)
         out.write((self.promised, slot, value), ((source,), ("accepted", self.promised, slot)))
         self._follow(out, source, chosen)
 
     def _accepted(self, out: Effects, source: int, slot: int) -> None:
+        """Count a vote, and learn the consecutive slots that have a majority."""
         if self.leader != self.id or slot not in self.proposals:
             return
-        self.proposals[slot][1].add(source)
-        while self.proposals and 2 * len(self.proposals[len(self.log)][1]) > len(self.nodes):
-            self._learn(out, self.proposals.pop(len(self.log))[0])
+        _, voters = self.proposals[slot]
+        voters.add(source)
+        while self.proposals:
+            next_slot = len(self.log)
+            value, voters = self.proposals[next_slot]
+            if 2 * len(voters) <= len(self.nodes):
+                break
+            del self.proposals[next_slot]
+            self._learn(out, value)
             out.set_timer("retry", self.options["election_s"])
 
     # Learning.
@@ -144,7 +171,7 @@ class MultiPaxos(Node):
 
     def _follow(self, out: Effects, leader: int, chosen: int) -> None:
         """Learn the chosen slots in which this node has accepted the leader's own proposal."""
-        self._wait(out)
+        self._reset_election_timer(out)
         if leader == self.id:
             return
         self.leader = leader
@@ -155,10 +182,14 @@ class MultiPaxos(Node):
             self._learn(out, value)
 
     def _behind(self, out: Effects, source: int, first: int) -> None:
+        """Send a lagging follower the chosen values from slot ``first`` on."""
         out.send(source, ("chosen", self.promised, first, tuple(self.log[first:])))
 
     def _chosen(self, out: Effects, source: int, first: int, values: Any) -> None:
-        for value in values[len(self.log) - first :] if first <= len(self.log) else ():
+        """Learn the values that this node lacks, unless that would leave a gap."""
+        if first > len(self.log):
+            return
+        for value in values[len(self.log) - first :]:
             self._learn(out, value)
 
     def _learn(self, out: Effects, value: Request | None) -> None:

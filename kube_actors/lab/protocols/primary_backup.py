@@ -44,7 +44,8 @@ class PrimaryBackup(Node):
         elif request.function == "read":
             out.reply(request.id, self._read(request.key))
         else:
-            self.writing, self.missing = request, set(self.alive)
+            self.writing = request
+            self.missing = set(self.alive)
             for node in sorted(self.alive):
                 out.send(node, ("store", request))
 
@@ -63,7 +64,8 @@ class PrimaryBackup(Node):
 
     def on_durable(self, out: Effects, token: Any) -> None:
         """Acknowledge a write to the primary."""
-        out.send(token[0], ("stored", token[1]))
+        primary, request = token
+        out.send(primary, ("stored", request))
 
     def status(self) -> Status:
         """Report the primary as the leader. No entry counts as committed."""
@@ -71,7 +73,7 @@ class PrimaryBackup(Node):
         return Status("leader" if primary == self.id else "follower", 0, self.log, 0, primary)
 
     def _read(self, key: int) -> int | None:
-        return next((each.value for each in reversed(self.log) if each.key == key), None)
+        return next((write.value for write in reversed(self.log) if write.key == key), None)
 
     def _stop_waiting(self, out: Effects, node: int) -> None:
         self.missing.discard(node)

@@ -29,9 +29,11 @@ def election_safety(nodes: Sequence["RaftNode"]) -> str | None:
     """Check that no two running nodes lead the same term."""
     leaders: dict[int, int] = {}
     for node in nodes:
-        if node.raft.is_leader and leaders.setdefault(node.raft.term, node.id) != node.id:
+        if node.raft.is_leader:
             term = node.raft.term
-            return f"node/{leaders[term]} and node/{node.id} both lead term {term}"
+            first_leader = leaders.setdefault(term, node.id)
+            if first_leader != node.id:
+                return f"node/{first_leader} and node/{node.id} both lead term {term}"
     return None
 
 
@@ -71,15 +73,15 @@ class RaftNode(Node):
 
     def on_start(self, out: Effects, records: Sequence[Any]) -> None:
         """Rebuild the hard state and the log from the records."""
-        hard = None
+        last_hard_state = None
         log: list[Entry] = []
         for hard_state, entries in records:
-            hard = hard_state or hard
+            last_hard_state = hard_state or last_hard_state
             if entries:
                 log[entries[0].index - 1 :] = entries
         config = self.raft_config()
         self.raft = Raft(
-            config, random=out.random, members=self.nodes, hard_state=hard, entries=log
+            config, random=out.random, members=self.nodes, hard_state=last_hard_state, entries=log
         )
         self.registers = Registers()
         self.labels = [_label(entry) for entry in log]
@@ -118,8 +120,13 @@ class RaftNode(Node):
 
     def on_membership(self, out: Effects, change: str, node: int) -> None:
         """Propose the change, unless Raft cannot take it now."""
-        kind = ChangeType.ADD_VOTER if change in ("add", "promote") else ChangeType.ADD_LEARNER
-        member = MemberChange(ChangeType.REMOVE if change == "remove" else kind, node)
+        if change == "remove":
+            kind = ChangeType.REMOVE
+        elif change in ("add", "promote"):
+            kind = ChangeType.ADD_VOTER
+        else:
+            kind = ChangeType.ADD_LEARNER
+        member = MemberChange(kind, node)
         with suppress(ProposalDropped, InvalidChange):
             self.raft.propose_change(ConfigChange((member,)))
         self._flush(out)
@@ -134,6 +141,7 @@ class RaftNode(Node):
         return _options(*(options[name] for name in RaftNode.defaults))
 
     def _flush(self, out: Effects) -> None:
+        """Handle each pending Ready: send its messages, apply its commits and start its write."""
         while self.raft.has_ready():
             ready = self.raft.ready()
             for message in ready.messages:
@@ -150,6 +158,7 @@ class RaftNode(Node):
                 self._finish(out)
 
     def _finish(self, out: Effects) -> None:
+        """Send the messages that waited for the oldest Ready to be durable, and advance Raft."""
         ready = self.unfinished.pop(0)
         for message in ready.messages_after_persist:
             out.send(message.target, message)

@@ -43,7 +43,8 @@ class Viewstamped(Node):
         if token is None:
             self._install(out, 0, (), 0)
         else:
-            out.send(self._primary(token[1]), token)
+            _, view, _ = token
+            out.send(self._primary(view), token)
 
     def on_timer(self, out: Effects, name: str) -> None:
         """Suspect the primary, or repeat the periodic message of this state."""
@@ -67,6 +68,7 @@ class Viewstamped(Node):
     def on_message(self, out: Effects, source: int, message: Any) -> None:
         """Dispatch a message; a recovering replica takes part in nothing else."""
         kind, view, arguments = message
+        # A recovering replica takes only recovery responses, and no other replica takes those.
         if self.state == "starting" or (self.state == "recovering") != (kind == "recovered"):
             return
         if view >= self.view or kind in ("recovery", "get_state"):
@@ -89,11 +91,11 @@ class Viewstamped(Node):
         for node in self.nodes:
             out.send(node, (kind, self.view, arguments))
 
-    def _majority(self, key: object, source: int, answer: object = None) -> dict[int, Any]:
-        """Record an answer; return all answers for the key once a majority has given one."""
-        answers = self.answers.setdefault(key, {})
-        answers[source] = answer
-        return answers if 2 * len(answers) > len(self.nodes) else {}
+    def _majority(self, key: object, source: int, reply: object = None) -> dict[int, Any]:
+        """Record a reply; return all replies for the key once a majority has sent one."""
+        replies = self.answers.setdefault(key, {})
+        replies[source] = reply
+        return replies if 2 * len(replies) > len(self.nodes) else {}
 
     def _execute(self, out: Effects, commit: int) -> None:
         for request in self.log[self.commit : commit]:
@@ -101,7 +103,11 @@ class Viewstamped(Node):
             self.registers.execute(out, request)
 
     def _install(self, out: Effects, view: int, log: Any, commit: int) -> None:
-        self.state, self.view, self.normal_view, self.log = "normal", view, view, log
+        """Enter normal operation in a view, with this log and commit number."""
+        self.state = "normal"
+        self.view = view
+        self.normal_view = view
+        self.log = log
         self._execute(out, commit)
         out.set_timer("view", self.options["view_timeout_s"])
 
@@ -113,17 +119,19 @@ class Viewstamped(Node):
             self.log += (request,)
 
     def _prepare(
-        self, out: Effects, source: int, view: int, after: int, new: Any, commit: int
+        self, out: Effects, source: int, view: int, after: int, entries: Any, commit: int
     ) -> None:
+        """Append the entries that follow op-number ``after``, or ask for a state transfer."""
         if view > self.view or self.state != "normal":
             out.send(source, ("get_state", view, (None,)))
         elif after > len(self.log):
             out.send(source, ("get_state", view, (len(self.log),)))
         else:
-            self._install(out, view, self.log + new[len(self.log) - after :], commit)
+            self._install(out, view, self.log + entries[len(self.log) - after :], commit)
             out.send(source, ("prepare_ok", view, (len(self.log),)))
 
     def _prepare_ok(self, out: Effects, source: int, view: int, length: int) -> None:
+        """Commit the longest prefix of the log that a majority has."""
         if self._is_primary() and view == self.view:
             lengths = sorted(self._majority(("ok", view), source, length).values(), reverse=True)
             if lengths:
@@ -139,7 +147,8 @@ class Viewstamped(Node):
     # View changes (4.2).
 
     def _change_view(self, out: Effects, view: int) -> None:
-        self.state, self.view = "view-change", view
+        self.state = "view-change"
+        self.view = view
         self._broadcast(out, "start_view_change")
         out.set_timer("view", self.options["view_timeout_s"])
 
@@ -154,12 +163,15 @@ class Viewstamped(Node):
             self._change_view(out, view)
         reports = self._majority(("do", view), source, report)
         if self.state == "view-change" and self.id in reports:
-            commit = max(each[2] for each in reports.values())
+            commit = max(commit for _, _, commit in reports.values())
             self._install(out, view, self._choose_log(reports), commit)
             self._broadcast(out, "start_view", self.log, self.commit)
 
     def _choose_log(self, reports: dict[int, Any]) -> Any:
-        return max(reports.values(), key=lambda each: (each[0], len(each[1])))[1]
+        """Return the longest log among those from the latest view with normal operation."""
+        latest = max(normal_view for normal_view, _, _ in reports.values())
+        logs = [log for normal_view, log, _ in reports.values() if normal_view == latest]
+        return max(logs, key=len)
 
     def _start_view(self, out: Effects, source: int, view: int, log: Any, commit: int) -> None:
         if view > self.view or self.state != "normal" or len(log) > len(self.log):
@@ -172,11 +184,18 @@ class Viewstamped(Node):
             out.send(source, ("recovered", self.view, (nonce, self.log, self.commit)))
 
     def _recovered(self, out: Effects, source: int, view: int, nonce: int, *state: Any) -> None:
-        if nonce == self.nonce and (answers := self._majority(nonce, source, (view, *state))):
-            newest = max(answer[0] for answer in answers.values())
-            answer = answers.get(self._primary(newest))
-            if answer is not None and answer[0] == newest:
-                self._install(out, *answer)
+        """Adopt the state of the newest view's primary, once it is among a majority's replies."""
+        if nonce != self.nonce:
+            return
+        replies = self._majority(nonce, source, (view, *state))
+        if not replies:
+            return
+        newest_view = max(view for view, _, _ in replies.values())
+        primary = self._primary(newest_view)
+        if primary in replies:
+            primary_view, log, commit = replies[primary]
+            if primary_view == newest_view:
+                self._install(out, primary_view, log, commit)
 
 
 class KeepsOwnLog(Viewstamped):

@@ -1,4 +1,4 @@
-"""One node's dealings with its group outside Raft: greetings, founding, members and checksums."""
+"""One node's coordination with its group outside Raft: hellos, bootstrap, members and checksums."""
 
 import logging
 from collections import deque
@@ -34,7 +34,7 @@ from kube_actors.store.messages import MembershipRefused
 
 logger = logging.getLogger(__name__)
 
-_GREETING_TICKS: Final = 4
+_HELLO_TICKS: Final = 4
 _WARNING_TICKS: Final = 10 * SILENCE_TICKS
 _CHECKSUMS_KEPT: Final = 8
 
@@ -52,7 +52,7 @@ class Settings:
 
 
 class Coordinator:
-    """Exchanges greetings, and acts on them. ``begin`` gets an empty disk's final identity."""
+    """Exchanges hellos, and acts on them. ``begin`` gets an empty disk's final identity."""
 
     def __init__(
         self,
@@ -62,11 +62,14 @@ class Coordinator:
         identity: Identity,
         begin: Callable[[Identity], None],
     ) -> None:
-        self._actor, self._settings, self._replica = actor, settings, replica
-        self.identity, self._begin = identity, begin
+        self._actor = actor
+        self._settings = settings
+        self._replica = replica
+        self.identity = identity
+        self._begin = begin
         self.peers = Peers()
         self._checksums: deque[tuple[int, bytes]] = deque(maxlen=_CHECKSUMS_KEPT)
-        self._reported = 0
+        self._reported_index = 0
         self._is_listed = True
 
     @property
@@ -75,33 +78,34 @@ class Coordinator:
         return not self._is_listed and self._replica.raft.last_index > 0
 
     def tick(self) -> None:
-        """Greet the other nodes, and take the next step of founding or of a membership change."""
+        """Send hellos, and take the next step of the bootstrap or of a membership change."""
         ticks = self.peers.ticks
-        self._decide()
-        if ticks % _GREETING_TICKS == 0 or ticks < SILENCE_TICKS:
+        self._bootstrap_or_join()
+        if ticks % _HELLO_TICKS == 0 or ticks < SILENCE_TICKS:
             self._settings.dial(addresses_of(self._replica.machine.roster))
-            self._greet_all()
+            self._broadcast_hello()
         if self._may_change:
-            status, roster = self._replica.raft.status(), self._replica.machine.roster
+            status = self._replica.raft.status()
+            roster = self._replica.machine.roster
             self._propose(next(due_changes(status, roster, self._members()), None))
         self._hold_writes()
-        if ticks == _WARNING_TICKS and (reason := self._obstacle()):
+        if ticks == _WARNING_TICKS and (reason := self._waiting_reason()):
             logger.warning("node %d is waiting for %s", self._settings.node, reason)
         self.peers.ticks += 1
 
     def on_hello(self, hello: Hello) -> None:
-        """Handle a greeting. Raises Diverged."""
+        """Handle another node's hello. Raises Diverged."""
         try:
             check_same_group(self._hello(), hello)
             self.peers.add(hello)
-            self._decide()
+            self._bootstrap_or_join()
         finally:
             if not hello.is_reply:
                 self._actor.tell(node_name(hello.node), self._hello(is_reply=True))
         if hello.nodes:
             self._is_listed = self._settings.node in hello.nodes
         self._hold_writes()
-        self._compare(index for index, _ in set(self._checksums) - set(hello.checksums))
+        self._compare_checksums(index for index, _ in set(self._checksums) - set(hello.checksums))
 
     def on_change(self, delivery: Delivery, request: ChangeNode) -> None:
         """Propose a requested change if that is possible now; the sender repeats its request."""
@@ -117,27 +121,28 @@ class Coordinator:
     def add_checksum(self, index: int, checksum: bytes) -> None:
         """Announce and compare the checksum of a snapshot. Raises Diverged."""
         self._checksums.append((index, checksum))
-        self._greet_all()
+        self._broadcast_hello()
         self._actor.flush()
-        self._compare([index])
+        self._compare_checksums([index])
 
     def checksums_since(self, first: int) -> tuple[int, dict[int, bytes]] | None:
         """Return the index and checksums of a snapshot that every running node has passed."""
-        own, nodes = self._hello(), nodes_of(self._replica.raft.config_state)
+        local = self._hello()
+        nodes = nodes_of(self._replica.raft.config_state)
         others = {node: hello for node, hello in self.peers.running.items() if node in nodes}
-        hellos = (own, *others.values())
+        hellos = (local, *others.values())
         index = min(hello.checksums[-1][0] if hello.checksums else 0 for hello in hellos)
-        return (index, checksums_at(index, own, self.peers.known)) if index >= first else None
+        return (index, checksums_at(index, local, self.peers.known)) if index >= first else None
 
-    def _compare(self, indexes: Iterable[int]) -> None:
+    def _compare_checksums(self, indexes: Iterable[int]) -> None:
         size = len(nodes_of(self._replica.raft.config_state))
         for index in sorted(indexes):
             checksums = checksums_at(index, self._hello(), self.peers.known)
             if difference := describe_difference(index, checksums):
                 if is_outvoted(self._settings.node, checksums, size):
                     raise Diverged(f"node {self._settings.node} stops, because {difference}")
-                if index > self._reported:
-                    self._reported = index
+                if index > self._reported_index:
+                    self._reported_index = index
                     logger.error("%s", difference)
 
     def _hello(self, *, is_reply: bool = False) -> Hello:
@@ -155,12 +160,13 @@ class Coordinator:
             is_reply=is_reply,
         )
 
-    def _greet_all(self) -> None:
-        hello, listed = self._hello(), range(1, self._settings.size + 1)
+    def _broadcast_hello(self) -> None:
+        hello = self._hello()
+        listed = range(1, self._settings.size + 1)
         for node in sorted({*listed, *nodes_of(self._replica.raft.config_state)} - {hello.node}):
             self._actor.tell(node_name(node), hello)
 
-    def _decide(self) -> None:
+    def _bootstrap_or_join(self) -> None:
         if self.identity.begun:
             return
         if identity := self.peers.decide(self._hello(), self.identity, self._settings.size):
@@ -168,18 +174,20 @@ class Coordinator:
             self.identity = identity
             for hello in self.peers.known.values():
                 check_same_group(self._hello(), hello)
-            self._greet_all()
+            self._broadcast_hello()
 
     def _hold_writes(self) -> None:
         """Hold writes during a rolling upgrade, since they would stop the older nodes."""
-        replica, nodes = self._replica, nodes_of(self._replica.raft.config_state)
-        version, running = replica.machine.version, self.peers.running
-        unheard = set(nodes) - {self._settings.node, *running}
-        is_unsure = bool(version > 1 and unheard and self.peers.ticks < SILENCE_TICKS)
+        replica = self._replica
+        nodes = nodes_of(self._replica.raft.config_state)
+        version = replica.machine.version
+        running = self.peers.running
+        silent = set(nodes) - {self._settings.node, *running}
+        versions_unknown = bool(version > 1 and silent and self.peers.ticks < SILENCE_TICKS)
         older = (running[node].version < version for node in nodes if node in running)
-        replica.holds_writes = is_unsure or any(older)
+        replica.holds_writes = versions_unknown or any(older)
 
-    def _obstacle(self) -> str:
+    def _waiting_reason(self) -> str:
         if not self.identity.begun:
             return "a running group to join, or for a majority of empty nodes to found one"
         if not self._is_listed:
@@ -192,7 +200,8 @@ class Coordinator:
 
     @property
     def _may_change(self) -> bool:
-        raft, applied = self._replica.raft, self._replica.machine.roster.config
+        raft = self._replica.raft
+        applied = self._replica.machine.roster.config
         return bool(raft.is_leader and applied == raft.config_state and not applied.voters_outgoing)
 
     def _members(self) -> dict[int, int]:

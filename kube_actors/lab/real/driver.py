@@ -64,7 +64,9 @@ class NodeActor:
     """Carries out a node's effects: sends, timers, group-committed writes and replies."""
 
     def __init__(self, actor: Actor, node: Node, disk: Disk, recovered: Recovered) -> None:
-        self._actor, self._node, self._disk = actor, node, disk
+        self._actor = actor
+        self._node = node
+        self._disk = disk
         self._codec = ValueCodec(type(node))
         self._indexes = count(len(recovered.entries) + 1)
         # Unique among all nodes and all of their restarts.
@@ -80,7 +82,8 @@ class NodeActor:
             actor.spawn(task)
 
     def _handle(self, handler: Callable[..., None], *arguments: object) -> None:
-        now_s, node = anyio.current_time(), self._node
+        now_s = anyio.current_time()
+        node = self._node
         out = Effects(self._actor.random, now_s=now_s)
         handler(out, *arguments)
         for target, content in out.sends:
@@ -108,15 +111,17 @@ class NodeActor:
         node = self._node
         while True:
             delivery = await self._actor.receive()
-            got = delivery.message
-            if isinstance(got, PeerMessage):
-                self._handle(node.on_message, got.source, self._codec.decode(got.value))
-            elif isinstance(got, NodeRequest) and got.function in node.functions:
-                number = next(self._request_ids)
-                self._pending[number] = delivery
+            incoming = delivery.message
+            if isinstance(incoming, PeerMessage):
+                self._handle(node.on_message, incoming.source, self._codec.decode(incoming.value))
+            elif isinstance(incoming, NodeRequest) and incoming.function in node.functions:
+                request_id = next(self._request_ids)
+                self._pending[request_id] = delivery
                 if len(self._pending) > PENDING_MAX:
                     del self._pending[next(iter(self._pending))]
-                request = Request(number, got.function, got.value, got.key, got.expected)
+                request = Request(
+                    request_id, incoming.function, incoming.value, incoming.key, incoming.expected
+                )
                 self._handle(node.on_request, request)
             else:
                 delivery.fail(Rejected(f"the protocol supports only {', '.join(node.functions)}"))
@@ -136,7 +141,8 @@ class NodeActor:
         while True:
             while not self._unsynced:
                 await self._written.wait()
-            batch, self._unsynced = self._unsynced, []
+            batch = self._unsynced
+            self._unsynced = []
             await self._disk.save(None, [entry for entry, _ in batch])
             for _, token in batch:
                 self._handle(self._node.on_durable, token)
@@ -188,7 +194,9 @@ class NodeClient:
     """Sends requests to the nodes of a running protocol; made by ``connect``."""
 
     def __init__(self, group: Group, actor: Actor, network: TcpNetwork) -> None:
-        self._group, self._actor, self._network = group, actor, network
+        self._group = group
+        self._actor = actor
+        self._network = network
 
     async def request(
         self,

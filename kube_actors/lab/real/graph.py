@@ -87,12 +87,14 @@ class GraphEncoder:
                 break
             elif value is _END:
                 stack.pop()
-                tokens += [[_CLOSE]] if stack else []
+                if stack:
+                    tokens.append([_CLOSE])
             else:
                 tokens.append(self._token(value, tokens))
         return tokens
 
     def _token(self, value: Any, tokens: list[Any]) -> object:
+        """Return the token of an object. A new kind's definition is first added to ``tokens``."""
         if (number := self._numbers.get(id(value))) is not None:
             return [_REFERENCE, number]
         cls = value.__class__
@@ -131,10 +133,11 @@ class GraphEncoder:
         return list(items) if len(container) <= _FLAT_MAX else items
 
     def _in_order(self, elements: Iterator[Any]) -> Iterator[Any]:
+        """Yield a set's elements in sorted order, by a merge sort that pauses between its runs."""
         runs = []
         while run := list(islice(elements, _ITEMS_PER_STEP)):
-            run.sort(key=_order)
-            runs.append(zip(map(_order, run), run, strict=True))
+            run.sort(key=_sort_key)
+            runs.append(zip(map(_sort_key, run), run, strict=True))
             if len(run) == _ITEMS_PER_STEP:
                 yield _PAUSE
         previous = None
@@ -158,14 +161,15 @@ def _attribute_names(value: object, fields: tuple[str, ...]) -> tuple[str, ...]:
     return (*(name for name in fields if hasattr(value, name)), *sorted(extra))
 
 
-def _order(value: Any, depth: int = _ORDER_DEPTH) -> str:
+def _sort_key(value: Any, depth: int = _ORDER_DEPTH) -> str:
     """Return a sort key that does not depend on addresses or on the hash seed."""
-    if (layout := _layout(cls := value.__class__)) is None:
+    cls = value.__class__
+    if (layout := _layout(cls)) is None:
         return "" if cls.__repr__ is object.__repr__ else repr(value)
     if not depth or (cls in _CONTAINERS and layout.is_mutable):
         return ""
     parts = value if cls in _CONTAINERS else [getattr(value, name, 0) for name in layout.fields]
-    keys = [_order(part, depth - 1) for part in parts]
+    keys = [_sort_key(part, depth - 1) for part in parts]
     return f"{cls.__name__}({','.join(sorted(keys) if cls is frozenset else keys)})"
 
 
@@ -200,33 +204,42 @@ def decode_graph(codec: ValueCodec, chunks: Sequence[bytes], root: object) -> St
                 items.append(objects[token[1]])
             elif operation != _CLOSE:
                 kind = kinds[token[1]]
-                stack.append((kind, empty := kind.create(), items))
-                objects += [empty] if kind.is_numbered else []
+                instance = kind.create()
+                stack.append((kind, instance, items))
+                if kind.is_numbered:
+                    objects.append(instance)
                 items = token[2:]
             if operation in (_FLAT, _CLOSE):
-                kind, empty, outer = stack.pop()
-                outer.append(_filled(codec, kind, empty, items))
+                kind, instance, outer = stack.pop()
+                outer.append(_fill(codec, kind, instance, items))
                 items = outer
         yield
     return items[0]
 
 
 def _read_kind(codec: ValueCodec, is_numbered: bool, template: Any, fields: Any) -> _Kind:
-    if fields is not None and _layout(template := codec.find_class(*template)) is None:
-        raise BadValue(f"{template.__qualname__} is not a dataclass, attrs class or named tuple")
+    if fields is not None:
+        template = codec.find_class(*template)
+        if _layout(template) is None:
+            raise BadValue(
+                f"{template.__qualname__} is not a dataclass, attrs class or named tuple"
+            )
     return _Kind(is_numbered, template, fields)
 
 
-def _filled(codec: ValueCodec, kind: _Kind, empty: Any, items: list[Any]) -> object:
+def _fill(codec: ValueCodec, kind: _Kind, instance: Any, items: list[Any]) -> object:
+    """Put the decoded items into an empty instance, or build an immutable one from them."""
     if kind.fields is not None:
-        if empty.__class__ is tuple:
+        if instance.__class__ is tuple:
             return codec.named_tuple(kind.template, items)
-        codec.fill(empty, dict(zip(kind.fields, items, strict=True)))
-    elif isinstance(empty, tuple | frozenset):
-        return type(empty)(items)
-    elif isinstance(empty, dict):
+        codec.fill(instance, dict(zip(kind.fields, items, strict=True)))
+    elif isinstance(instance, tuple | frozenset):
+        return type(instance)(items)
+    elif isinstance(instance, dict):
         for key, value in zip(items[::2], items[1::2], strict=True):
-            empty[key] = value
+            instance[key] = value
+    elif isinstance(instance, set):
+        instance.update(items)
     else:
-        (empty.update if isinstance(empty, set) else empty.extend)(items)
-    return empty
+        instance.extend(items)
+    return instance

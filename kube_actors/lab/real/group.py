@@ -82,7 +82,8 @@ async def join(
     name = node_name(node) if node else client or f"client-{incarnation}"
     peers = {node_name(peer): parse_endpoint(group.peers[peer - 1]) for peer in group.nodes}
     listen = peers.pop(name, None)
-    tls, plain = group.tls, group.tls is None
+    tls = group.tls
+    plain = group.tls is None
     async with (
         TcpNetwork(
             name, listen=listen, peers=peers, tls=tls, plain=plain, incarnation=incarnation

@@ -38,13 +38,17 @@ class Machine:
     def __init__(
         self, factory: Callable[[], Any], version: int = 1, migrate: Migration | None = None
     ) -> None:
-        self._factory, self.version, self._migrate = factory, version, migrate
+        self._factory = factory
+        self.version = version
+        self._migrate = migrate
         self.state = factory()
         self._name = type(self.state).__name__
         self._saves_itself = hasattr(self.state, "snapshot") and hasattr(self.state, "restore")
         self._mismatch = lru_cache(1024)(self._describe_mismatch)
         self.codec = ValueCodec(type(self.state))
-        self.sessions, self.roster, self.outcomes = Sessions(), Roster(), Outcomes()
+        self.sessions = Sessions()
+        self.roster = Roster()
+        self.outcomes = Outcomes()
         self.changes = Publisher(Change())
         try:
             self._initial = list(self._attributes())
@@ -77,7 +81,8 @@ class Machine:
     def _execute(self, index: int, batch: bytes) -> bytes:
         outcomes = []
         for position, command in enumerate(self.codec.decode(batch)):
-            outcomes.append(outcome := self._call(index, position, command))
+            outcome = self._call(index, position, command)
+            outcomes.append(outcome)
             if self.changes.subscriptions:
                 self.changes.publish(partial(self._change, command, outcome))
         self.outcomes.applied = max(self.outcomes.applied, index)
@@ -91,11 +96,13 @@ class Machine:
         if problem := self._mismatch(name, len(args), *kwargs):
             raise LabError(f"the log calls {self._name}.{name}, {problem}: {_REMEDY}")
         try:
-            raised, value = False, getattr(self.state, name)(*args, **kwargs)
+            raised = False
+            value = getattr(self.state, name)(*args, **kwargs)
         except (MemoryError, ImportError):
             raise  # It may not happen on the other nodes, so this one must stop.
         except Exception as error:
-            raised, value = True, error
+            raised = True
+            value = error
         if not self.outcomes.agrees(index, position, raised=raised):
             change = f"succeeded and now raises {value!r}" if raised else "raised and now succeeds"
             text = f"the call of {self._name}.{name} in entry {index} of the log once {change}"
@@ -103,8 +110,8 @@ class Machine:
         try:
             return self.codec.encode([raised, value])
         except TypeError as error:
-            what = f"raised {value!r}" if raised else "was applied"
-            return self.codec.encode([True, TypeError(f"{name} {what}, but {error}")])
+            outcome_text = f"raised {value!r}" if raised else "was applied"
+            return self.codec.encode([True, TypeError(f"{name} {outcome_text}, but {error}")])
 
     def _describe_mismatch(self, name: str, count: int, /, *keywords: str) -> str:
         """Say why a method cannot take so many arguments and these keywords, or return ""."""
@@ -128,15 +135,16 @@ class Machine:
             raise LabError(f"a call in the log cannot be read: {error}: {_REMEDY}") from error
         if version == self.version or not self._migrate:
             return name, args, kwargs
-        self._migrate(call := StoredCall(name, args, kwargs, version))
+        call = StoredCall(name, args, kwargs, version)
+        self._migrate(call)
         return call.method, call.args, call.kwargs
 
     def _change(self, command: bytes, outcome: bytes) -> Change:
         name, args, kwargs = self._decode_command(command)
         raised, value = self.codec.decode(outcome)
-        return Change(
-            name, tuple(args), kwargs, None if raised else value, value if raised else None
-        )
+        if raised:
+            return Change(name, tuple(args), kwargs, error=value)
+        return Change(name, tuple(args), kwargs, result=value)
 
     def _codec_for(self, version: int) -> ValueCodec:
         if version == self.version:
@@ -161,12 +169,13 @@ class Machine:
         names = field_names(type(state)) or ()
         if isinstance(state, dict | list | set) or not (names or hasattr(state, "__dict__")):
             raise TypeError("cannot serialize state that is not kept in attributes")
-        every = sorted({*names, *getattr(state, "__dict__", ())})
-        return {name: getattr(state, name) for name in every if hasattr(state, name)}
+        all_names = sorted({*names, *getattr(state, "__dict__", ())})
+        return {name: getattr(state, name) for name in all_names if hasattr(state, name)}
 
     def snapshot(self) -> Steps[tuple[bytes, bytes]]:
         """Return a snapshot, and the object's checksum or b"" if it has none. Raises TypeError."""
-        encoder, checksum = GraphEncoder(self.codec, self.state), sha256()
+        encoder = GraphEncoder(self.codec, self.state)
+        checksum = sha256()
         yield from encoder.encode(self._attributes())
         for chunk in encoder.chunks:
             checksum.update(chunk)
@@ -183,7 +192,8 @@ class Machine:
 
     def restore(self, snapshot: Snapshot) -> Steps[None]:
         """Replace the whole state by that of a snapshot, in the last step. Raises LabError."""
-        state, is_tree = self._factory(), snapshot.data.startswith(_FORMAT_1)
+        state = self._factory()
+        is_tree = snapshot.data.startswith(_FORMAT_1)
         try:
             file_format, sessions, body = self._codec_for(1).decode(snapshot.data)
             if file_format > FORMAT_VERSION:
@@ -209,7 +219,8 @@ class Machine:
     def _assign(self, state: Any, fields: dict[str, Any], initial: list[str]) -> None:
         """Set the stored attributes; ``initial`` names those that a new object had back then."""
         absent = set(self._initial) - fields.keys()
-        added, dropped = absent - set(initial), (fields.keys() & initial) - set(self._initial)
+        added = absent - set(initial)
+        dropped = (fields.keys() & initial) - set(self._initial)
         if added and (dropped or self._saves_itself):
             raise LabError(
                 f"the snapshot of {self._name} has {', '.join(sorted(dropped))} and lacks "

@@ -1,8 +1,8 @@
 """The leader's changes to the members of a replicated object, under the store's guards. Pure.
 
-An added node gets a placeholder, a learner whose ID is the node's number. Whenever a node greets
-with a disk that is not a member, that disk becomes a learner. Once it has caught up, it takes the
-place of the node's earlier members.
+An added node gets a placeholder, a learner whose ID is the node's number. Whenever a node's hello
+names a disk that is not a member, that disk becomes a learner. Once it has caught up, it replaces
+the node's earlier members.
 """
 
 from collections.abc import Iterator, Mapping
@@ -62,8 +62,8 @@ def requested_change(
         return None
     if request.address:
         return _add_learner(request.node, request.address)
-    rest = [voter for voter in config.voters if node_of(voter) != request.node]
-    check_majority(rest, lambda voter: voter in running.values())
+    other_voters = [voter for voter in config.voters if node_of(voter) != request.node]
+    check_majority(other_voters, lambda voter: voter in running.values())
     return ConfigChange(_removals(config, request.node))
 
 
@@ -79,10 +79,10 @@ def due_changes(
         if member not in belonging(config):
             yield _add_learner(member, addresses_of(roster).get(node, ""))
         elif member in config.learners:
-            rest = [voter for voter in config.voters if node_of(voter) != node]
+            other_voters = [voter for voter in config.voters if node_of(voter) != node]
             with suppress(LearnerNotReady, MembershipRefused):
                 check_caught_up(leader, member, _LAG_MAX)
-                check_majority([*rest, member], lambda voter: voter in running.values())
+                check_majority([*other_voters, member], lambda voter: voter in running.values())
                 yield ConfigChange((MemberChange(ChangeType.ADD_VOTER, member), *removals))
         elif removals:
             yield ConfigChange(removals)

@@ -31,11 +31,13 @@ class Outcomes:
 
     def forget(self, snapshot_index: int) -> None:
         """Drop the entries that a durable snapshot covers."""
-        self._raised = {i: calls for i, calls in self._raised.items() if i > snapshot_index}
+        self._raised = {
+            index: calls for index, calls in self._raised.items() if index > snapshot_index
+        }
 
     def to_bytes(self) -> bytes:
         """Encode the record, without an entry that was applied only in part."""
-        raised = [item for item in self._raised.items() if item[0] <= self.applied]
+        raised = [(index, calls) for index, calls in self._raised.items() if index <= self.applied]
         return json.dumps({"applied": self.applied, "raised": raised}).encode()
 
     def load(self, directory: Path) -> None:

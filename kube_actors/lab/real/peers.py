@@ -1,4 +1,4 @@
-"""The greetings by which nodes found a group, recognize its members and compare checksums. Pure.
+"""The hellos by which nodes bootstrap a group, recognize its members and compare checksums. Pure.
 
 A node is a position in ``peers``, and a member is one disk of that node in Raft. A founder's member
 ID is its node number. Any other empty disk gets a new ID, because an earlier disk of the node may
@@ -57,26 +57,31 @@ def node_of(member: int) -> int:
 
 def joining_id(node: int, identity: Identity) -> int:
     """Return the member ID of a disk that is not a founder."""
-    return (identity.incarnation | 1 << 61) & ~NODES_MAX | node
+    # The low bits hold the node. Bit 61 sets the ID apart from every founder's.
+    disk_bits = (identity.incarnation | 1 << 61) & ~NODES_MAX
+    return disk_bits | node
 
 
 class Peers:
-    """The latest greetings of the other nodes."""
+    """The latest ``Hello`` of each other node."""
 
     def __init__(self) -> None:
         self.ticks = 0
         self.known: dict[int, Hello] = {}
-        self._heard: dict[int, int] = {}
+        self._last_seen_tick: dict[int, int] = {}
 
     def add(self, hello: Hello) -> None:
-        """Record a greeting."""
-        self.known[hello.node], self._heard[hello.node] = hello, self.ticks
+        """Record a hello."""
+        self.known[hello.node] = hello
+        self._last_seen_tick[hello.node] = self.ticks
 
     @property
     def running(self) -> dict[int, Hello]:
-        """The recent greetings, by node."""
+        """The recent hellos, by node."""
         since = self.ticks - SILENCE_TICKS
-        return {node: hello for node, hello in self.known.items() if self._heard[node] > since}
+        return {
+            node: hello for node, hello in self.known.items() if self._last_seen_tick[node] > since
+        }
 
     def knows(self, member: int) -> bool:
         """Check that a member is its node's current disk; Raft must not talk to any other."""
@@ -85,19 +90,24 @@ class Peers:
 
     def decide(self, own: Hello, identity: Identity, size: int) -> Identity | None:
         """Return the identity with which an empty disk begins, or None if it must wait."""
-        begun = [hello for hello in self.known.values() if hello.member]
+        members = [hello for hello in self.known.values() if hello.member]
         founder = evolve(identity, member=own.node, begun=True)
-        for hello in begun:
+        # The others may have bootstrapped the group with this disk already.
+        for hello in members:
             if hello.founders[own.node - 1 : own.node] == (identity.incarnation,):
                 return evolve(founder, founders=hello.founders)
-        for hello in begun:
+        # A group that runs without this disk is joined under a new ID.
+        for hello in members:
             if hello.has_log:
                 member = joining_id(own.node, identity)
                 return evolve(founder, member=member, founders=hello.founders)
-        empty = self.running | {own.node: own}
-        disks = tuple(empty[node].disk if node in empty else 0 for node in range(1, size + 1))
+        # Bootstrap a new group: with all nodes, or after a timeout with a majority.
+        empty_nodes = self.running | {own.node: own}
+        disks = tuple(
+            empty_nodes[node].disk if node in empty_nodes else 0 for node in range(1, size + 1)
+        )
         needed = size if self.ticks < SILENCE_TICKS else size // 2 + 1
-        if own.disk and not begun and size - disks.count(0) >= needed:
+        if own.disk and not members and size - disks.count(0) >= needed:
             return evolve(founder, founders=disks)
         return None
 
@@ -108,7 +118,8 @@ def check_same_group(own: Hello, other: Hello) -> None:
     Two majorities of founders share a node, which took part with two different disks.
     """
     pairs = zip(own.founders, other.founders, strict=False)
-    differ = len(own.founders) != len(other.founders) or any(a and b and a != b for a, b in pairs)
+    has_other_disk = any(disk and other_disk and disk != other_disk for disk, other_disk in pairs)
+    differ = has_other_disk or len(own.founders) != len(other.founders)
     if own.member and other.member and differ:
         raise Diverged(
             f"nodes {own.node} and {other.node} belong to groups that were founded separately, as "

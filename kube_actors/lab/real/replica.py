@@ -88,28 +88,29 @@ class Replica:
         self._sequence = 0
         self._request: ClientRequest | None = None
         self._batch: list[Call] = []
-        self._propose_in = 0
-        self._round = 0
-        self._asking: list[Call] = []
-        self._ask_in = 0
-        self._confirmed: list[tuple[int, list[Call]]] = []
+        self._propose_retry_ticks = 0
+        self._read_round = 0
+        self._reads_in_flight: list[Call] = []
+        self._read_retry_ticks = 0
+        self._confirmed_reads: list[tuple[int, list[Call]]] = []
 
     def begin(self, raft: Raft) -> None:
         """Replace the idle Raft member of an empty disk, which now has its final ID."""
-        self.raft, self._transfers = raft, Transfers(raft, self._send)
+        self.raft = raft
+        self._transfers = Transfers(raft, self._send)
 
     def tick(self) -> None:
         """Advance the clock of elections, retries and snapshot transfers."""
         self.raft.tick()
         self._transfers.tick()
-        self._propose_in -= 1
-        self._ask_in -= 1
+        self._propose_retry_ticks -= 1
+        self._read_retry_ticks -= 1
 
     def step(self, incoming: object) -> None:
         """Handle a message from another node; an invalid one is dropped, as if it were lost."""
         with suppress(UnknownMessage, BadChunk):
-            if (found := received(incoming)) is not None:
-                self.raft.step(found)
+            if (raft_message := received(incoming)) is not None:
+                self.raft.step(raft_message)
             elif isinstance(incoming, Forward):
                 self._propose(incoming.request)
             elif isinstance(incoming, SnapshotChunk):
@@ -128,29 +129,31 @@ class Replica:
     def submit(self) -> None:
         """Start or repeat the batch of commands and the round of reads, if a leader is known."""
         raft = self.raft
-        if not (raft.leader and self._votes):
+        if not (raft.leader and self._is_voter):
             return
         if self._leader != (raft.leader, raft.term):
             self._leader = (raft.leader, raft.term)
-            self._propose_in = self._ask_in = 0
+            self._propose_retry_ticks = self._read_retry_ticks = 0
         if self._request is None and self.writes and not self.holds_writes:
-            self._request, self._propose_in = self._next_request(), 0
-        if self._request is not None and self._propose_in <= 0:
-            self._propose_in = RETRY_TICKS
+            self._request = self._next_request()
+            self._propose_retry_ticks = 0
+        if self._request is not None and self._propose_retry_ticks <= 0:
+            self._propose_retry_ticks = RETRY_TICKS
             self._forward(self._request)
-        if self._ask_in <= 0 if self._asking else self.reads:
-            self._asking += self.reads
+        is_read_due = self._read_retry_ticks <= 0 if self._reads_in_flight else bool(self.reads)
+        if is_read_due:
+            self._reads_in_flight += self.reads
             self.reads.clear()
-            self._round += 1
-            self._ask_in = RETRY_TICKS
-            raft.read_index(self._context())
+            self._read_round += 1
+            self._read_retry_ticks = RETRY_TICKS
+            raft.read_index(self._read_context())
 
     def confirm(self, states: Sequence[ReadState]) -> None:
         """Note the read index of the current round of reads."""
         for state in states:
-            if state.context == self._context() and self._asking:
-                self._confirmed.append((state.index, self._asking))
-                self._asking = []
+            if state.context == self._read_context() and self._reads_in_flight:
+                self._confirmed_reads.append((state.index, self._reads_in_flight))
+                self._reads_in_flight = []
         self._release_reads()
 
     def apply(self) -> Entry | None:
@@ -184,13 +187,15 @@ class Replica:
         when that batch is next retried.
         """
         self.backlog.clear()
-        self.applied, self._propose_in = index, 0
+        self.applied = index
+        self._propose_retry_ticks = 0
         self._release_reads()
 
     @property
-    def _votes(self) -> bool:
+    def _is_voter(self) -> bool:
         """Calls wait for this, so that a node that has answered one can be counted on."""
-        member, config = self.raft.id, self.machine.roster.config
+        member = self.raft.id
+        config = self.machine.roster.config
         return member in config.voters and member in (config.voters_outgoing or config.voters)
 
     def _forward(self, request: ClientRequest) -> None:
@@ -200,27 +205,30 @@ class Replica:
             self._send(self.raft.leader, Forward(Blob(request.to_bytes())))
 
     def _apply(self, index: int, request: ClientRequest) -> None:
-        own = request == self._request
+        is_local = request == self._request
         if request.session == OPEN:
             self.machine.sessions.open(index)
-            if own:
-                self._session, self._request = index, None
+            if is_local:
+                self._session = index
+                self._request = None
             return
         outcomes: Sequence[bytes | None]
         try:
             encoded = self.machine.apply(index, request)
-            outcomes = self.machine.codec.decode(encoded) if own else ()
+            outcomes = self.machine.codec.decode(encoded) if is_local else ()
         except (SessionUnknown, AlreadyAnswered):
             outcomes = [None] * len(self._batch)
-            if own:
+            if is_local:
                 self._session = OPEN
-        if own:
+        if is_local:
             for call, outcome in zip(self._batch, outcomes, strict=True):
                 call.outcome = outcome
                 call.wake()
-            self._request, self._batch = None, []
+            self._request = None
+            self._batch = []
 
     def _next_request(self) -> ClientRequest:
+        """Return the request that opens a session, or else move waiting writes into a batch."""
         self._sequence += 1
         if self._session == OPEN:
             return ClientRequest(OPEN, self._sequence, self._run_id)
@@ -239,11 +247,16 @@ class Replica:
         with suppress(ProposalDropped):
             self.raft.propose(cast(bytes, EntryData(request, ())))
 
-    def _context(self) -> bytes:
-        return self._run_id + self._round.to_bytes(8)
+    def _read_context(self) -> bytes:
+        return self._run_id + self._read_round.to_bytes(8)
 
     def _release_reads(self) -> None:
-        while self._confirmed and self._confirmed[0][0] <= self.applied:
-            for call in self._confirmed.pop(0)[1]:
+        """Wake the reads whose read index has been applied."""
+        while self._confirmed_reads:
+            read_index, calls = self._confirmed_reads[0]
+            if read_index > self.applied:
+                break
+            del self._confirmed_reads[0]
+            for call in calls:
                 call.outcome = b""
                 call.wake()

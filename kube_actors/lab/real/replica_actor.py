@@ -61,8 +61,11 @@ class ReplicaActor:
         keeper: IdentityKeeper,
         recovered: Recovered,
     ) -> None:
-        self._actor, self._settings, self._machine = actor, settings, machine
-        self._disk, self._keeper = disk, keeper
+        self._actor = actor
+        self._settings = settings
+        self._machine = machine
+        self._disk = disk
+        self._identity_store = keeper
         snapshot = _from_disk(recovered.snapshot) if recovered.snapshot else None
         identity = self._load_identity(recovered)
         self.raft = self._create_raft(
@@ -81,7 +84,7 @@ class ReplicaActor:
         self._waiting: dict[Call, None] = {}
         self._stopped = self._is_encoding = False
         self._hard_state: HardState | None = None
-        self._snapshots = anyio.Lock()
+        self._snapshot_lock = anyio.Lock()
         self._saved_index: int = self.raft.applied_index
         self._attempted_index: int = self._saved_index
         self._attempted_tick = 0
@@ -92,16 +95,18 @@ class ReplicaActor:
             actor.spawn(task)
 
     def _load_identity(self, recovered: Recovered) -> Identity:
-        identity = self._keeper.load()
+        identity = self._identity_store.load()
         if recovered.promised and not identity.incarnation:  # A founder in format 1.
             return evolve(identity, member=self._settings.node, begun=True)
         if recovered.boots == 1 or not identity.incarnation:  # The log is new, or was lost.
-            incarnation = self._keeper.draw(self._actor.random)
-            self._keeper.keep(identity := Identity(place=identity.place, incarnation=incarnation))
+            incarnation = self._identity_store.draw(self._actor.random)
+            identity = Identity(place=identity.place, incarnation=incarnation)
+            self._identity_store.keep(identity)
         return identity
 
     def _create_raft(self, identity: Identity, **durable: Any) -> Raft:
-        node, founders = self._settings.node, 0
+        node = self._settings.node
+        founders = 0
         if identity.member == node:
             # In format 1, only the label "replica 2 of 3" tells the number of founders.
             founders = len(identity.founders) or int(identity.place.split()[-1])
@@ -114,7 +119,7 @@ class ReplicaActor:
         return raft
 
     def _begin(self, identity: Identity) -> None:
-        self._keeper.keep(identity)
+        self._identity_store.keep(identity)
         self.raft = self._create_raft(identity)
         self.replica.begin(self.raft)
 
@@ -143,7 +148,8 @@ class ReplicaActor:
 
     async def change_node(self, node: int, address: str) -> None:
         """Add a node, or without an address remove it. Raises LabError or OutcomeUnknown."""
-        while (node in nodes_of(self._machine.roster.config)) != bool(address):
+        should_be_member = bool(address)
+        while (node in nodes_of(self._machine.roster.config)) != should_be_member:
             if node == self._settings.node and self._coordinator.is_removed:
                 return
             self._check_running()
@@ -162,8 +168,9 @@ class ReplicaActor:
     async def verify(self) -> list[int]:
         """Compare the running nodes' checksums, and return those nodes. Raises Diverged."""
         await self.call(self.replica.reads, b"")
-        first, idle_ticks = self.replica.applied + 1, 0
-        while not (found := self._coordinator.checksums_since(first)):
+        first_index = self.replica.applied + 1
+        idle_ticks = 0
+        while not (comparable := self._coordinator.checksums_since(first_index)):
             self._check_running()
             if not self._is_encoding:
                 if idle_ticks % (5 * RETRY_TICKS) == 0:
@@ -171,9 +178,10 @@ class ReplicaActor:
                     self._work.wake()
                 idle_ticks += 1
             await anyio.sleep(self._settings.tick_s)
-        if difference := describe_difference(*found):
+        index, checksums = comparable
+        if difference := describe_difference(index, checksums):
             raise Diverged(difference)
-        return sorted(found[1])
+        return sorted(checksums)
 
     def _check_running(self) -> None:
         if self._stopped or self._coordinator.is_removed:
@@ -212,7 +220,7 @@ class ReplicaActor:
                 self._request_snapshot_if_due()
                 self.replica.submit()
                 if self.raft.has_ready():
-                    await self._handle(self.raft.ready())
+                    await self._handle_ready(self.raft.ready())
                 else:
                     await self._work.wait()
         finally:
@@ -226,11 +234,12 @@ class ReplicaActor:
             call.wake()
 
     def _follow_leader(self) -> None:
-        if (leader := node_of(self.raft.leader) or None) != self.leader:
+        leader = node_of(self.raft.leader) or None
+        if leader != self.leader:
             self.leader = leader
             self.leaders.publish(lambda: self.leader)
 
-    async def _handle(self, ready: Ready) -> None:
+    async def _handle_ready(self, ready: Ready) -> None:
         replica = self.replica
         replica.send(ready.messages)
         if ready.snapshot is not None:
@@ -253,7 +262,9 @@ class ReplicaActor:
         self.raft.advance(ready)
 
     def _apply(self) -> None:
-        if self.replica.backlog and not self._is_encoding and (marker := self.replica.apply()):
+        if not self.replica.backlog or self._is_encoding:
+            return
+        if marker := self.replica.apply():
             self._is_encoding = True
             self._attempted_index = max(self._attempted_index, marker.index)
             self._attempted_tick = self._peers.ticks
@@ -293,7 +304,7 @@ class ReplicaActor:
             raft.compact(snapshot, keep_entries=min(ENTRIES_KEPT, self._settings.snapshot_entries))
 
     async def _save_snapshot(self, snapshot: Snapshot) -> None:
-        async with self._snapshots:
+        async with self._snapshot_lock:
             if snapshot.metadata.index > self._saved_index:
                 await self._disk.save_snapshot(_for_disk(snapshot))
                 self._saved_index = snapshot.metadata.index
@@ -303,8 +314,8 @@ class ReplicaActor:
 
 def _for_disk(snapshot: Snapshot) -> StateSnapshot:
     """Wrap a snapshot as a store with a single key, the form that a ``Disk`` saves."""
-    only = KeyValue(b"state", Blob(snapshot.data), 1, 1, 1, 0)
-    return StateSnapshot(snapshot.metadata, FrozenState(FrozenKeyspace(1, 1, 2, (only,), ())))
+    entry = KeyValue(b"state", Blob(snapshot.data), 1, 1, 1, 0)
+    return StateSnapshot(snapshot.metadata, FrozenState(FrozenKeyspace(1, 1, 2, (entry,), ())))
 
 
 def _from_disk(stored: StateSnapshot) -> Snapshot:

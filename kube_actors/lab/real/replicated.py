@@ -89,10 +89,14 @@ class Replicated(Generic[T]):
         self._running: ReplicaActor | None = None
 
     async def __aenter__(self) -> Self:
-        machine, node, directory = self._create_machine(), self._settings.node, self._directory
-        *formerly, owner = (f"replica {node} of {size}" for size in self._group.nodes)
+        machine = self._create_machine()
+        node = self._settings.node
+        directory = self._directory
+        *former_labels, owner = (f"replica {node} of {size}" for size in self._group.nodes)
         async with AsyncExitStack() as stack:
-            disk, recovered = await stack.enter_async_context(open_disk(directory, owner, formerly))
+            disk, recovered = await stack.enter_async_context(
+                open_disk(directory, owner, former_labels)
+            )
             if recovered.promised:
                 machine.outcomes.load(directory)
             stack.callback(lambda: save_outcomes(directory, machine.outcomes.to_bytes()))
@@ -148,14 +152,14 @@ class Replicated(Generic[T]):
             ValueError: The arguments exceed 16 MiB.
             OutcomeUnknown: The node stopped before the result came.
         """
-        running = self._actor()
-        machine = running.replica.machine
+        actor = self._actor()
+        machine = actor.replica.machine
         if iscoroutinefunction(method):
             raise TypeError(f"{method.__qualname__} is async, but a command must be synchronous")
         command = machine.command(method, args, kwargs)
         if len(command) > COMMAND_BYTES_MAX:
             raise ValueError(f"a command of {len(command):,} bytes exceeds 16 MiB: split it")
-        raised, value = machine.codec.decode(await running.call(running.replica.writes, command))
+        raised, value = machine.codec.decode(await actor.call(actor.replica.writes, command))
         if raised:
             raise value
         result: R = value
@@ -179,9 +183,9 @@ class Replicated(Generic[T]):
         Raises:
             OutcomeUnknown: The node stopped first.
         """
-        running = self._actor()
-        await running.call(running.replica.reads, b"")
-        return deepcopy(function(running.replica.machine.state, *args, **kwargs))
+        actor = self._actor()
+        await actor.call(actor.replica.reads, b"")
+        return deepcopy(function(actor.replica.machine.state, *args, **kwargs))
 
     @asynccontextmanager
     async def changes(self) -> AsyncIterator[AsyncIterator[Change]]:
@@ -212,7 +216,7 @@ class Replicated(Generic[T]):
 
     async def nodes(self) -> dict[int, NodeInfo]:
         """Return the group's nodes by number. Like a read, this needs a majority."""
-        await self.read(id)
+        await self.read(lambda state: None)  # Catch up with the group.
         roster = self._actor().replica.machine.roster
         addresses = addresses_of(roster) | dict(enumerate(self._group.peers, 1))
         voters = set(map(node_of, roster.config.voters))
@@ -245,7 +249,7 @@ class Replicated(Generic[T]):
         """
         if type(node) is not int:
             raise LabError(f"node must be a number, not {node!r}")
-        await self.read(id)
+        await self.read(lambda state: None)  # Catch up with the group.
         await self._actor().change_node(node, "")
 
     def _actor(self) -> ReplicaActor:

@@ -65,7 +65,8 @@ class Publisher(Generic[T]):
     @contextmanager
     def subscribe(self, *first: T) -> Iterator[AsyncIterator[T]]:
         """Return the items ``first``, and then those that are published inside the block."""
-        self.subscriptions.append(subscription := _Subscription(first))
+        subscription = _Subscription(first)
+        self.subscriptions.append(subscription)
         try:
             yield subscription
         finally:

@@ -50,22 +50,23 @@ class Transfers:
     def on_chunk(self, chunk: SnapshotChunk) -> None:
         """Keep a chunk, and pass the snapshot to Raft after the last one. Raises BadChunk."""
         reply = self._incoming.on_chunk(chunk, self._raft.term, self._raft.commit_index)
-        pieces, room = self._incoming.take()
+        pieces, window_update = self._incoming.take()
         for piece in pieces:
             if piece.offset == 0:
                 self._received = []
             self._received.append(piece.data)
-        self._send(chunk.source, room or reply)
+        self._send(chunk.source, window_update or reply)
         if self._incoming.is_complete:
-            data, self._received = b"".join(self._received), []
+            data = b"".join(self._received)
+            self._received = []
             self._raft.step(self._incoming.install(data))
 
     def _continue(self, sending: SnapshotSending) -> None:
-        current = self._raft.is_leader and self._raft.term == sending.term
-        if current and sending.state is SendingState.SENDING:
+        is_current = self._raft.is_leader and self._raft.term == sending.term
+        if is_current and sending.state is SendingState.SENDING:
             for chunk in sending.chunks():
                 self._send(sending.target, chunk)
             return
         del self._outgoing[sending.target]
-        if current and sending.state is SendingState.FAILED:
+        if is_current and sending.state is SendingState.FAILED:
             self._raft.report_snapshot_failed(sending.target)

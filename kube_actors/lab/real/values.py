@@ -71,7 +71,8 @@ class ValueCodec:
             size = value.bit_length() // 8 + 1
             return msgpack.ExtType(_INTEGER, value.to_bytes(size, signed=True))
         if code is not None:
-            return msgpack.ExtType(code, self.encode((dict if code in _MAPPINGS else list)(value)))
+            plain = dict(value) if code in _MAPPINGS else list(value)
+            return msgpack.ExtType(code, self.encode(plain))
         if cls is deque:
             return msgpack.ExtType(_DEQUE, self.encode([list(value), value.maxlen]))
         if cls is defaultdict:
@@ -90,15 +91,18 @@ class ValueCodec:
             module, name, contents = parts
             return self._instance(self.find_class(module, name), contents)
         if code == _DEFAULTDICT:
-            factory = parts[0] and self._find(*parts[0])
-            if parts[0] and not self._is_factory(factory):
-                raise BadValue(f"the factory {parts[0][1]} of a defaultdict is not loaded")
-            return defaultdict(factory, parts[1])
+            factory_name = parts[0]
+            items = parts[1]
+            factory = factory_name and self._find(*factory_name)
+            if factory_name and not self._is_factory(factory):
+                raise BadValue(f"the factory {factory_name[1]} of a defaultdict is not loaded")
+            return defaultdict(factory, items)
         if code == _DEQUE:
             return deque(*parts)
         if code in SCALARS:
             return SCALARS[code].join(*parts)
-        return (_COLLECTIONS.get(code) or _MAPPINGS[code])(parts)
+        container_type = _COLLECTIONS.get(code) or _MAPPINGS[code]
+        return container_type(parts)
 
     def name_of(self, cls: Any) -> list[str]:
         """Return the module and name under which a class is stored. Raises TypeError."""
@@ -109,7 +113,8 @@ class ValueCodec:
 
     def find_class(self, module: str, name: str) -> Any:
         """Return the class that ``name_of`` has named. Raises BadValue."""
-        if not isinstance(cls := self._find(module, name), type):
+        cls = self._find(module, name)
+        if not isinstance(cls, type):
             raise BadValue(f"the class {name} of {module or self._module} is not loaded")
         return cls
 
@@ -119,7 +124,8 @@ class ValueCodec:
         Raises BadValue if they do not fit its class.
         """
         cls = type(instance)
-        fields, names = self._migrate(cls, fields), field_names(cls) or ()
+        fields = self._migrate(cls, fields)
+        names = field_names(cls) or ()
         missing = [name for name in names if name not in fields]
         try:
             for name, value in fields.items():
@@ -150,7 +156,8 @@ class ValueCodec:
             return self.named_tuple(cls, contents)
         if field_names(cls) is None:
             raise BadValue(f"{cls.__qualname__} is not a dataclass or an attrs class")
-        self.fill(instance := object.__new__(cls), contents)
+        instance = object.__new__(cls)
+        self.fill(instance, contents)
         return instance
 
     def _is_factory(self, factory: Any) -> bool:
@@ -169,11 +176,11 @@ class ValueCodec:
         return None if factory is None else self.name_of(factory)
 
     def _find(self, module: str, name: str) -> Any:
-        found: Any = sys.modules.get(module)
+        target: Any = sys.modules.get(module)
         for depth, part in enumerate(name.split(".")):
-            scope = getattr(found, "__dict__", {}) if module or depth else self._globals
-            found = scope.get(part)
-        return found
+            scope = getattr(target, "__dict__", {}) if module or depth else self._globals
+            target = scope.get(part)
+        return target
 
 
 def _globals_of(cls: type) -> Mapping[str, Any]:
@@ -219,12 +226,15 @@ def _exception(cls: Any, args: list[Any], attributes: dict[str, Any]) -> Excepti
 
 def _default(instance: Any, name: str) -> object:
     """Return the default of a field, or ``_UNSET``. Raises KeyError if it needs a value."""
-    if attrs.has(cls := instance.__class__):
+    cls = instance.__class__
+    if attrs.has(cls):
         field: Any = attrs.fields_dict(cls)[name]
         if factory := getattr(field.default, "factory", None):
             return factory(instance) if field.default.takes_self else factory()
-    elif (field := cls.__dataclass_fields__[name]).default_factory is not dataclasses.MISSING:
-        return field.default_factory()
+    else:
+        field = cls.__dataclass_fields__[name]
+        if field.default_factory is not dataclasses.MISSING:
+            return field.default_factory()
     if field.default is not attrs.NOTHING and field.default is not dataclasses.MISSING:
         return field.default
     if field.init:

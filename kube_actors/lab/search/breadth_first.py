@@ -81,8 +81,10 @@ class BreadthFirst:
         self.depth = 0
         self.violation: tuple[int, Violation] | None = None
         self.examples: dict[Callable[[Any], bool], int] = {}
-        self._model, self._visited = model, visited
-        self._parents, self._positions = array("I"), array("I")
+        self._model = model
+        self._visited = visited
+        self._parents = array("I")
+        self._positions = array("I")
         self._queue: deque[Hashable] = deque()
         self._unmet = tuple(model.sometimes)
         self._memory_before = memory_before
@@ -95,14 +97,22 @@ class BreadthFirst:
 
     def run(self, limits: Limits, poll: Callable[[Progress], str | None]) -> str:
         """Search until a violation or the end; return the reason if a limit came first."""
-        model, queue, parents = self._model, self._queue, self._parents
-        steps, add, invariants = model.steps, self._visited.add, model.invariants
-        positions, liveness = self._positions, Liveness(model) if model.eventually else None
-        states_max, depth_max = limits.states or sys.maxsize, limits.depth or sys.maxsize
-        new = add([(None, model.initial())])
-        parent, level_end, depth = -1, 0, 0
+        model = self._model
+        queue = self._queue
+        parents = self._parents
+        steps = model.steps
+        add = self._visited.add
+        invariants = model.invariants
+        positions = self._positions
+        liveness = Liveness(model) if model.eventually else None
+        states_max = limits.states or sys.maxsize
+        depth_max = limits.depth or sys.maxsize
+        new_states = add([(None, model.initial())])
+        parent = -1
+        level_end = 0
+        depth = 0
         while True:
-            for position, state in new:
+            for position, state in new_states:
                 parents.append(max(parent, 0))
                 positions.append(position)
                 queue.append(state)
@@ -113,19 +123,21 @@ class BreadthFirst:
                     if invariant(state) is not None and self._is_violated(state):
                         return ""
                 if liveness and (stall := liveness.check(state)):
-                    self.violation, self.stall = (len(parents) - 1, stall.violation), stall
+                    self.violation = (len(parents) - 1, stall.violation)
+                    self.stall = stall
                     return ""
             if not queue:
                 return ""
             parent += 1
             if parent == level_end:
-                depth, level_end = depth + 1, len(parents)
+                depth = depth + 1
+                level_end = len(parents)
             if len(parents) > states_max:
                 return f"the limit of {states_max:,} states was reached"
-            if not parent % POLL_STATES and (reason := self._poll(limits, poll)):
+            if parent % POLL_STATES == 0 and (reason := self._poll(limits, poll)):
                 return reason
-            new = add(steps(queue.popleft()))
-            if new and depth > depth_max:
+            new_states = add(steps(queue.popleft()))
+            if new_states and depth > depth_max:
                 return f"the limit of {depth_max:,} steps was reached"
 
     def path(self, number: int) -> list[int]:

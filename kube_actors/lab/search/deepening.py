@@ -30,7 +30,15 @@ def excluded_bounds(node: type[Node]) -> set[str]:
 
 def walk_bounds(first: Bounds, fixed: Collection[str]) -> Bounds:
     """Return wide bounds for random walks, with the ``fixed`` fields of ``first``."""
-    wide = Bounds(20, 8, 4, 20, 4, first.terms, functions=first.functions)
+    wide = Bounds(
+        timeouts=20,
+        requests=8,
+        crashes=4,
+        losses=20,
+        duplicates=4,
+        terms=first.terms,
+        functions=first.functions,
+    )
     return evolve(wide, **{name: getattr(first, name) for name in fixed})
 
 
@@ -38,7 +46,7 @@ def covers(wide: Bounds, narrow: Bounds) -> bool:
     """Check whether every run within ``narrow`` is also within ``wide``."""
     return (
         all(getattr(wide, name) >= getattr(narrow, name) for name in _COUNTS)
-        and wide.ordered <= narrow.ordered
+        and (narrow.ordered or not wide.ordered)
         and (wide.clients or math.inf) >= (narrow.clients or math.inf)
     )
 
@@ -94,7 +102,9 @@ class Deepening:
                 self._budgets[wider] = max(_FIRST_STATES, _GROWTH * states)
 
     def _cost(self, bounds: Bounds) -> int:
-        return self._budgets[bounds] << sum(int(getattr(bounds, name)) for name in _COUNTS)
+        """Return the budget of states, doubled for each event that the bounds allow."""
+        events = sum(int(getattr(bounds, name)) for name in _COUNTS)
+        return self._budgets[bounds] << events
 
 
 def _widenings(bounds: Bounds) -> Iterator[tuple[str, Bounds]]:

@@ -81,7 +81,9 @@ class Exploration:
     def unreachable(self) -> list[str]:
         """The declared sometimes properties that a complete search has not reached."""
         missing = [name for name, example in self.examples.items() if example is None]
-        return [n for n in missing if self.complete and n != Space.request_completes.__name__]
+        return [
+            name for name in missing if self.complete and name != Space.request_completes.__name__
+        ]
 
 
 def explore(
@@ -125,7 +127,8 @@ def explore(
     """
     start = Stepper(source, nodes, options, mutant=mutant, slow_disks=slow_disks)
     _validate(start, bounds, symmetry, walks, deepen)
-    limits, deepen = limits or Limits(), deepen and start.is_protocol
+    limits = limits or Limits()
+    deepen = deepen and start.is_protocol
     if deepen and limits.time_s is None:
         limits = evolve(limits, time_s=DEEPENING_S)
     searcher = Searcher(start, limits, poll, symmetry=symmetry, exact=exact)
@@ -137,7 +140,8 @@ def explore(
 def _validate(
     start: Stepper, bounds: Bounds | None, symmetry: bool, walks: int | None, deepen: bool
 ) -> None:
-    if walks is not None and walks < (least := 0 if deepen else 1):
+    least = 0 if deepen else 1
+    if walks is not None and walks < least:
         raise LabError(f"walks must be at least {least}, not {walks}")
     if isinstance(start.machine, ModelMachine):
         if bounds is not None:
@@ -150,7 +154,8 @@ def _search(
     searcher: Searcher, bounds: Bounds | None, deepen: bool, walks: int | None, seed: int
 ) -> str:
     """Run the phases of the chosen strategy; return the reason if the result is incomplete."""
-    machine, first = searcher.start.machine, bounds or STALE_READ
+    machine = searcher.start.machine
+    first = bounds or STALE_READ
     is_model = isinstance(machine, ModelMachine)
     fixed = (
         set() if isinstance(machine, ModelMachine) else excluded_bounds(machine.driver.node_class)
@@ -175,7 +180,8 @@ def _search(
         progress = searcher.progress
         searcher.search(evolve(STALE_READ, timeouts=1), _STALE_READ_STATES)
         if not searcher.violation:
-            searcher.bounds, searcher.progress = Bounds(), progress
+            searcher.bounds = Bounds()
+            searcher.progress = progress
     return reason
 
 
@@ -200,7 +206,9 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
 
 
 def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: bool) -> Exploration:
-    end, bounds, progress = searcher.end, searcher.bounds, searcher.progress
+    end = searcher.end
+    bounds = searcher.bounds
+    progress = searcher.progress
     if deepen and searcher.completed and not (end or incomplete):
         bounds, progress = max(searcher.completed.items(), key=lambda item: item[1].states)
     is_conclusive = not end and (not incomplete or searcher.walks >= _CONCLUSIVE_WALKS)
@@ -216,7 +224,7 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
         exact=searcher.is_exact,
         caveats=_caveats(searcher.start),
         memory_bytes=searcher.progress.memory_bytes,
-        completed={bounds: found.states for bounds, found in searcher.completed.items()},
+        completed={bounds: search.states for bounds, search in searcher.completed.items()},
         walks=searcher.walks,
         walk_steps=searcher.walk_steps,
         unanswered=tuple(searcher.unanswered or ()) if checks_replies and is_conclusive else (),
@@ -227,7 +235,8 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
 def _caveats(start: Stepper) -> tuple[str, ...]:
     if isinstance(start.machine, ModelMachine):
         return ()
-    driver, caveats = start.machine.driver, []
+    driver = start.machine.driver
+    caveats = []
     if driver.read_clock:
         caveats.append("the protocol reads out.now_s, which stays 0 in a search")
     if driver.draws.chose and not issubclass(driver.node_class, RaftTimers):

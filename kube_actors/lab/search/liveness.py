@@ -74,14 +74,17 @@ class Liveness:
         return bool(result)
 
     def _find_stall(self, holds: Callable[[Any], bool], start: Hashable) -> Stall | None:
-        states, steps = [start], []
+        """Look for a state in which a property holds: by a fair walk, then breadth first."""
+        states = [start]
+        steps = []
         for step, state in islice(walk(self._model, start, self._random, fair=True), WALK_STEPS):
             if self._is_live(holds, state):
                 self._live[holds].update(states)
                 return None
             states.append(state)
             steps.append(step)
-        reachable, queue = {states[-1]}, deque(states[-1:])
+        reachable = {states[-1]}
+        queue = deque(states[-1:])
         states_max = _PROTOCOL_STATES_MAX if self._space else _MODEL_STATES_MAX
         while queue and len(reachable) < states_max:
             for _, state in self._model.steps(queue.popleft()):
@@ -96,9 +99,9 @@ class Liveness:
             raise UndecidedError(f"eventually {name} is undecided after {states_max:,} states")
         if queue:
             text = f"is still false after {WALK_STEPS:,} steps without faults or new requests"
-            shown = _STEPS_SHOWN
+            steps_shown = _STEPS_SHOWN
         else:
             ending = "ends" if len(reachable) == 1 else f"loops among {len(reachable):,} states"
             text = f"is false for ever after these steps: the run {ending}"
-            shown = next(index for index, state in enumerate(states) if state in reachable)
-        return Stall(Violation(name, f"eventually {name} {text}"), tuple(steps[:shown]))
+            steps_shown = next(index for index, state in enumerate(states) if state in reachable)
+        return Stall(Violation(name, f"eventually {name} {text}"), tuple(steps[:steps_shown]))

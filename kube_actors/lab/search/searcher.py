@@ -49,18 +49,24 @@ class Searcher:
         symmetry: bool,
         exact: bool,
     ) -> None:
-        self.start, self.limits, self._caller_poll = start, limits, poll
-        self._symmetry, self._exact = symmetry, exact
-        self._began_s, self._memory_before = time.monotonic(), resident_bytes()
+        self.start = start
+        self.limits = limits
+        self._caller_poll = poll
+        self._symmetry = symmetry
+        self._exact = exact
+        self._began_s = time.monotonic()
+        self._memory_before = resident_bytes()
         self._transitions: dict[bool, Transitions] = {}
-        self.time_share, self.stopped = 1.0, ""
+        self.time_share = 1.0
+        self.stopped = ""
         self.progress = Progress(0, 0, 0, 0)
         self.bounds: Bounds | None = None
         self.completed: dict[Bounds, Progress] = {}
         self.examples: dict[str, Trace | None] = {}
         self.eventually: list[str] = []
         self.unanswered: list[str] | None = None
-        self.served, self.is_exact = False, True
+        self.served = False
+        self.is_exact = True
         self.walks = self.walk_steps = self._earlier_states = 0
         self.violation: Violation | None = None
         self.end: Stepper | None = None
@@ -74,7 +80,8 @@ class Searcher:
         model = self._model(bounds)
         key: Callable[[Any], Any] | None = None
         if self._symmetry:
-            key = (Symmetry(model) if isinstance(model, Space) else model).representative
+            reducer = Symmetry(model) if isinstance(model, Space) else model
+            key = reducer.representative
         visited = Visited(self._exact, key)
         search = BreadthFirst(model, visited, self._memory_before)
         states = min(filter(None, (budget, self.limits.states)), default=None)
@@ -92,16 +99,22 @@ class Searcher:
             self._record_violation(model, steps, search.stall)
         elif bounds and not reason:
             self.served |= served
-            self.completed = {b: p for b, p in self.completed.items() if not covers(bounds, b)}
+            self.completed = {
+                other: progress
+                for other, progress in self.completed.items()
+                if not covers(bounds, other)
+            }
             self.completed[bounds] = self.progress
         return reason
 
     def deepen(self, first: Bounds, fixed: Collection[str]) -> str:
         """Search ever wider bounds; return the limit that ended it, if one did."""
-        deepening, limit = Deepening(first, fixed), ""
+        deepening = Deepening(first, fixed)
+        limit = ""
         while not (self.violation or self.stopped) and (attempt := deepening.next()):
             bounds, budget = attempt
-            reason, states = self.search(bounds, budget), self.progress.states
+            reason = self.search(bounds, budget)
+            states = self.progress.states
             if not reason:
                 deepening.complete(bounds, states, served=self.served)
             elif budget and budget < states <= (self.limits.states or states):
@@ -113,9 +126,10 @@ class Searcher:
 
     def walk(self, bounds: Bounds | None, walks: int, seed: int) -> None:
         """Take random walks until one has a violation, and shrink that one."""
-        self.time_share, self.stopped = 1.0, ""
+        self.time_share = 1.0
+        self.stopped = ""
         for number in range(walks):
-            if not number % _WALKS_PER_CACHE:
+            if number % _WALKS_PER_CACHE == 0:
                 self._transitions.clear()
                 model = self._model(bounds)
                 liveness = Liveness(model)
@@ -127,9 +141,10 @@ class Searcher:
 
     def _walk_once(self, model: Model, liveness: Liveness, random: Random) -> None:
         self.walks += 1
-        first, steps = model.initial(), list[Any]()
-        taken = islice(walk(model, first, random), self.limits.depth or WALK_STEPS)
-        for step, state in chain([(None, first)], taken):
+        initial = model.initial()
+        steps: list[Any] = []
+        path = islice(walk(model, initial, random), self.limits.depth or WALK_STEPS)
+        for step, state in chain([(None, initial)], path):
             if step is not None:
                 steps.append(step)
                 self.walk_steps += 1
@@ -144,7 +159,8 @@ class Searcher:
             self._record_violation(model, steps, stall)
 
     def _model(self, bounds: Bounds | None) -> Model:
-        machine, self.bounds = self.start.machine, bounds
+        machine = self.start.machine
+        self.bounds = bounds
         if isinstance(machine, ModelMachine):
             model = machine.model
         else:
@@ -159,7 +175,8 @@ class Searcher:
 
     def _poll(self, progress: Progress) -> str | None:
         total = evolve(progress, states=self._earlier_states + progress.states)
-        self.stopped, time_s = self._caller_poll(total) or "", self.limits.time_s
+        self.stopped = self._caller_poll(total) or ""
+        time_s = self.limits.time_s
         if time_s is not None and time.monotonic() - self._began_s >= time_s * self.time_share:
             self.stopped = f"the limit of {time_s:g} seconds was reached"
         return self.stopped
@@ -184,7 +201,8 @@ class Searcher:
         with self._globals.isolated() as problem:
             end = self._replay(model, path)
         stalled = evolve(stall.violation, step=end.moment.depth) if stall else None
-        self.end, self.violation = end, end.violation or stalled
+        self.end = end
+        self.violation = end.violation or stalled
         if self.violation is None:
             raise LabError(problem) if problem else self._replay_error()
         return end
@@ -195,7 +213,7 @@ class Searcher:
         try:
             for step in steps:
                 if isinstance(model, Space):
-                    _take(stepper, model, *step)
+                    _take_step(stepper, model, *step)
                 else:
                     stepper.step(stepper.enabled()[step])
         except (ValueError, LookupError) as error:
@@ -217,11 +235,16 @@ def _steps_at(model: Model, positions: Iterable[int]) -> Iterable[Any]:
         yield step
 
 
-def _take(stepper: Stepper, space: Space, action: str, number: int) -> None:
+def _take_step(stepper: Stepper, space: Space, action: str, number: int) -> None:
+    """Take the stepper's equivalent of a step of the search; ``number`` identifies its input."""
     node, (kind, *arguments) = space.transitions.inputs.values[number]
     if kind == "message":
         source, body = arguments
-        link = [m.body for m in stepper.messages if (m.source, m.target) == (source, node)]
+        link = [
+            message.body
+            for message in stepper.messages
+            if (message.source, message.target) == (source, node)
+        ]
         position = [freeze(sent) for sent in link].index(freeze(body)) + 1
         stepper.step(str(Step(action, (source, node, position))))
         if action == "duplicate":

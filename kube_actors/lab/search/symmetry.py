@@ -21,12 +21,13 @@ class Symmetry:
     """Maps all search states that differ only by a permutation of node IDs to one value."""
 
     def __init__(self, space: Space) -> None:
-        self._space, self._transitions = space, space.transitions
+        self._space = space
+        self._transitions = space.transitions
         ids = self._transitions.driver.ids
         if len(ids) > NODES_MAX:
             raise LabError(f"symmetry works with up to {NODES_MAX} nodes, not {len(ids)}")
         self._renamings = [(0, *renamed) for renamed in permutations(ids)]
-        index = {renaming: i for i, renaming in enumerate(self._renamings)}
+        index = {renaming: number for number, renaming in enumerate(self._renamings)}
         # For each renaming, the number of it followed by each other one.
         self._products = [
             [index[tuple(second[node] for node in first)] for second in self._renamings]
@@ -42,54 +43,59 @@ class Symmetry:
 
     def representative(self, state: State) -> Hashable:
         """Return the least of a state's renamings."""
-        nodes, inboxes = self._space.nodes, self._inboxes
+        nodes = self._space.nodes
+        inboxes = self._inboxes
         # A number of a process or an inbox implies its node, so sorting them loses nothing.
         processes = zip(*map(self._processes.__getitem__, state[1 : nodes + 1]), strict=True)
         renamed = [inboxes.get(inbox) or self._rename_inbox(inbox) for inbox in state[nodes + 1 :]]
-        least = min(
-            zip(map(sorted, processes), map(sorted, zip(*renamed, strict=True)), strict=True)
-        )
-        return state[0], *least[0], *least[1]
+        sorted_inboxes = map(sorted, zip(*renamed, strict=True))
+        candidates = zip(map(sorted, processes), sorted_inboxes, strict=True)
+        least_processes, least_inboxes = min(candidates)
+        return state[0], *least_processes, *least_inboxes
 
     def _rename_inbox(self, number: int) -> tuple[int, ...]:
         inbox = self._space.inboxes.values[number]
         images = self._inboxes[number] = tuple(
-            self._space.inbox(renaming[inbox.node], [self._messages[m][i] for m in inbox.messages])
-            for i, renaming in enumerate(self._renamings)
+            self._space.inbox(
+                renaming[inbox.node], [self._messages[message][index] for message in inbox.messages]
+            )
+            for index, renaming in enumerate(self._renamings)
         )
         return images
 
     def _check_transition(self, process: int, number: int) -> None:
-        node, given = self._transitions.inputs.values[number]
+        node, node_input = self._transitions.inputs.values[number]
         inputs = self._messages.get(number) or [
-            self._transitions.input(renaming[node], *given) for renaming in self._renamings
+            self._transitions.input(renaming[node], *node_input) for renaming in self._renamings
         ]
-        where = f"node {node} handles a {given[0]}"
-        self._record(list(map(self._transitions.after, self._processes[process], inputs)), where)
+        situation = f"node {node} handles a {node_input[0]}"
+        self._record(
+            list(map(self._transitions.after, self._processes[process], inputs)), situation
+        )
 
-    def _record(self, images: list[Transition], where: str) -> None:
+    def _record(self, images: list[Transition], situation: str) -> None:
         """Note the images of a transition, which is the first, under every renaming."""
-        first, inputs = images[0], self._transitions.inputs.values
+        first = images[0]
+        inputs = self._transitions.inputs.values
         if first.output.error:
             self._processes.setdefault(first.process, (first.process,) * len(images))
             return
         processes = tuple(image.process for image in images)
-        holds = self._record_orbit(self._processes, processes)
+        is_symmetric = self._record_orbit(self._processes, processes)
         values = self._transitions.processes.values
-        holds &= (
-            len({(values[number].timers, len(values[number].writes)) for number in processes}) == 1
-        )
-        holds &= all(image.output == first.output for image in images)
+        pending = {(values[number].timers, len(values[number].writes)) for number in processes}
+        is_symmetric &= len(pending) == 1
+        is_symmetric &= all(image.output == first.output for image in images)
         for target in self._transitions.driver.ids:
             sent = [
                 [message for message in image.sends if inputs[message][0] == renaming[target]]
                 for image, renaming in zip(images, self._renamings, strict=True)
             ]
-            holds &= len({len(numbers) for numbers in sent}) == 1
+            is_symmetric &= len({len(numbers) for numbers in sent}) == 1
             for messages in zip(*sent, strict=False):
-                holds &= self._record_orbit(self._messages, messages)
-        if not holds:
-            raise self._not_symmetric(where)
+                is_symmetric &= self._record_orbit(self._messages, messages)
+        if not is_symmetric:
+            raise self._not_symmetric(situation)
 
     def _record_orbit(self, known: dict[int, tuple[int, ...]], images: tuple[int, ...]) -> bool:
         """Note the images of a value and those of each image; return False at a contradiction."""
@@ -101,8 +107,8 @@ class Symmetry:
                 return False
         return True
 
-    def _not_symmetric(self, where: str) -> LabError:
+    def _not_symmetric(self, situation: str) -> LabError:
         return LabError(
-            f"{self._transitions.driver.node_class.__name__} is not symmetric: when {where}, the "
-            "result depends on which IDs the nodes have; search without symmetry"
+            f"{self._transitions.driver.node_class.__name__} is not symmetric: when {situation}, "
+            "the result depends on which IDs the nodes have; search without symmetry"
         )

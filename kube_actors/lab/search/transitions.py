@@ -65,7 +65,8 @@ class Transitions:
     """
 
     def __init__(self, driver: Driver, keeps_disks: bool) -> None:
-        self.driver, self._keeps_disks = driver, keeps_disks
+        self.driver = driver
+        self._keeps_disks = keeps_disks
         self.processes: Numbering[Process] = Numbering()
         self.inputs: Numbering[tuple[int, Input]] = Numbering()
         self._cache: dict[tuple[int, int], Transition] = {}
@@ -73,10 +74,10 @@ class Transitions:
         self._recoveries: Numbering[None] = Numbering()
         self._parts: dict[Hashable, Hashable] = {}
 
-    def input(self, node: int, *given: Any) -> int:
+    def input(self, node: int, *parts: Any) -> int:
         """Intern an input for a node, such as a message or a timeout, and return its index."""
         try:
-            return self.inputs.number((node, freeze(given)), (node, given))
+            return self.inputs.number((node, freeze(parts)), (node, parts))
         except LabError as error:
             raise LabError(f"a message of {self.driver.node_class.__name__}: {error}") from error
 
@@ -93,14 +94,15 @@ class Transitions:
         if (transition := self._cache.get((process, given))) is None:
             transition = self._cache[process, given] = self._run(process, given)
             count = len(self._cache)
-            repeats = count <= REPEATED_FIRST or not count % REPEATED_EVERY
+            repeats = count <= REPEATED_FIRST or count % REPEATED_EVERY == 0
             if repeats and self._run(process, given) != transition:
-                raise self._not_deterministic(self.inputs.values[given][1][0])
+                _, node_input = self.inputs.values[given]
+                raise self._not_deterministic(node_input[0])
         return transition
 
-    def _run(self, number: int, given: int) -> Transition:
-        before = self.processes.values[number]
-        process, output = self.driver.apply(before, self.inputs.values[given][1])
+    def _run(self, process_id: int, input_id: int) -> Transition:
+        before = self.processes.values[process_id]
+        process, output = self.driver.apply(before, self.inputs.values[input_id][1])
         sends = [self.input(target, "message", before.id, body) for target, body in output.sends]
         status = output.status
         status = evolve(status, log=tuple(status.log[: status.committed]), leader=None)
@@ -120,10 +122,10 @@ class Transitions:
         """Return an equal key whose parts are shared with earlier keys, to save memory."""
         if type(key) is not tuple:
             return key  # type: ignore[no-any-return]
-        if (found := self._parts.get(key)) is None:
-            found = tuple([self._intern_key(part) for part in key])
-            self._parts[found] = found
-        return found
+        if (interned := self._parts.get(key)) is None:
+            interned = tuple([self._intern_key(part) for part in key])
+            self._parts[interned] = interned
+        return interned
 
     def _disk_key(self, process: Process) -> Hashable:
         records = freeze(process.disk)
@@ -138,7 +140,7 @@ class Transitions:
 
     def _not_deterministic(self, kind: str) -> LabError:
         name = _HANDLERS.get(kind, f"on_{kind}")
-        owners = [c for c in self.driver.node_class.__mro__ if c is not RaftTimers]
+        owners = [cls for cls in self.driver.node_class.__mro__ if cls is not RaftTimers]
         handler = next(vars(owner)[name] for owner in owners if name in vars(owner))
         return LabError(
             f"{locate(handler)} is not deterministic: it gave two results for one state and "

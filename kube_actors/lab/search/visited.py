@@ -20,7 +20,8 @@ class Visited:
 
     def __init__(self, exact: bool, key: Callable[[Any], Hashable] | None) -> None:
         self._states: set[Hashable] | None = set()
-        self._may_hash, self._key = not exact, key
+        self._may_hash = not exact
+        self._key = key
         self._table = array("q")
         self._free = 0
 
@@ -35,7 +36,8 @@ class Visited:
 
     def add(self, steps: Iterable[tuple[Any, Any]]) -> list[tuple[int, Any]]:
         """Add the states of (label, state) pairs; return the new ones as (position, state)."""
-        new, key = [], self._key
+        new = []
+        key = self._key
         if (states := self._states) is not None:
             for position, (_, state) in enumerate(steps):
                 before = len(states)
@@ -45,14 +47,16 @@ class Visited:
             if self._may_hash and len(states) > EXACT_STATES_MAX:
                 self._begin_hashing(states)
             return new
+        # Double hashing: the high bits give an odd stride. 0 marks an empty slot.
         table = self._table
-        mask, position = len(table) - 1, -1
+        mask = len(table) - 1
+        position = -1
         for _, state in steps:
             position += 1
             fingerprint = hash(state if key is None else key(state)) or 1
             slot = fingerprint & mask
-            while (found := table[slot]) != fingerprint:
-                if not found:
+            while (occupant := table[slot]) != fingerprint:
+                if not occupant:
                     table[slot] = fingerprint
                     new.append((position, state))
                     self._free -= 1
@@ -71,7 +75,9 @@ class Visited:
             self._fill(fingerprints, 4 << len(states).bit_length())
 
     def _fill(self, fingerprints: Iterable[int], size: int) -> "array[int]":
-        table, mask = array("q", [0]) * size, size - 1
+        """Replace the table with one of ``size`` slots, which grows again when it is half full."""
+        table = array("q", [0]) * size
+        mask = size - 1
         free = size // 2
         for fingerprint in filter(None, fingerprints):
             slot = fingerprint & mask
@@ -79,5 +85,6 @@ class Visited:
                 slot = (slot + (fingerprint >> 40 | 1)) & mask
             table[slot] = fingerprint
             free -= 1
-        self._table, self._free = table, free
+        self._table = table
+        self._free = free
         return table

@@ -26,8 +26,8 @@ _REPARTITION_CHANCE: Final = 0.06
 
 def successors(model: Model, state: Any) -> Iterator[tuple[Any, Hashable]]:
     """Yield each step with its state. A plain model's step is its position: labels may repeat."""
-    for position, (label, after) in enumerate(model.steps(state)):
-        yield label if isinstance(model, Space) else position, after
+    for position, (label, successor) in enumerate(model.steps(state)):
+        yield label if isinstance(model, Space) else position, successor
 
 
 def walk(
@@ -43,25 +43,35 @@ def walk(
             position, state = random.choice(steps)
             yield position, state
         return
-    weights = _FAIR_WEIGHTS if fair else {k: random.choice(w) for k, w in _WEIGHTS.items()}
+    weights = (
+        _FAIR_WEIGHTS
+        if fair
+        else {kind: random.choice(choices) for kind, choices in _WEIGHTS.items()}
+    )
     isolated: list[int] = []
     share = 0.0 if fair else random.choice(_STRAGGLER_SHARES)
     is_straggler: dict[int, bool] = defaultdict(lambda: random.random() < share)
 
     def weight(label: Label) -> float:
-        node, given = model.transitions.inputs.values[label[1]]
-        if label[0] == "local":
-            return weights[given[0]]
-        is_slow = is_straggler[label[1]] or (node in isolated) != (given[1] in isolated)
-        return weights[label[0]] * (_SLOW_LINK if is_slow and label[0] != "drop" else 1)
+        action, input_id = label
+        node, node_input = model.transitions.inputs.values[input_id]
+        if action == "local":
+            return weights[node_input[0]]
+        source = node_input[1]
+        is_slow = is_straggler[input_id] or (node in isolated) != (source in isolated)
+        if is_slow and action != "drop":
+            return weights[action] * _SLOW_LINK
+        return weights[action]
 
     while True:
         if not fair and random.random() < _REPARTITION_CHANCE:
             ids = model.transitions.driver.ids
             isolated = sorted({random.choice((0, *ids)) for _ in range(len(ids) // 2)})
+        # Sorting by exponential draws is a weighted shuffle.
         for label in sorted(model.labels(state), key=lambda step: random.expovariate(weight(step))):
-            if (after := model.apply(state, label)) is not None:
-                yield label, (state := after)
+            if (successor := model.apply(state, label)) is not None:
+                state = successor
+                yield label, state
                 break
         else:
             return

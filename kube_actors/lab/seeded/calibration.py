@@ -47,27 +47,27 @@ class Profile:
 def calibrate(protocol: Protocol, setup: Setup, vary: Collection[str] = ()) -> Profile:
     """Probe a protocol, also with other ``nodes`` and ``keys`` if in ``vary``. Raises LabError."""
     check_determinism(protocol, 0, Schedule(), evolve(setup, duration_s=0.3, check=False))
-    timer_s = _Probe(protocol, setup, _TIMERLESS_S, 300).timer_s
-    probe = _Probe(protocol, setup, timer_s, 3000)
+    timer_s = _Probe(protocol, setup, _TIMERLESS_S, steps_max=300).timer_s
+    probe = _Probe(protocol, setup, timer_s, steps_max=3000)
     timeout_s = max(probe.timer_s, probe.first_reply_s / 2)
     if probe.failovers_s:
         timeout_s = max(median(probe.failovers_s), min(probe.timers_s, default=timeout_s))
     timeout_s = min(max(timeout_s, 0.002), 1000)
     kinds = tuple(sorted(kind for kind, _ in probe.kinds.most_common(_KINDS_MAX)))
     response_s = max(map(median, probe.responses_s.values()), default=0.0)
-    calm = _calm(max(timeout_s, response_s), 8)
+    light_load = _light_load(max(timeout_s, response_s), timeouts=8)
     return Profile(
         timeout_s,
         response_s,
         kinds,
         acknowledgements=tuple(kind for kind in kinds if kind in probe.responses) or kinds,
         elects=bool(probe.failovers_s),
-        takes_five="nodes" in vary and _takes_five(protocol, setup, calm),
-        takes_keys="keys" in vary and _takes_keys(protocol, setup, calm),
+        takes_five="nodes" in vary and _takes_five(protocol, setup, light_load),
+        takes_keys="keys" in vary and _takes_keys(protocol, setup, light_load),
     )
 
 
-def _calm(scale_s: float, timeouts: int) -> RunSetup:
+def _light_load(scale_s: float, timeouts: int) -> RunSetup:
     """Return settings with a fast network and a light load."""
     fast_s = min(scale_s / 50, 0.002)
     return RunSetup(
@@ -79,26 +79,30 @@ def _calm(scale_s: float, timeouts: int) -> RunSetup:
     )
 
 
-def _served(protocol: Protocol, setup: Setup, *faults: Fault) -> list[Request]:
+def _served_requests(protocol: Protocol, setup: Setup, *faults: Fault) -> list[Request]:
     """Return the requests that a run completes; none if anything goes wrong in it."""
     try:
         outcome = simulate(protocol, 0, Schedule(Entry(0, fault) for fault in faults), setup)
     except LabError:
         return []
-    return [] if outcome.violation else [o.request for o in outcome.operations if o.outcome == "ok"]
+    if outcome.violation:
+        return []
+    return [operation.request for operation in outcome.operations if operation.outcome == "ok"]
 
 
-def _takes_five(protocol: Protocol, setup: Setup, calm: RunSetup) -> bool:
+def _takes_five(protocol: Protocol, setup: Setup, light_load: RunSetup) -> bool:
     """Test that five nodes serve requests, and that the quorum is not fixed at two."""
-    five = evolve(calm, nodes=5, to_leaders=0.5)
-    by_two = _served(protocol, setup, five, Kill("node/3,node/4,node/5"))
-    has_fixed_quorum = any(request.function == "write" for request in by_two)
-    return not has_fixed_quorum and bool(_served(protocol, setup, five))
+    five_nodes = evolve(light_load, nodes=5, to_leaders=0.5)
+    served_by_two = _served_requests(protocol, setup, five_nodes, Kill("node/3,node/4,node/5"))
+    has_fixed_quorum = any(request.function == "write" for request in served_by_two)
+    return not has_fixed_quorum and bool(_served_requests(protocol, setup, five_nodes))
 
 
-def _takes_keys(protocol: Protocol, setup: Setup, calm: RunSetup) -> bool:
+def _takes_keys(protocol: Protocol, setup: Setup, light_load: RunSetup) -> bool:
     """Test that a protocol keeps keys apart; many implement a single register."""
-    served = _served(protocol, setup, evolve(calm, keys=3, clients=4, think_s=calm.think_s / 3))
+    served = _served_requests(
+        protocol, setup, evolve(light_load, keys=3, clients=4, think_s=light_load.think_s / 3)
+    )
     return len(served) >= 3 * _REPLIES and len({request.key for request in served}) == 3
 
 
@@ -106,10 +110,12 @@ class _Probe(Watcher):
     """One run on a fast network, which isolates each leader once it has served some requests."""
 
     def __init__(self, protocol: Protocol, setup: Setup, scale_s: float, steps_max: int) -> None:
-        overrides = _calm(min(max(scale_s, 0.002), 1000), 1000)
+        overrides = _light_load(min(max(scale_s, 0.002), 1000), 1000)
         setup = evolve(setup, check=False, clients=min(setup.clients, 2))
         self._simulation = Simulation(protocol, 0, setup, overrides)
-        self._steps_max, self._replies, self._isolated = steps_max, 0, (0, 0.0)
+        self._steps_max = steps_max
+        self._replies = 0
+        self._isolated = (0, 0.0)
         self._requests: dict[int, tuple[str, float]] = {}
         self._watchdogs_s: list[float] = []
         self.timers_s: list[float] = []
@@ -126,7 +132,8 @@ class _Probe(Watcher):
         return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
-        simulation, now_s = self._simulation, self._simulation.now_s
+        simulation = self._simulation
+        now_s = self._simulation.now_s
         self.kinds.update(message_kind(message) for target, message in out.sends if target != node)
         if len(out.sends) == 1 and simulation.hosts[node].status.role != "leader":
             self.responses.add(message_kind(out.sends[0][1]))
@@ -137,9 +144,9 @@ class _Probe(Watcher):
                     self._watchdogs_s.append(after_s)
         if isinstance(cause, Request):
             self._requests[cause.id] = (cause.function, now_s)
-        for number, _ in out.replies:
-            if isinstance(number, int) and number in self._requests:
-                function, since_s = self._requests.pop(number)
+        for request_id, _ in out.replies:
+            if isinstance(request_id, int) and request_id in self._requests:
+                function, since_s = self._requests.pop(request_id)
                 self.responses_s.setdefault(function, []).append(now_s - since_s)
                 self.first_reply_s = self.first_reply_s or now_s
                 self._replies += 1
@@ -148,12 +155,14 @@ class _Probe(Watcher):
             simulation.end_s = now_s
 
     def on_status(self, node: int, status: Status) -> None:
-        simulation, (isolated, since_s) = self._simulation, self._isolated
+        simulation = self._simulation
+        isolated, since_s = self._isolated
         if status.role != "leader" or node == isolated:
             return
         if isolated:
             self.failovers_s.append(simulation.now_s - since_s)
-            self._isolated, self._replies = (0, 0.0), 0
+            self._isolated = (0, 0.0)
+            self._replies = 0
             simulation.active.clear()
             simulation.update_links()
             simulation.injector.schedule(Entry(simulation.now_s, Crash(f"node/{isolated}")))

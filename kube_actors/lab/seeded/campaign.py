@@ -114,10 +114,13 @@ def run_seeds(
     Raises:
         LabError: An argument cannot work, or the protocol is not deterministic.
     """
-    vary = (() if setup else SIZES) if vary is None else vary
+    if vary is None:
+        vary = () if setup else SIZES
     campaign = _Campaign(protocol, setup or Setup(), schedule, faults, vary, seeds)
-    summary, failed = campaign.summary, None
-    for batch in campaign.rounds() if seek_new and schedule is None else [seeds]:
+    summary = campaign.summary
+    failed_seed = None
+    batches = campaign.rounds() if seek_new and schedule is None else [seeds]
+    for batch in batches:
         with closing(run_in_order(campaign.run, batch, jobs=jobs)) as results:
             for seed, result in zip(batch, results, strict=False):
                 if isinstance(result, Lost):
@@ -125,12 +128,13 @@ def run_seeds(
                 campaign.record(seed, result)
                 on_seed(summary)
                 if result.violation:
-                    on_violation(failed := seed, result.violation)
+                    failed_seed = seed
+                    on_violation(seed, result.violation)
                     break
                 if expired():
                     return summary
-        if failed is not None:
-            summary.finding = campaign.counterexample(failed, shrink_s)
+        if failed_seed is not None:
+            summary.finding = campaign.counterexample(failed_seed, shrink_s)
             break
     return summary
 
@@ -162,7 +166,10 @@ class _Campaign:
         if unknown := sorted({*vary} - {*SIZES}):
             raise LabError(f"cannot vary {unknown[0]!r}; choose from {', '.join(SIZES)}")
         protocol.validate(setup.nodes)
-        self._protocol, self._setup, self._vary, self._seeds = protocol, setup, vary, seeds
+        self._protocol = protocol
+        self._setup = setup
+        self._vary = vary
+        self._seeds = seeds
         self._faults = enabled_faults(protocol.node, faults)
         with no_shared_state(protocol.node):
             self._profile = calibrate(protocol, setup, vary if schedule is None else ())
@@ -178,62 +185,72 @@ class _Campaign:
     def rounds(self) -> Iterator[list[int]]:
         """Yield as many seeds as were given, in rounds that do not depend on the number of jobs."""
         used = 0
-        while (left := len(self._seeds) - self.summary.seeds) > 0:
-            best = [seed for seed, _ in (+self._novelty).most_common(_ROUND_VARIANTS)]
+        while (remaining := len(self._seeds) - self.summary.seeds) > 0:
+            best = [seed for seed, count in self._novelty.most_common(_ROUND_VARIANTS) if count]
             fresh = self._seeds[used : used + _ROUND_SEEDS - len(best)]
             used += len(fresh)
             self._novelty.clear()
-            yield [*(seed + VARIANT_STRIDE for seed in best), *fresh][:left]
+            yield [*(seed + VARIANT_STRIDE for seed in best), *fresh][:remaining]
 
     def run(self, seed: int) -> _Result:
-        began_s, node = time.process_time(), self._protocol.node
+        began_s = time.process_time()
+        node = self._protocol.node
         trial = self._trial(seed)
-        outcome, operations = trial.outcome, trial.outcome.operations
+        outcome = trial.outcome
+        operations = trial.outcome.operations
         if seed == self._seeds[0]:
             check_determinism(self._protocol, seed, trial.schedule, self._setup)
         served = [operation for operation in operations if operation.outcome == "ok"]
         healed_s = max((entry.end_s for entry in faults_of(trial.schedule)), default=0.0)
         last_s = max((operation.invoked_s for operation in served), default=-1.0)
         undeclared = {"read", "write"} - {*node.functions}
+        functions = (operation.request.function for operation in operations)
         return _Result(
-            outcome.violation,
-            outcome.steps,
-            Counter(o.request.function for o in operations if o.request.function not in undeclared),
-            Counter(operation.request.function for operation in served),
-            bool(operations) and last_s < healed_s <= operations[-1].invoked_s,
-            trial.states,
-            outcome.evidence,
-            time.process_time() - began_s,
+            violation=outcome.violation,
+            steps=outcome.steps,
+            sent=Counter(function for function in functions if function not in undeclared),
+            served=Counter(operation.request.function for operation in served),
+            is_stalled=bool(operations) and last_s < healed_s <= operations[-1].invoked_s,
+            states=trial.states,
+            evidence=outcome.evidence,
+            cpu_s=time.process_time() - began_s,
         )
 
     def record(self, seed: int, result: _Result) -> None:
-        summary, often = self.summary, ATTEMPTS_PER_NODE * self._setup.nodes
+        summary = self.summary
+        attempts_min = ATTEMPTS_PER_NODE * self._setup.nodes
         summary.evidence.add(result.evidence)
         summary.seeds += 1
         summary.steps += result.steps
         summary.completed += result.served.total()
         summary.cpu_s += result.cpu_s
-        summary.stalled += (seed,) if result.is_stalled and not result.violation else ()
+        if result.is_stalled and not result.violation:
+            summary.stalled += (seed,)
         self._sent += result.sent
         self._served.update(result.served)
         missing = self._sent.keys() - self._served
-        summary.unanswered = tuple(sorted(kind for kind in missing if self._sent[kind] >= often))
+        summary.unanswered = tuple(
+            sorted(kind for kind in missing if self._sent[kind] >= attempts_min)
+        )
         self._novelty[seed] = len(result.states - self._states)
         self._states |= result.states
 
     def counterexample(self, seed: int, shrink_s: float) -> Counterexample:
-        protocol, setup, original = self._protocol, self._setup, self._trial(seed).schedule
+        protocol = self._protocol
+        setup = self._setup
+        original = self._trial(seed).schedule
         mix = self._mix(seed) if self._schedule is None else None
-        smaller, outcome = Shrinker(protocol, seed, original, setup, shrink_s).run(mix)
+        shrunk, outcome = Shrinker(protocol, seed, original, setup, shrink_s).run(mix)
         assert outcome.violation is not None
-        details = replay(protocol, seed, smaller, setup, outcome.violation.time_s)
-        defaults, nodes = protocol.node.defaults, len(outcome.statuses)
+        details = replay(protocol, seed, shrunk, setup, outcome.violation.time_s)
+        defaults = protocol.node.defaults
+        nodes = len(outcome.statuses)
         options = {
             name: value for name, value in protocol.options.items() if value != defaults[name]
         }
         subject = Subject(protocol.node, nodes, options, slow_disks=True, recorded=True)
         trace = Trace(subject, details.steps)
-        return Counterexample(seed, outcome.violation, original, smaller, details, trace)
+        return Counterexample(seed, outcome.violation, original, shrunk, details, trace)
 
     def _mix(self, seed: int) -> Mix:
         node = self._protocol.node

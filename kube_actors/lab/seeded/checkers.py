@@ -20,17 +20,18 @@ class Agreement:
 
     def check(self, node: int, status: Status) -> str | None:
         """Describe the first newly committed entry that differs from an earlier commit."""
-        first, end = self._checked[node], min(status.committed, len(status.log))
+        first = self._checked[node]
+        end = min(status.committed, len(status.log))
         self._checked[node] = end
         for index in range(first, end):
             entry = status.log[index]
             if index == len(self._log):
                 self._log.append((entry, node))
             elif entry != self._log[index][0]:
-                known, other = self._log[index]
+                earlier_entry, earlier_node = self._log[index]
                 return (
                     f"node/{node} committed {entry} at index {index + 1}, "
-                    f"where node/{other} committed {known} before"
+                    f"where node/{earlier_node} committed {earlier_entry} before"
                 )
         return None
 

@@ -52,14 +52,16 @@ class Clients:
     """
 
     def __init__(self, service: Service, setup: Setup, random: Random, node: type[Node]) -> None:
-        self._service, self._setup, self._random = service, setup, random
-        kind = workload_of(node, setup.workload)
+        self._service = service
+        self._setup = setup
+        self._random = random
+        workload_class = workload_of(node, setup.workload)
         mix = Mix(setup.keys, setup.reads, setup.cas if "cas" in node.functions else 0.0)
-        self._workload = _guarded(kind, mix)
+        self._workload = _guarded(workload_class, mix)
         self.functions = tuple(self._workload.functions)
         self._recovers = node.recovers
         # The duration of a run follows the protocol's timers, which may be slow.
-        self._settle_s = max(kind.settle_s, setup.duration_s)
+        self._settle_s = max(workload_class.settle_s, setup.duration_s)
         self._final_deadline_s: float | None = None
         self._final: list[Operation] = []
         self._distances: dict[int, dict[int, float]] = {}
@@ -115,17 +117,20 @@ class Clients:
 
     def _end_round(self, pause_s: float) -> None:
         assert self._final_deadline_s is not None
-        left_s = self._final_deadline_s - self._service.now_s
-        if left_s > 0 and (self._missing_final_read() or is_violated(self._workload, self.order)):
-            self._service.after(min(pause_s, left_s), self._read_all_nodes, 2 * pause_s)
+        remaining_s = self._final_deadline_s - self._service.now_s
+        if remaining_s > 0 and (
+            self._missing_final_read() or is_violated(self._workload, self.order)
+        ):
+            self._service.after(min(pause_s, remaining_s), self._read_all_nodes, 2 * pause_s)
         else:
             self._service.end_s = self._service.now_s
 
     def _missing_final_read(self) -> Violation | None:
         if not self._recovers:
             return None
-        if silent := [read for read in self._final if read.outcome == "timeout"]:
-            text = f"node/{silent[0].node} neither answers nor rejects a final {silent[0].request}"
+        if timed_out := [read for read in self._final if read.outcome == "timeout"]:
+            first = timed_out[0]
+            text = f"node/{first.node} neither answers nor rejects a final {first.request}"
         elif self._final and all(read.outcome == "rejected" for read in self._final):
             text = "every node rejects the final reads"
         else:
@@ -140,9 +145,10 @@ class Clients:
         if not node:
             self._service.after(BACKOFF_S, self._invoke, client)
             return
-        number, generate = len(self.operations) + 1, self._workload.generate
-        request = _guarded(generate, self._random, number, client)
-        if not isinstance(request, Request) or request.id != number:
+        request_id = len(self.operations) + 1
+        generate = self._workload.generate
+        request = _guarded(generate, self._random, request_id, client)
+        if not isinstance(request, Request) or request.id != request_id:
             raise LabError(
                 f"{locate(generate)} returned {request!r}; it must return a Request with the id "
                 "that it is given"
@@ -163,7 +169,8 @@ class Clients:
         return self._setup.client_link_s(self._random, client % self._setup.clients, node)
 
     def _route(self, client: int) -> int:
-        route, running = self._setup.route, self._service.candidates()
+        route = self._setup.route
+        running = self._service.candidates()
         if not running:
             return 0
         if route == "random":
@@ -185,7 +192,8 @@ class Clients:
         if operation.outcome:
             return
         request = operation.request
-        operation.outcome, operation.result = outcome, result
+        operation.outcome = outcome
+        operation.result = result
         operation.returned_s = self._service.now_s
         self.order.append(operation)
         if operation.final:

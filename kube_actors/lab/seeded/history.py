@@ -58,10 +58,10 @@ def check_history(workload: Workload, order: Sequence[Operation]) -> Violation |
     if not order or not is_violated(workload, order):
         return None
     if workload.checks_prefixes:
-        lengths = range(len(order))
-        order = order[
-            : bisect_left(lengths, True, 1, key=lambda n: is_violated(workload, order[:n]))
-        ]
+        shortest = bisect_left(
+            range(len(order)), True, lo=1, key=lambda length: is_violated(workload, order[:length])
+        )
+        order = order[:shortest]
     try:
         anomaly = run_checker(workload, _calls(order))
     except HistoryError as error:
@@ -91,17 +91,18 @@ def _calls(order: Sequence[Operation]) -> list[Call]:
         if (call := calls.get(request.id)) is None:
             function = request.function
             value = (request.expected, request.value) if function == "cas" else request.value
-            where = f"{operation.invoked_s:.3f} s at node/{operation.node}"
+            location = f"{operation.invoked_s:.3f} s at node/{operation.node}"
             calls[request.id] = Call(
                 operation.client,
                 function,
                 value,
                 request.key,
                 position,
-                where,
+                location,
                 final=operation.final,
             )
         elif operation.outcome != "timeout":
-            call.outcome, call.result = OUTCOMES[operation.outcome], operation.result
+            call.outcome = OUTCOMES[operation.outcome]
+            call.result = operation.result
             call.returned = position
     return list(calls.values())

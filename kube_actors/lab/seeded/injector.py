@@ -34,7 +34,8 @@ class LabInjector(Injector):
 
     def __init__(self, simulator: Simulator, setup: Setup) -> None:
         super().__init__(simulator, "node")
-        self._setup, self.healed_s = setup, 0.0
+        self._setup = setup
+        self.healed_s = 0.0
 
     def plan(self, schedule: Schedule) -> None:
         """Plan all faults of a schedule."""
@@ -62,13 +63,18 @@ class LabInjector(Injector):
 
 
 def _select(setup: Setup, leader: int, random: Random, text: str) -> list[int]:
+    def role(node: int) -> str:
+        if not leader:
+            return ""
+        return "leader" if node == leader else "follower"
+
     names = tuple(text.split(","))
     if not {f"node/{node}" for node in setup.ids}.issuperset(names):
         targets = [
             Target(
                 f"{kind}/{node}",
                 {"region": setup.regions[node - 1]} if setup.regions else {},
-                "" if not leader else "leader" if node == leader else "follower",
+                role(node),
             )
             for kind in ("node", "master", "store")
             for node in setup.ids

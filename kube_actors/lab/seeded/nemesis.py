@@ -38,7 +38,10 @@ class Trial:
 def run_mix(protocol: Protocol, seed: int, mix: Mix, setup: Setup) -> Trial:
     """Run one seed under the nemesis. Raises LabError."""
     simulation = Simulation(protocol, seed, setup, mix.overrides)
-    fixed = [Entry(0, mix.overrides), *(Entry(0, f, mix.faults_end_s) for f in mix.background)]
+    fixed = [
+        Entry(0, mix.overrides),
+        *(Entry(0, fault, mix.faults_end_s) for fault in mix.background),
+    ]
     nemesis = _Nemesis(simulation, mix, Random(f"nemesis/{seed}/{mix.overrides.salt}"))
     outcome = simulation.run(Schedule(fixed), nemesis)
     states = frozenset((*nemesis.transitions, *nemesis.states))
@@ -54,7 +57,9 @@ class _Nemesis(Watcher):
     """
 
     def __init__(self, simulation: Simulation, mix: Mix, random: Random) -> None:
-        self._simulation, self._mix, self._random = simulation, mix, random
+        self._simulation = simulation
+        self._mix = mix
+        self._random = random
         self._ids = simulation.setup.ids
         self._victim = random.choice(self._ids)
         self._digits = max(3 - math.floor(math.log10(mix.timeout_s)), 4)
@@ -64,12 +69,13 @@ class _Nemesis(Watcher):
         self.entries: list[Entry] = []
         self.transitions: dict[Hashable, int] = {}
         self.states: set[Hashable] = set()
-        self._lengths = dict.fromkeys(self._ids, 0)
+        self._log_lengths = dict.fromkeys(self._ids, 0)
         self._cut: Entry | None = None
         self._cut_index = 0
         self._minority: list[int] = []
-        self._dwell_end_s, self._stale_s = 0.0, mix.timeout_s / 4
-        self._moves = mix.rotation.triggers if mix.rotation else {}
+        self._dwell_end_s = 0.0
+        self._stale_s = mix.timeout_s / 4
+        self._move_chances = mix.rotation.triggers if mix.rotation else {}
         if mix.rotation:
             first_s = min(3 * mix.timeout_s, mix.faults_end_s / 2)
             simulation.after(first_s * random.random(), self._expire_cut, None)
@@ -81,10 +87,12 @@ class _Nemesis(Watcher):
         received = message_kind(cause.message) if type(cause) is Packet else type(cause).__name__
         sent = message_kind(out.sends[-1][1]) if out.sends else ""
         transition = (self._roles[node], received, sent, min(len(out.writes), 3), not out.replies)
-        count = self.transitions[transition] = self.transitions.get(transition, 0) + 1
+        count = self.transitions.get(transition, 0) + 1
+        self.transitions[transition] = count
         host = self._simulation.hosts[node]
-        length, self._lengths[node] = self._lengths[node], len(host.status.log)
-        if self._lengths[node] < length and cause is not None:
+        previous_length = self._log_lengths[node]
+        self._log_lengths[node] = len(host.status.log)
+        if self._log_lengths[node] < previous_length and cause is not None:
             self._trigger("truncate", node)
         self._trigger(f"receive {received}", node)
         if sent:
@@ -126,6 +134,7 @@ class _Nemesis(Watcher):
             self._armed.setdefault(rule.trigger, []).append(rule)
 
     def _trigger(self, event: str, node: int) -> None:
+        """Fire the rules that wait for an event of a node, and perhaps move the cut."""
         # Some events are passed over, so that the first of a sequence does not shadow the rest.
         if event in self._armed and self._random.random() < (0.3 if event == "rare" else 0.7):
             for rule in self._armed.pop(event):
@@ -133,80 +142,100 @@ class _Nemesis(Watcher):
                     self._arm(rule)
                 else:
                     self._inject(rule, node)
-        if event in self._moves and self._cut and node not in self._minority:
-            now_s, is_urgent = self._simulation.now_s, event in _URGENT
+        if event in self._move_chances and self._cut and node not in self._minority:
+            now_s = self._simulation.now_s
+            is_urgent = event in _URGENT
             is_due = now_s > (self._cut.at_s if is_urgent else self._dwell_end_s)
-            if is_due and self._random.random() < self._moves[event]:
+            if is_due and self._random.random() < self._move_chances[event]:
                 self._move_cut(node, event)
 
     def _expire_cut(self, cut: Entry | None) -> None:
+        """Move a cut that no event has moved in time."""
         if cut is self._cut:
             quorum = [node for node in self._ids if node not in self._minority]
             self._move_cut(self._random.choice(quorum), "time")
 
     def _move_cut(self, subject: int, event: str) -> None:
         """Cut off the leader and its part of the quorum, and let the last minority rejoin."""
-        simulation, random, rotation = self._simulation, self._random, self._mix.rotation
+        simulation = self._simulation
+        random = self._random
+        rotation = self._mix.rotation
         assert rotation is not None
         # After an early acknowledgement, its receiver needs a moment to act on it.
         lag_s = 0.06 * self._mix.timeout_s if event == "unsynced-send" else 0.0
-        at_s, left_s = self._next_slot(lag_s)
-        if left_s <= 0:
+        at_s, remaining_s = self._next_slot(lag_s)
+        if remaining_s <= 0:
             return
         if cut := self._cut:
             # It ends between two slots, so that no other event of a replay has the same time.
             for_s = round(at_s - cut.at_s + 0.5 * 10.0**-self._digits, self._digits + 1)
             self.entries[self._cut_index] = simulation.injector.shorten(cut, for_s)
-        quorum = [n for n in random.sample(self._ids, len(self._ids)) if n not in self._minority]
+        quorum = [
+            node for node in random.sample(self._ids, len(self._ids)) if node not in self._minority
+        ]
         if random.random() < 0.85:
-            leader, goes = simulation.leader(), event in ("reply", "elected", "first-commit")
-            quorum.sort(key=lambda node: (node != leader, (node == subject) != goes))
+            # The first nodes are cut off: the leader, and then the subject after these events.
+            leader = simulation.leader()
+            isolates_subject = event in ("reply", "elected", "first-commit")
+            quorum.sort(key=lambda node: (node != leader, (node == subject) != isolates_subject))
         size = (len(self._ids) - 1) // 2
-        self._minority, pivots = quorum[:size], quorum[size:]
-        side, rest = _names(self._minority), [n for n in self._ids if n not in self._minority]
+        self._minority = quorum[:size]
+        pivots = quorum[size:]
+        side = _selector(self._minority)
+        majority = [node for node in self._ids if node not in self._minority]
         holds = random.choice(rotation.cuts) == "hold"
-        fault = faults.Hold(side, peers=_names(rest)) if holds else faults.Partition(side)
-        self._cut, self._cut_index = Entry(at_s, fault, left_s), len(self.entries)
+        fault = faults.Hold(side, peers=_selector(majority)) if holds else faults.Partition(side)
+        self._cut = Entry(at_s, fault, remaining_s)
+        self._cut_index = len(self.entries)
         self._schedule(self._cut)
         if random.random() < rotation.restarts:
-            self._restart(rotation, random.choice((pivots, pivots, quorum)), event, at_s, left_s)
+            self._restart(
+                rotation, random.choice((pivots, pivots, quorum)), event, at_s, remaining_s
+            )
         self._dwell_end_s = at_s + random.uniform(0, 2 * rotation.dwell_s)
         longest_s = lag_s + rotation.dwell_s + random.uniform(1, 3) * self._mix.timeout_s
         simulation.after(longest_s, self._expire_cut, self._cut)
 
     def _restart(
-        self, rotation: Rotation, nodes: list[int], event: str, at_s: float, left_s: float
+        self, rotation: Rotation, nodes: list[int], event: str, at_s: float, remaining_s: float
     ) -> None:
+        """Restart nodes at once. A power loss keeps some of their unsynced writes."""
         keeps_some = event == "batch" or self._random.random() < 0.2
-        fault: faults.Fault = faults.Kill(_names(nodes))
-        if rotation.restart_faults[-1 if keeps_some else 0] == "power-loss":
-            fault = faults.PowerLoss(_names(nodes), self._random.choice((0.35, 0.5, 0.65)))
-        self._schedule(Entry(at_s, fault, min(10.0**-self._digits, left_s)))
+        name = rotation.restart_faults[-1] if keeps_some else rotation.restart_faults[0]
+        fault: faults.Fault = faults.Kill(_selector(nodes))
+        if name == "power-loss":
+            fault = faults.PowerLoss(_selector(nodes), self._random.choice((0.35, 0.5, 0.65)))
+        self._schedule(Entry(at_s, fault, min(10.0**-self._digits, remaining_s)))
 
     def _next_slot(self, lag_s: float) -> tuple[float, float]:
         """Return a round time just ahead, and how long a fault may last from then on."""
         at_s = self._simulation.now_s + 10.0**-self._digits + lag_s * self._random.random()
-        at_s, is_full = round(at_s, self._digits), len(self.entries) >= _FAULTS_MAX
-        return at_s, 0.0 if is_full else round(self._mix.faults_end_s - at_s, self._digits)
+        at_s = round(at_s, self._digits)
+        if len(self.entries) >= _FAULTS_MAX:
+            return at_s, 0.0
+        return at_s, round(self._mix.faults_end_s - at_s, self._digits)
 
     def _schedule(self, entry: Entry) -> None:
         self.entries.append(entry)
         self._simulation.injector.schedule(entry)
 
     def _inject(self, rule: Rule, subject: int) -> None:
+        """Schedule a rule's fault, and arm the rule again some time after the fault has ended."""
         simulation, random = self._simulation, self._random
-        at_s, left_s = self._next_slot(rule.lag_s)
-        if left_s <= 0:
+        at_s, remaining_s = self._next_slot(rule.lag_s)
+        if remaining_s <= 0:
             return
         nodes = self._targets(rule, subject)
         fault = _draw_fault(random, rule.fault, nodes, self._ids, self._mix.timeout_s)
         if rule.message:
-            fault = faults.Redeliver(_names(nodes), random.choice((2, 4, 8)), message=rule.message)
-        for_s = min(rounded(rule.lasts_s * random.uniform(0.5, 1.5)), left_s)
+            fault = faults.Redeliver(
+                _selector(nodes), random.choice((2, 4, 8)), message=rule.message
+            )
+        for_s = min(rounded(rule.lasts_s * random.uniform(0.5, 1.5)), remaining_s)
         entries = [Entry(at_s, fault, for_s if fault.spec.lasting else None)]
         if rule.fault in ("remove-member", "demote-member"):
             entries.append(
-                Entry(round(at_s + for_s, self._digits), faults.AddMember(_names(nodes)))
+                Entry(round(at_s + for_s, self._digits), faults.AddMember(_selector(nodes)))
             )
         for entry in entries:
             self._schedule(entry)
@@ -238,19 +267,21 @@ def _relation(status: Status, leader: Status) -> Hashable:
     )
 
 
-def _names(nodes: list[int]) -> str:
+def _selector(nodes: list[int]) -> str:
     return ",".join(f"node/{node}" for node in sorted(nodes))
 
 
 def _draw_partition(random: Random, node: int, others: list[int]) -> faults.Fault:
     """Cut off a minority around a node: wholly, in one direction, or but for one bridge."""
-    shape, size = random.random(), random.randrange(max(len(others) // 2, 1))
-    side, rest = _names([node, *others[:size]]), others[size:]
-    if shape < 0.7 or len(rest) < 2:
+    shape = random.random()
+    size = random.randrange(max(len(others) // 2, 1))
+    side = _selector([node, *others[:size]])
+    majority = others[size:]
+    if shape < 0.7 or len(majority) < 2:
         return faults.Partition(side)
     if shape < 0.85:
-        return faults.Partition([side, _names(rest[1:])])
-    return faults.Partition(random.sample([side, _names(rest)], 2), one_way=True)
+        return faults.Partition([side, _selector(majority[1:])])
+    return faults.Partition(random.sample([side, _selector(majority)], 2), one_way=True)
 
 
 def _draw_fault(
@@ -260,8 +291,8 @@ def _draw_fault(
     if name == "partition":
         return _draw_partition(random, nodes[0], others)
     choices: dict[str, tuple[object, ...]] = {
-        "targets": (_names(nodes),),
-        "peers": ((), _names(others[:1]) or ()),
+        "targets": (_selector(nodes),),
+        "peers": ((), _selector(others[:1]) or ()),
         "direction": ("both", "out", "in"),
         "probability": (0.2, 0.5, 0.8),
         "delay_s": tuple(min(rounded(share * timeout_s), 10) for share in (0.3, 1, 2)),

@@ -13,10 +13,10 @@ NO_OVERRIDES: Final = RunSetup()
 
 def overrides_of(schedule: Schedule) -> RunSetup:
     """Return the ``setup`` entry of a schedule. Raises LabError if there are several."""
-    found = [entry.fault for entry in schedule.entries if isinstance(entry.fault, RunSetup)]
-    if len(found) > 1:
-        raise LabError(f"a schedule can have one setup entry, not {len(found)}: merge them")
-    return found[0] if found else NO_OVERRIDES
+    setups = [entry.fault for entry in schedule.entries if isinstance(entry.fault, RunSetup)]
+    if len(setups) > 1:
+        raise LabError(f"a schedule can have one setup entry, not {len(setups)}: merge them")
+    return setups[0] if setups else NO_OVERRIDES
 
 
 def faults_of(schedule: Schedule) -> list[Entry]:

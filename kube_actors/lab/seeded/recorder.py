@@ -48,18 +48,16 @@ class Replay:
         conflict = first_conflict(statuses.values(), self.outcome.violation)
         conflict = longest if conflict is None else conflict
         first = max(0, min(conflict - columns // 3, longest - columns))
-        return {
-            f"node/{node}": [
-                (
-                    index + 1,
-                    str(status.log[index])[: _TEXT_MAX if index == conflict else 40],
-                    index < status.committed,
-                )
-                for index in range(first, min(first + columns, len(status.log)))
-            ]
-            for node, status in statuses.items()
-            if longest
-        }
+        if not longest:
+            return {}
+        excerpts = {}
+        for node, status in statuses.items():
+            cells = []
+            for index in range(first, min(first + columns, len(status.log))):
+                width = _TEXT_MAX if index == conflict else 40
+                cells.append((index + 1, str(status.log[index])[:width], index < status.committed))
+            excerpts[f"node/{node}"] = cells
+        return excerpts
 
 
 def replay(
@@ -94,7 +92,7 @@ def check_determinism(protocol: Protocol, seed: int, schedule: Schedule, setup: 
                 raise LabError(problem) from None
 
 
-def _shown(value: object) -> str:
+def _stable_repr(value: object) -> str:
     return _ADDRESS.sub("", repr(value))
 
 
@@ -105,19 +103,20 @@ class _Audit(Watcher):
         self, seed: int, expected: list[str] | None, reset: ModuleState | None = None
     ) -> None:
         self._module_state = reset
-        self._seed, self._expected = seed, iter(expected or ())
+        self._seed = seed
+        self._expected = iter(expected or ())
         self._sent: dict[Packet, tuple[str, object]] = {}
         self._handler: object = None
         self.effects: list[str] = []
 
     def on_sent(self, packet: Packet) -> None:
         if packet.original is None:
-            self._sent[packet] = (_shown(packet.message), self._handler)
+            self._sent[packet] = (_stable_repr(packet.message), self._handler)
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
         if isinstance(cause, Packet) and cause in self._sent:
             text, sender = self._sent.pop(cause)
-            if text != _shown(cause.message):
+            if text != _stable_repr(cause.message):
                 raise LabError(
                     f"{locate(sender)} sent {text[:_TEXT_MAX]}, which was changed afterwards: "
                     "nodes must not share objects, so send a copy or an immutable value"
@@ -125,13 +124,12 @@ class _Audit(Watcher):
         self._handler = handler
         if self._module_state:
             self._module_state.reset()
-        text = _shown((out.sends, out.timers, out.writes, out.replies, out.rejections))
+        text = _stable_repr((out.sends, out.timers, out.writes, out.replies, out.rejections))
         self.effects.append(text)
         if (expected := next(self._expected, text)) != text:
-            at = next(
-                (i for i, (a, b) in enumerate(zip(text, expected, strict=False)) if a != b), 0
-            )
-            near = slice(max(at - 40, 0), at + 40)
+            pairs = enumerate(zip(text, expected, strict=False))
+            offset = next((index for index, (new, old) in pairs if new != old), 0)
+            near = slice(max(offset - 40, 0), offset + 40)
             raise LabError(
                 f"{locate(handler)} is not deterministic: in two runs of seed {self._seed}, step "
                 f"{len(self.effects)} gave …{expected[near]}… and then …{text[near]}…; use only "
@@ -148,25 +146,28 @@ class _RecordedRandom(Random):
         self.draws: list[float] = []
 
     def random(self) -> float:
-        self.draws.append(number := super().random())
+        number = super().random()
+        self.draws.append(number)
         return number
 
     def getrandbits(self, k: int, /) -> int:
-        self.draws.append(number := super().getrandbits(k))
+        number = super().getrandbits(k)
+        self.draws.append(number)
         return number
 
 
 class _Recorder(Watcher):
     def __init__(self, simulation: Simulation, recording: Recording) -> None:
-        self._simulation, self.recording = simulation, recording
+        self._simulation = simulation
+        self.recording = recording
         simulation.node_random = self._random = _RecordedRandom(simulation.node_random)
         self._packets: list[tuple[int, Packet, bool]] = []
-        self._kept = self._sends_end = 0
-        self._seen: dict[int, tuple[str, int, int]] = {}
+        self._persisted_records = self._sends_end = 0
+        self._last_status: dict[int, tuple[str, int, int]] = {}
         self._windows: dict[ActiveFault, int] = {}
         self._paused: set[int] = set()
         self.steps: list[str] = []
-        recording.lane(*(f"node/{each}" for each in simulation.hosts), "clients")
+        recording.lane(*(f"node/{node}" for node in simulation.hosts), "clients")
 
     def on_sent(self, packet: Packet) -> None:
         if packet.original is None:
@@ -175,12 +176,12 @@ class _Recorder(Watcher):
             self._sends_end += 1
 
     def on_dropped(self, packet: Packet, fate: str) -> None:
-        self.steps.append(f"drop {self._land(packet, fate)}")
+        self.steps.append(f"drop {self._record_fate(packet, fate)}")
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
         if isinstance(cause, Packet):
             fate = "delivered" if cause.original is None else "duplicate"
-            step = f"deliver {self._land(cause, fate)}"
+            step = f"deliver {self._record_fate(cause, fate)}"
         elif isinstance(cause, Request):
             values = {"read": (), "write": (cause.value,), "cas": (cause.expected, cause.value)}
             words = [cause.function, node, *values.get(cause.function, ()), f"key={cause.key}"]
@@ -197,12 +198,15 @@ class _Recorder(Watcher):
         else:
             step = f"sync {node}"
         self._sends_end = len(self._packets)
-        draws, self._random.draws = ",".join(map(repr, self._random.draws)), []
-        self.steps.append(f"{step} clock={out.now_s!r}" + (f" draws={draws}" if draws else ""))
+        step += f" clock={out.now_s!r}"
+        if self._random.draws:
+            step += f" draws={','.join(map(repr, self._random.draws))}"
+            self._random.draws = []
+        self.steps.append(step)
 
     def on_status(self, node: int, status: Status) -> None:
-        role, term, committed = self._seen.get(node, ("", 0, 0))
-        self._seen[node] = (status.role, status.term, status.committed)
+        role, term, committed = self._last_status.get(node, ("", 0, 0))
+        self._last_status[node] = (status.role, status.term, status.committed)
         if (status.role, status.term) != (role, term):
             self._event(node, "role", status.role, term=status.term)
         if status.committed > committed:
@@ -210,26 +214,33 @@ class _Recorder(Watcher):
             self._event(node, "commit", ", ".join(map(str, newest)), index=status.committed)
 
     def on_stopped(self, node: int) -> None:
-        self._seen.pop(node, None)
+        self._last_status.pop(node, None)
         self._event(node, "crash")
-        self.steps.append(f"power-loss {node} {self._kept}" if self._kept else f"crash {node}")
-        self._kept = 0
+        self.steps.append(
+            f"power-loss {node} {self._persisted_records}"
+            if self._persisted_records
+            else f"crash {node}"
+        )
+        self._persisted_records = 0
 
     def on_persisted(self, node: int, records: int) -> None:
-        self._kept = records
+        self._persisted_records = records
 
     def on_erased(self, node: int, records: int) -> None:
         self.steps.append(f"lose-records {node} {records}")
 
     def on_faults(self) -> None:
         simulation = self._simulation
-        for each in [each for each in self._windows if each not in simulation.active]:
-            self.recording.close_window(self._windows.pop(each), simulation.now_s)
-        for each in simulation.active:
-            if each not in self._windows and each.nodes:
-                name, _, text = str(each.fault).partition(" ")
-                lanes = [f"node/{node}" for node in each.nodes]
-                self._windows[each] = self.recording.window(lanes, each.since_s, None, name, text)
+        ended = [active for active in self._windows if active not in simulation.active]
+        for active in ended:
+            self.recording.close_window(self._windows.pop(active), simulation.now_s)
+        for active in simulation.active:
+            if active not in self._windows and active.nodes:
+                name, _, text = str(active.fault).partition(" ")
+                lanes = [f"node/{node}" for node in active.nodes]
+                self._windows[active] = self.recording.window(
+                    lanes, active.since_s, None, name, text
+                )
         paused = {host.id for host in simulation.hosts.values() if host.state.paused}
         for node in sorted(paused ^ self._paused):
             self._event(node, "pause" if node in paused else "resume")
@@ -237,15 +248,28 @@ class _Recorder(Watcher):
 
     def finish(self, outcome: Outcome) -> None:
         """Add the clients' operations and the violation."""
-        recording, end_s = self.recording, self._simulation.now_s
-        for each in outcome.operations:
-            result = f"ok {each.result}" if each.outcome == "ok" else each.outcome or "open"
-            text = f"{each.request} at node/{each.node}: {result}"
-            returned_s = end_s if each.returned_s is None else each.returned_s
-            recording.event(0, each.invoked_s, "clients", "operation", text, returned_s=returned_s)
-        if found := outcome.violation:
-            found = evolve(found, step=found.step or outcome.steps)
-            recording.violation(found.step, found.time_s, found.object, found.invariant, found.text)
+        recording = self.recording
+        end_s = self._simulation.now_s
+        for operation in outcome.operations:
+            result = (
+                f"ok {operation.result}"
+                if operation.outcome == "ok"
+                else operation.outcome or "open"
+            )
+            text = f"{operation.request} at node/{operation.node}: {result}"
+            returned_s = end_s if operation.returned_s is None else operation.returned_s
+            recording.event(
+                0, operation.invoked_s, "clients", "operation", text, returned_s=returned_s
+            )
+        if violation := outcome.violation:
+            violation = evolve(violation, step=violation.step or outcome.steps)
+            recording.violation(
+                violation.step,
+                violation.time_s,
+                violation.object,
+                violation.invariant,
+                violation.text,
+            )
 
     def _event(self, node: int, kind: str, text: str = "", **data: int) -> None:
         step, now_s = self._simulation.steps, self._simulation.now_s
@@ -257,12 +281,12 @@ class _Recorder(Watcher):
         The stepper can duplicate only a message that is in flight, so one that is replayed later
         is duplicated just before its earlier delivery.
         """
-        copies = Counter(packet for _, packet, has_landed in self._packets if has_landed)
+        copies = Counter(packet for _, packet, has_ended in self._packets if has_ended)
         steps = [[step] for step in self.steps]
         links: dict[tuple[int, int], list[Packet]] = {}
-        for index, packet, has_landed in self._packets:
+        for index, packet, has_ended in self._packets:
             link = links.setdefault((packet.source, packet.target), [])
-            if not has_landed:
+            if not has_ended:
                 link.append(packet)
                 continue
             position = f"{packet.source} {packet.target} {link.index(packet) + 1}"
@@ -274,13 +298,14 @@ class _Recorder(Watcher):
                 link.append(packet)
         return tuple(step for group in steps for step in group)
 
-    def _land(self, packet: Packet, fate: str) -> str:
+    def _record_fate(self, packet: Packet, fate: str) -> str:
         """Record the end of a message, and return the placeholder that ``trace`` fills in."""
         self._packets.append((len(self.steps), packet.original or packet, True))
         if packet.source != packet.target:
             ends = (f"node/{packet.source}", f"node/{packet.target}")
             step, now_s = self._simulation.steps, self._simulation.now_s
             received_s = None if fate in ("lost", "cut") else now_s
-            what = (message_kind(packet.message), _shown(packet.message)[:_TEXT_MAX])
-            self.recording.message(step, packet.sent_s, *ends, received_s, *what, fate)
+            kind = message_kind(packet.message)
+            text = _stable_repr(packet.message)[:_TEXT_MAX]
+            self.recording.message(step, packet.sent_s, *ends, received_s, kind, text, fate)
         return "{}"

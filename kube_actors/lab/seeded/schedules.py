@@ -34,7 +34,7 @@ def random_schedule(seed: int, setup: Setup, faults: Collection[str] = ()) -> Sc
     Raises:
         LabError: One of ``faults`` is unknown, or not supported.
     """
-    names = [n for n in GENERATED if not faults or CATALOGUE[n].group in faults]
+    names = [name for name in GENERATED if not faults or CATALOGUE[name].group in faults]
     for word in faults:
         if word in (*GENERATED, "disk-loss"):
             names.append(word)

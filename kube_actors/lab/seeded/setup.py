@@ -74,7 +74,8 @@ class Setup:
             "timeout_s": (0.001, 1_000_000),
         }
         for name, (least, most) in ranges.items():
-            if not least <= (value := getattr(self, name)) <= most:
+            value = getattr(self, name)
+            if not least <= value <= most:
                 raise LabError(f"{name} must be from {least:,} to {most:,}, not {value}")
         if self.route not in ROUTES:
             raise LabError(f"route must be one of {', '.join(ROUTES)}, not {self.route!r}")

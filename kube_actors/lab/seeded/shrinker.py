@@ -54,17 +54,22 @@ class Shrinker:
     def __init__(
         self, protocol: Protocol, seed: int, schedule: Schedule, setup: Setup, limit_s: float
     ) -> None:
-        self._protocol, self._seed, self._setup = protocol, seed, setup
-        self._schedule, self._outcome = schedule, simulate(protocol, seed, schedule, setup)
+        self._protocol = protocol
+        self._seed = seed
+        self._setup = setup
+        self._schedule = schedule
+        self._outcome = simulate(protocol, seed, schedule, setup)
         check_determinism(protocol, seed, schedule, setup)
         if self._outcome.violation is None:
             raise LabError(f"seed {seed} has no violation to shrink")
         self._violation: Violation = self._outcome.violation
-        self._limit_s, self._began_s, self._steps = limit_s, time.process_time(), 0
+        self._limit_s = limit_s
+        self._began_s = time.process_time()
+        self._steps = 0
 
     def run(self, mix: Mix | None) -> tuple[Schedule, Outcome]:
         """Shrink until nothing helps or the budget is spent; ``mix`` generated the run, if any."""
-        self._try(self._with_faults(()), grows=True)
+        self._try_schedule(self._with_faults(()), may_grow=True)
         if mix is not None and faults_of(self._schedule):
             self._regenerate(mix)
         before = None
@@ -72,33 +77,37 @@ class Shrinker:
             before = self._schedule
             self._truncate()
             self._minimize_faults()
-            while any(map(self._try, self._smaller_workloads())):
+            while any(map(self._try_schedule, self._smaller_workloads())):
                 self._truncate()
         self._minimize_faults(_shorter)
-        self._try(Schedule(faults_of(self._schedule)))
+        self._try_schedule(Schedule(faults_of(self._schedule)))
         return self._schedule, self._outcome
 
     def _is_spent(self, share: float = 1.0) -> bool:
         spent_s = max(time.process_time() - self._began_s, self._steps / _STEPS_PER_S)
         return spent_s >= share * self._limit_s
 
-    def _try(self, schedule: Schedule, *, grows: bool = False) -> bool:
+    def _try_schedule(self, schedule: Schedule, *, may_grow: bool = False) -> bool:
         if self._is_spent() or schedule == self._schedule:
             return False
         try:
             outcome = simulate(self._protocol, self._seed, schedule, self._setup)
         except LabError:
             return False  # Another mistake of the protocol must not hide this finding.
-        return self._offer(schedule, outcome, grows=grows)
+        return self._keep_if_failing(schedule, outcome, may_grow=may_grow)
 
-    def _offer(self, schedule: Schedule, outcome: Outcome, *, grows: bool = False) -> bool:
-        """Keep a run that fails in the same way; unless ``grows``, only if it is no larger."""
+    def _keep_if_failing(
+        self, schedule: Schedule, outcome: Outcome, *, may_grow: bool = False
+    ) -> bool:
+        """Keep a run that fails in the same way; unless ``may_grow``, only if it is no larger."""
         self._steps += outcome.steps + _RUN_STEPS
         if not outcome.violation or outcome.violation.invariant != self._violation.invariant:
             return False
-        if not grows and _size(schedule, outcome) > _size(self._schedule, self._outcome):
+        if not may_grow and _size(schedule, outcome) > _size(self._schedule, self._outcome):
             return False
-        self._schedule, self._outcome, self._violation = schedule, outcome, outcome.violation
+        self._schedule = schedule
+        self._outcome = outcome
+        self._violation = outcome.violation
         return True
 
     def _with_faults(self, entries: tuple[Entry, ...]) -> Schedule:
@@ -116,10 +125,8 @@ class Shrinker:
         """Search short runs of the same mix: removing an early fault changes all that follows."""
         random = Random(self._seed)
         for salt in range(1, _REGENERATIONS + 1):
-            if (
-                self._is_spent(0.4)
-                or len(_faults_before(self._schedule, self._violation)) <= _SMALL_ENOUGH
-            ):
+            faults = _faults_before(self._schedule, self._violation)
+            if self._is_spent(share=0.4) or len(faults) <= _SMALL_ENOUGH:
                 return
             end_s = max(rounded(self._duration_s() * random.uniform(0.4, 0.9)), 0.001)
             overrides = evolve(mix.overrides, salt=salt, duration_s=end_s)
@@ -128,36 +135,41 @@ class Shrinker:
                 trial = run_mix(self._protocol, self._seed, shorter, self._setup)
             except LabError:
                 return
-            self._offer(trial.schedule, trial.outcome)
+            self._keep_if_failing(trial.schedule, trial.outcome)
 
     def _truncate(self) -> None:
+        """Try to end the run, and its faults, right after the violation."""
         end_s = self._duration_s()
-        entries = tuple(
-            evolve(entry, for_s=max(round(end_s - entry.at_s, 7), 1e-7))
-            if entry.for_s and entry.end_s > end_s
-            else entry
-            for entry in _faults_before(self._schedule, self._violation)
-        )
-        self._try(with_overrides(self._with_faults(entries), duration_s=end_s))
+        entries = []
+        for entry in _faults_before(self._schedule, self._violation):
+            if entry.for_s and entry.end_s > end_s:
+                entry = evolve(entry, for_s=max(round(end_s - entry.at_s, 7), 1e-7))
+            entries.append(entry)
+        self._try_schedule(with_overrides(self._with_faults(tuple(entries)), duration_s=end_s))
 
     def _minimize_faults(self, *weaken: Callable[[Entry], Entry | None]) -> None:
-        minimize(
-            faults_of(self._schedule),
-            True,
-            lambda entries: self._try(self._with_faults(entries), grows=not weaken) or None,
-            weaken=weaken,
-            expired=self._is_spent,
-        )
+        """Remove and weaken faults by delta debugging; ``_try_schedule`` keeps the best run."""
+
+        def reproduce(entries: tuple[Entry, ...]) -> bool | None:
+            fails = self._try_schedule(self._with_faults(entries), may_grow=not weaken)
+            return True if fails else None
+
+        minimize(faults_of(self._schedule), True, reproduce, weaken=weaken, expired=self._is_spent)
 
     def _smaller_workloads(self) -> Iterator[Schedule]:
         """Yield runs with an earlier start of the faults, or fewer clients, keys or requests."""
-        overrides, entries = overrides_of(self._schedule), faults_of(self._schedule)
+        overrides = overrides_of(self._schedule)
+        entries = faults_of(self._schedule)
         setup = apply_overrides(self._setup, overrides)
         if not setup.clients:
             return
-        changes: list[dict[str, Any]] = [{"clients": n} for n in (1, 2) if n < setup.clients]
-        changes += [{"keys": 1}] if setup.keys > 1 else []
-        changes += [{"nodes": 3}] if overrides.nodes > 3 else []
+        changes: list[dict[str, Any]] = [
+            {"clients": count} for count in (1, 2) if count < setup.clients
+        ]
+        if setup.keys > 1:
+            changes.append({"keys": 1})
+        if overrides.nodes > 3:
+            changes.append({"nodes": 3})
         think_s = overrides.think_s or setup.think_s(Random(0))
         if 0 < 4 * think_s < self._duration_s():
             changes.append({"think_s": rounded(3 * think_s)})
@@ -165,7 +177,8 @@ class Shrinker:
         idle_s = min((entry.at_s for entry in entries if entry.at_s), default=0.0)
         if idle_s > max(self._duration_s() / 3, 0.001):
             earlier = (
-                evolve(e, at_s=round(max(e.at_s - rounded(idle_s / 2), 0), 7)) for e in entries
+                evolve(entry, at_s=round(max(entry.at_s - rounded(idle_s / 2), 0), 7))
+                for entry in entries
             )
             candidates.append(self._with_faults(tuple(earlier)))
         for salt in range(overrides.salt, overrides.salt + _SALTS):

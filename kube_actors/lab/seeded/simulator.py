@@ -91,13 +91,20 @@ class Simulation(Simulator):
     def __init__(
         self, protocol: Protocol, seed: int, setup: Setup, overrides: RunSetup = NO_OVERRIDES
     ) -> None:
-        setup, seed = apply_overrides(setup, overrides), seed + (overrides.salt << 64)
+        setup = apply_overrides(setup, overrides)
+        seed = seed + (overrides.salt << 64)
         disks = {number: Disk() for number in setup.ids}
+        # The nodes, the environment and the clients each get a random stream of their own.
         super().__init__(disks, Random(3 * seed + 1), setup.link_s, setup.disk_s)
-        self.protocol, self.setup, self.end_s = protocol, setup, setup.duration_s
-        self.cpu_s, self.network.ordered = setup.cpu_s, setup.ordered
-        self.node_random, self.steps = Random(3 * seed), 0
-        self.injector, self._overrides = LabInjector(self, setup), overrides
+        self.protocol = protocol
+        self.setup = setup
+        self.end_s = setup.duration_s
+        self.cpu_s = setup.cpu_s
+        self.network.ordered = setup.ordered
+        self.node_random = Random(3 * seed)
+        self.steps = 0
+        self.injector = LabInjector(self, setup)
+        self._overrides = overrides
         self._agreement = Agreement()
         self._nodes: list[Node] = []
         self._last_handler: object = None
@@ -157,14 +164,15 @@ class Simulation(Simulator):
         """List the nodes among which the next request is routed; none after the last request."""
         if len(self._clients.operations) >= self._requests_max:
             return []
-        running, share = self.running(), self._overrides.to_leaders
+        running = self.running()
+        share = self._overrides.to_leaders
         if share and self.now_s < self.setup.duration_s and self._client_random.random() < share:
-            return [n for n in running if self.hosts[n].status.role == "leader"] or running
+            return [node for node in running if self.hosts[node].status.role == "leader"] or running
         return running
 
     def leader(self) -> int:
         """Return the running leader with the highest term, or 0."""
-        hosts = [h for h in self.hosts.values() if h.node and h.status.role == "leader"]
+        hosts = [host for host in self.hosts.values() if host.node and host.status.role == "leader"]
         return max(hosts, key=lambda host: host.status.term).id if hosts else 0
 
     def client_of(self, request: Request) -> int:
@@ -174,7 +182,8 @@ class Simulation(Simulator):
     def _plan(self, schedule: Schedule) -> None:
         self._requests_max = math.inf
         for entry in schedule.entries:
-            fault, node = entry.fault, self.protocol.node
+            fault = entry.fault
+            node = self.protocol.node
             if isinstance(fault, Operations):
                 self._requests_max = fault.count
             elif isinstance(fault, RunSetup) and fault != self._overrides:
@@ -198,13 +207,15 @@ class Simulation(Simulator):
 
     def _check_progress(self) -> Violation | None:
         """Extend the run until each kind of request has completed after the last fault."""
-        recovery_s, healed_s = self._overrides.recovery_s, self.injector.healed_s
+        recovery_s = self._overrides.recovery_s
+        healed_s = self.injector.healed_s
         lost_data = any(host.disk.wiped or host.disk.damage for host in self.hosts.values())
         is_over = round(healed_s, 6) <= self.setup.duration_s <= self.end_s
         if not (recovery_s and self.setup.clients and is_over) or lost_data:
             return None
         self._evidence.checked.add("progress")
-        operations, deadline_s = self._clients.operations, healed_s + recovery_s
+        operations = self._clients.operations
+        deadline_s = healed_s + recovery_s
         while missing := unanswered(operations, healed_s, self.functions):
             if len(operations) >= self._requests_max or self.end_s > 5 * deadline_s:
                 break
@@ -225,8 +236,8 @@ class Simulation(Simulator):
 
     def _violated(self, invariant: str, text: str, host: Host) -> InvariantViolation:
         faults = tuple(str(active.fault) for active in self.active)
-        where = (self.now_s, self.steps, f"node/{host.id}", faults)
-        return InvariantViolation(Violation(invariant, text, *where))
+        violation = Violation(invariant, text, self.now_s, self.steps, f"node/{host.id}", faults)
+        return InvariantViolation(violation)
 
     # The simulator's hooks.
 
@@ -250,7 +261,8 @@ class Simulation(Simulator):
     ) -> None:
         """Run a handler, validate and carry out its effects, and check the invariants."""
         node: Any = host.node
-        out, watcher = self.new_effects(host), self.watcher
+        out = self.new_effects(host)
+        watcher = self.watcher
         self.steps += 1
         self._last_handler = handler
         try:
@@ -262,7 +274,7 @@ class Simulation(Simulator):
             if watcher:
                 watcher.on_handled(host.id, handler, cause, out)
         if returned is not None or not isinstance(status, Status):
-            raise _misuse(handler, returned, node)
+            raise _misuse_error(handler, returned, node)
         self._validate(handler, out)
         self.carry_out(host, out)
         if watcher:
@@ -287,14 +299,18 @@ class Simulation(Simulator):
     def answer(self, host: Host, out: Effects) -> None:
         """Carry a handler's replies and rejections to the clients."""
         for request_id, value in out.replies:
-            self._answer(host, self._last_handler, request_id, "ok", value)
+            self._reply_to_client(host, self._last_handler, request_id, "ok", value)
         for request_id in out.rejections:
-            self._answer(host, self._last_handler, request_id, "rejected", None)
+            self._reply_to_client(host, self._last_handler, request_id, "rejected", None)
 
-    def _answer(self, host: Host, handler: object, number: int, outcome: str, value: Any) -> None:
-        if type(number) is not int or not 0 < number <= len(self._clients.operations):
-            raise LabError(f"{locate(handler)} answered {number!r}, which is not a request's id")
-        self._clients.answer(host.id, number, outcome, value)
+    def _reply_to_client(
+        self, host: Host, handler: object, request_id: int, outcome: str, value: Any
+    ) -> None:
+        if type(request_id) is not int or not 0 < request_id <= len(self._clients.operations):
+            raise LabError(
+                f"{locate(handler)} answered {request_id!r}, which is not a request's id"
+            )
+        self._clients.answer(host.id, request_id, outcome, value)
 
 
 def unanswered(
@@ -312,10 +328,11 @@ def unanswered(
     return Counter(kind for kind in sent if kind in functions and kind not in served)
 
 
-def _misuse(handler: object, returned: object, node: Node) -> LabError:
+def _misuse_error(handler: object, returned: object, node: Node) -> LabError:
     if returned is None:
         return LabError(f"{locate(node.status)} must return a Status")
-    getattr(returned, "close", tuple)()
+    if hasattr(returned, "close"):  # A coroutine would warn that it was never awaited.
+        returned.close()
     return LabError(
         f"{locate(handler)} returned {type(returned).__name__}; a handler is a plain function "
         "that returns nothing and acts through out"

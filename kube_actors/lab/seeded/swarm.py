@@ -146,32 +146,39 @@ def draw_mix(
     vary: Collection[str],
 ) -> Mix:
     """Draw the mix of a seed from the faults ``names``; of ``SIZES`` it draws those in ``vary``."""
-    random, unit_s = Random(f"mix/{seed % VARIANT_STRIDE}"), profile.timeout_s
-    drawn, default = _draw_settings(random, profile), Setup()
-    settings = {
-        name: value
-        for name, value in drawn.items()
-        if (name in vary if name in SIZES else getattr(setup, name) == getattr(default, name))
-    }
+    random = Random(f"mix/{seed % VARIANT_STRIDE}")
+    unit_s = profile.timeout_s
+    drawn = _draw_settings(random, profile)
+    default = Setup()
+    settings = {}
+    for name, value in drawn.items():
+        is_free = name in vary if name in SIZES else getattr(setup, name) == getattr(default, name)
+        if is_free:
+            settings[name] = value
     if setup.route == "random" and profile.elects:
         settings["to_leaders"] = random.choice((0.0, 0.7, 0.9))
     overrides = faults.RunSetup(**settings, recovery_s=recovery_s(node, profile))
     end_s = round(_FAULTY_SHARE * (overrides.duration_s or setup.duration_s), 6)
-    nodes, style = overrides.nodes or setup.nodes, random.random()
-    rotation, rules = None, []
-    if style < (0.58 if profile.elects else 0.4) and "partition" in names and nodes > 2:
-        background = _draw_background(random, profile, nodes, names, 0.4)
+    nodes = overrides.nodes or setup.nodes
+    style = random.random()
+    rotation = None
+    rules = []
+    rotation_share = 0.58 if profile.elects else 0.4
+    if style < rotation_share and "partition" in names and nodes > 2:
+        background = _draw_background(random, profile, nodes, names, share=0.4)
         rotation = _draw_rotation(random, profile, names)
-        rules = _draw_rules(random, profile, names, random.choice((0, 0, 1)))
+        rules = _draw_rules(random, profile, names, count=random.choice((0, 0, 1)))
     elif style < 0.7 and {"kill", "straggler"} <= {*names}:
         background, rules = _draw_races(random, profile)
     else:
-        background = _draw_background(random, profile, nodes, names, 1.0)
-        rules = _draw_rules(random, profile, names, random.choice((1, 2, 2, 3)))
+        background = _draw_background(random, profile, nodes, names, share=1.0)
+        rules = _draw_rules(random, profile, names, count=random.choice((1, 2, 2, 3)))
         if "partition" in names and random.random() < 0.4:  # Keeps elections coming.
-            rules.append(Rule("partition", "time", "leader", 1.5 * unit_s, unit_s))
-        elif rules and all(rule.trigger != "time" for rule in rules):  # Theirs may never come.
-            rules.append(Rule(rules[0].fault, "time", "leader", 1.5 * unit_s, 3 * unit_s))
+            rules.append(Rule("partition", "time", "leader", lasts_s=1.5 * unit_s, gap_s=unit_s))
+        elif rules and all(rule.trigger != "time" for rule in rules):  # Events may never come.
+            rules.append(
+                Rule(rules[0].fault, "time", "leader", lasts_s=1.5 * unit_s, gap_s=3 * unit_s)
+            )
     if "redeliver" in names and profile.messages and random.random() < 0.3:
         rules.append(_draw_replay(random, profile))
     return Mix(overrides, background, tuple(rules), rotation, unit_s, end_s)
@@ -187,40 +194,46 @@ def _draw_rotation(random: Random, profile: Profile, names: Collection[str]) -> 
     cuts = pick((("partition",), ("partition",), ("partition", "hold"), ("hold",)))
     restart_faults = tuple(name for name in ("kill", "power-loss") if name in names)
     return Rotation(
-        cuts if "hold" in names else ("partition",),
-        triggers,
-        pick((0.1, 1, 2)) * profile.timeout_s * (1 if profile.elects else 0.4),
-        pick((0, 0.5, 0.9)) if restart_faults else 0,
-        restart_faults,
+        cuts=cuts if "hold" in names else ("partition",),
+        triggers=triggers,
+        dwell_s=pick((0.1, 1, 2)) * profile.timeout_s * (1 if profile.elects else 0.4),
+        restarts=pick((0, 0.5, 0.9)) if restart_faults else 0,
+        restart_faults=restart_faults,
     )
 
 
 def _draw_races(random: Random, profile: Profile) -> tuple[tuple[faults.Fault, ...], list[Rule]]:
-    """Let rivals overlap on a slow network, while nodes restart right after they have answered."""
-    pick, unit_s = random.choice, profile.timeout_s
+    """Let proposers compete on a slow network, while nodes restart right after they acknowledge."""
+    pick = random.choice
+    unit_s = profile.timeout_s
     delay_s = rounded(pick((0.3, 0.6, 1.2)) * unit_s * (1 if profile.elects else 0.3))
-    kind = pick(
-        ("", pick([m for m in profile.messages if m not in profile.acknowledgements] or [""]))
-    )
+    requests = [kind for kind in profile.messages if kind not in profile.acknowledgements]
+    request_kind = pick(requests or [""])
+    kind = pick(("", request_kind))  # "" delays every kind of message.
     background = (faults.Straggler("node/*", pick((0.5, 1.0)), delay_s, message=kind),)
     target = pick(("subject", "victim"))
-    answers = [f"send {kind}" for kind in profile.acknowledgements] or ["rare"]
+    ack_triggers = [f"send {kind}" for kind in profile.acknowledgements] or ["rare"]
     rules = [
-        Rule("kill", trigger, target, 0.002 * unit_s, 0.002 * unit_s)
-        for trigger in random.sample(answers, (len(answers) + 1) // 2)
+        Rule("kill", trigger, target, lasts_s=0.002 * unit_s, gap_s=0.002 * unit_s)
+        for trigger in random.sample(ack_triggers, (len(ack_triggers) + 1) // 2)
     ]
     if profile.elects:
-        rules.append(Rule("kill", "elected", "subject", 0.01 * unit_s, 0.01 * unit_s, 3 * unit_s))
+        brief_s = 0.01 * unit_s
+        rules.append(
+            Rule("kill", "elected", "subject", lasts_s=brief_s, gap_s=brief_s, lag_s=3 * unit_s)
+        )
     return background, rules
 
 
 def _draw_replay(random: Random, profile: Profile) -> Rule:
     """Answer a node's new round with the responses to an old one, or replay old requests."""
-    pick, unit_s = random.choice, profile.timeout_s
+    pick = random.choice
+    unit_s = profile.timeout_s
     if random.random() < 0.3:
         return Rule("redeliver", "time", "any", unit_s, unit_s / 2, message=pick(profile.messages))
     trigger = pick(("broadcast", "broadcast", "elected")) if profile.elects else "broadcast"
-    lag_s, kind = 0.3 * unit_s if trigger == "elected" else 0.0, pick(profile.acknowledgements)
+    lag_s = 0.3 * unit_s if trigger == "elected" else 0.0
+    kind = pick(profile.acknowledgements)
     return Rule("redeliver", trigger, "subject", unit_s, unit_s / 2, lag_s, kind)
 
 
@@ -232,7 +245,8 @@ def _draw_rules(random: Random, profile: Profile, names: Collection[str], count:
 
 def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
     """Draw a workload, and latencies under which any working protocol makes progress."""
-    unit_s, pick = profile.timeout_s, random.choice
+    unit_s = profile.timeout_s
+    pick = random.choice
     link_s = min(unit_s / 20, 0.01)
     settings = {
         "nodes": pick((3, 3, 3, 3, 5)) if profile.takes_five else 0,
@@ -255,33 +269,42 @@ def _draw_settings(random: Random, profile: Profile) -> dict[str, Any]:
 def _draw_background(
     random: Random, profile: Profile, nodes: int, names: Collection[str], share: float
 ) -> tuple[faults.Fault, ...]:
-    pick, every, one = random.choice, "node/*", f"node/{random.randint(1, nodes)}"
+    """Draw the faults that last for the whole faulty phase; ``share`` scales their chances."""
+    pick = random.choice
+    all_nodes = "node/*"
+    one_node = f"node/{random.randint(1, nodes)}"
 
     def time_s(*timeouts: float) -> float:
         return rounded(pick(timeouts) * profile.timeout_s)
 
     def slow_kind() -> faults.Fault:
         kind = pick(profile.messages or ("",))
-        return faults.Straggler(every, pick((0.3, 0.6, 0.9)), time_s(0.5, 1.5, 4), message=kind)
+        return faults.Straggler(all_nodes, pick((0.3, 0.6, 0.9)), time_s(0.5, 1.5, 4), message=kind)
 
-    replay = faults.Straggler(every, pick((0.05, 0.3)), time_s(0.3, 2, 8), duplicate=True)
+    replay = faults.Straggler(all_nodes, pick((0.05, 0.3)), time_s(0.3, 2, 8), duplicate=True)
     candidates = (
-        (0.35, faults.Straggler(every, pick((0.1, 0.3, 0.6)), time_s(0.3, 1, 4))),
+        (0.35, faults.Straggler(all_nodes, pick((0.1, 0.3, 0.6)), time_s(0.3, 1, 4))),
         (0.3, slow_kind()),
         (0.2, slow_kind()),
         (0.25 / share if "duplicate" in names else 0, replay),
-        (0.1, faults.Duplicate(every, pick((0.1, 0.4)))),
-        (0.25, faults.Loss(every, pick((0.03, 0.1, 0.3)))),
+        (0.1, faults.Duplicate(all_nodes, pick((0.1, 0.4)))),
+        (0.25, faults.Loss(all_nodes, pick((0.03, 0.1, 0.3)))),
         (0.2, faults.Jitter(min(time_s(0.1, 0.3), 10))),
-        (0.25 / share, faults.DiskSlow(pick((every, every, one)), time_s(0.05, 0.15, 0.4))),
+        (
+            0.25 / share,
+            faults.DiskSlow(pick((all_nodes, all_nodes, one_node)), time_s(0.05, 0.15, 0.4)),
+        ),
     )
     return tuple(
-        f for chance, f in candidates if random.random() < share * chance and f.name in names
+        fault
+        for chance, fault in candidates
+        if random.random() < share * chance and fault.name in names
     )
 
 
 def _draw_rule(random: Random, name: str, profile: Profile) -> Rule:
-    pick, unit_s = random.choice, profile.timeout_s
+    pick = random.choice
+    unit_s = profile.timeout_s
     triggers = _TRIGGERS | (_LEADER_TRIGGERS if profile.elects else {})
     (trigger,) = random.choices([*triggers], [*triggers.values()])
     if trigger in ("send", "receive"):
@@ -289,7 +312,7 @@ def _draw_rule(random: Random, name: str, profile: Profile) -> Rule:
     target = pick(("subject",) * 5 + ("leader", "several"))
     if trigger == "time":
         target = pick(("leader", "leader", "any", "any", "several"))
-    stops = name in ("kill", "power-loss", "crash-in-write")
-    lasts = pick((0.01, 0.01, 0.01, 0.3, 1.5) if stops else (0.5, 1.5, 1.5, 3))
+    stops_node = name in ("kill", "power-loss", "crash-in-write")
+    duration = pick((0.01, 0.01, 0.01, 0.3, 1.5) if stops_node else (0.5, 1.5, 1.5, 3))
     gap = pick((0.1, 0.5, 2) if target == "subject" else (0.3, 1, 3))
-    return Rule(name, trigger, target, lasts * unit_s, gap * unit_s, pick((0, 0, 0.1)) * unit_s)
+    return Rule(name, trigger, target, duration * unit_s, gap * unit_s, pick((0, 0, 0.1)) * unit_s)

@@ -22,7 +22,8 @@ def guarded(machine: GroupMachine | ModelMachine) -> Iterator[None]:
         machine.driver.node_class if isinstance(machine, GroupMachine) else type(machine.model)
     )
     isolation = no_shared_state(owner) if isinstance(machine, GroupMachine) else nullcontext()
-    token, failure = _IS_GUARDED.set(True), None
+    token = _IS_GUARDED.set(True)
+    failure = None
     try:
         with handler_watchdog(owner), isolation:
             try:

@@ -81,12 +81,15 @@ class GroupMachine:
     """Applies steps to the states of a protocol."""
 
     def __init__(self, driver: Driver, recorded: bool) -> None:
-        self.driver, self._recorded = driver, recorded
+        self.driver = driver
+        self._recorded = recorded
 
     def initial(self) -> GroupState:
         """Return the first state: all nodes started, or all down when replaying a seeded run."""
         state = GroupState(tuple(Process(node) for node in self.driver.ids))
-        for node in () if self._recorded else self.driver.ids:
+        if self._recorded:
+            return state
+        for node in self.driver.ids:
             is_last = node == self.driver.ids[-1]
             state = self._handle(
                 state, Step("restart", (node,)), node, ("restart",), checks=is_last
@@ -96,14 +99,14 @@ class GroupMachine:
     def enabled(self, state: GroupState) -> Iterator[str]:
         """Yield the possible steps; a client's write uses its request ID as the value."""
         for message, position in state.positions():
-            for action in ("deliver", "drop", "duplicate")[
-                0 if state.can_deliver(message) else 1 :
-            ]:
+            actions = ["deliver"] if state.can_deliver(message) else []
+            for action in (*actions, "drop", "duplicate"):
                 yield str(Step(action, (message.source, message.target, position)))
         for process in state.processes:
             if process.node is not None:
                 yield from (str(Step("timeout", (process.id, name))) for name in process.timers)
-                yield from [f"sync {process.id}"] if process.writes else ()
+                if process.writes:
+                    yield f"sync {process.id}"
                 if "read" in process.node.functions:
                     yield f"read {process.id}"
                 if "write" in process.node.functions:
@@ -170,7 +173,11 @@ class GroupMachine:
     def _find(self, state: GroupState, source: int, target: int, position: int) -> Message:
         self.process(state, source)
         self.process(state, target)
-        link = [m for m in state.messages if m.source == source and m.target == target]
+        link = [
+            message
+            for message in state.messages
+            if message.source == source and message.target == target
+        ]
         if not 1 <= position <= len(link):
             raise LabError(
                 f"there is no message at position {position} from {source} to {target}: "
@@ -210,24 +217,24 @@ class GroupMachine:
             return ("timer", arguments[1])
         if step.action not in process.node.functions:
             raise LabError(f"the protocol takes only {', '.join(process.node.functions)}")
-        number = next_request_id(state) if step.id is None else step.id
-        if any(request.id == number for _, request, _ in state.observer.history):
-            raise LabError(f"there is already a request with the ID {number}")
+        request_id = next_request_id(state) if step.id is None else step.id
+        if any(request.id == request_id for _, request, _ in state.observer.history):
+            raise LabError(f"there is already a request with the ID {request_id}")
         value = None if step.action == "read" else arguments[-1]
         expected = arguments[1] if step.action == "cas" else None
-        return ("request", Request(number, step.action, value, step.key, expected))
+        return ("request", Request(request_id, step.action, value, step.key, expected))
 
     def _handle(
-        self, state: GroupState, step: Step, node: int, given: Input, *, checks: bool = True
+        self, state: GroupState, step: Step, node: int, node_input: Input, *, checks: bool = True
     ) -> GroupState:
         process = self.process(state, node)
-        if process.node is None and given[0] != "restart":
+        if process.node is None and node_input[0] != "restart":
             raise LabError(f"node {node} is down; restart it first")
         if step.clock is not None:
             process = evolve(process, now_s=step.clock)
-        process, output = self.driver.apply(process, given, step.draws)
+        process, output = self.driver.apply(process, node_input, step.draws)
         processes = _with_process(state, process).processes
-        observer = state.observer.after(node, request_of(given), output)
+        observer = state.observer.after(node, request_of(node_input), output)
         if observer.violation is None and checks:
             running = [peer.node for peer in processes if peer.node is not None]
             violation = check_invariants(self.driver.node_class.invariants, running)
@@ -283,16 +290,18 @@ class ModelMachine:
         return ModelState(value, violation), text, text
 
     def _successors(self, state: ModelState) -> dict[str, Hashable]:
-        found: dict[str, Hashable] = {}
+        successors: dict[str, Hashable] = {}
         try:
             for label, value in self.model.steps(state.value):
                 words = label if isinstance(label, tuple) else (label,)
                 text = " ".join(word if isinstance(word, str) else show(word) for word in words)
                 # Steps with equal labels are told apart by a number.
-                found[f"{text} #{len(found) + 1}" if text in found else text] = value
+                if text in successors:
+                    text += f" #{len(successors) + 1}"
+                successors[text] = value
         except Exception as error:
             raise LabError(describe_error(error)) from error
-        return found
+        return successors
 
 
 def load_machine(subject: Subject) -> GroupMachine | ModelMachine:

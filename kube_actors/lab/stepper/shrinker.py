@@ -23,6 +23,9 @@ from kube_actors.lab.system import RaftTimers, Subject
 
 _ROUTINE: Final = (*REQUESTS, "timeout", "deliver", "duplicate", "sync")
 _PAIRS_UP_TO: Final = 40
+_TAG_LINK: Final = 1
+_TAG_KIND: Final = 2
+"""Positions in a message's tag, which is (action, link, kind, ordinal)."""
 
 
 @frozen
@@ -71,15 +74,19 @@ class _Shrinker:
         steps_max: int,
         expired: Callable[[], bool],
     ) -> None:
-        self._subject, self._machine = subject, machine
-        self._steps_left, self._expired = steps_max, expired
+        self._subject = subject
+        self._machine = machine
+        self._steps_left = steps_max
+        self._expired = expired
         self._best: list[_Checkpoint] = []
-        self._known: set[Any] = set()
+        self._best_tags: set[Any] = set()
         self._ids = count()
 
     def result(self) -> Trace | None:
         is_model = isinstance(self._machine, ModelMachine)
-        steps = tuple(a.step.action if is_model else str(a.step) for a in self._actions())
+        steps = tuple(
+            action.step.action if is_model else str(action.step) for action in self._actions()
+        )
         return Trace(self._subject, steps) if self._best else None
 
     def run(self, texts: Sequence[str]) -> None:
@@ -98,7 +105,8 @@ class _Shrinker:
                 for kinds in (REQUESTS, ("timeout",), _ROUTINE):
                     self._remove_chunks(kinds, finest)
             self._remove_chunks((), size)
-            if size == len(self._best) <= _PAIRS_UP_TO:
+            is_stuck = size == len(self._best)
+            if is_stuck and size <= _PAIRS_UP_TO:
                 self._remove_pairs()
 
     def _actions(self) -> list[_Action]:
@@ -108,7 +116,9 @@ class _Shrinker:
         """Remove actions of some kinds, or of any, in halving chunks down to ``1 / finest``."""
         size = len(self._best)
         while True:
-            ids = [a.id for a in self._actions() if not kinds or a.step.action in kinds]
+            ids = [
+                action.id for action in self._actions() if not kinds or action.step.action in kinds
+            ]
             size = min(size, len(ids))
             if not size or size * finest < len(ids):
                 return
@@ -121,30 +131,31 @@ class _Shrinker:
         ids = [action.id for action in self._actions()]
         for index, first in enumerate(ids):
             for second in ids[index : index + 4]:
-                self._known = set()
+                self._best_tags = set()
                 self._remove({first, second})
 
     def _remove(self, ids: set[Hashable]) -> None:
         actions = self._actions()
-        first = next((i for i, action in enumerate(actions) if action.id in ids), None)
+        first = next((index for index, action in enumerate(actions) if action.id in ids), None)
         if first is not None:
-            rest = [action for action in actions[first:] if action.id not in ids]
-            self._attempt(self._machine, self._best[: first + 1], rest)
+            remaining = [action for action in actions[first:] if action.id not in ids]
+            self._attempt(self._machine, self._best[: first + 1], remaining)
 
     def _simplify_subject(self) -> None:
         """Try the steps without clocks and ticks, and with writes that finish at once."""
         if isinstance(self._machine, ModelMachine):
             return
         if self._subject.recorded and not self._machine.driver.read_clock:
-            self._switch(evolve(self._subject, recorded=False), list(self._untimed()))
+            self._try_subject(evolve(self._subject, recorded=False), list(self._untimed()))
         if self._subject.slow_disks:
-            self._switch(evolve(self._subject, slow_disks=False), list(self._without_syncs()))
+            self._try_subject(evolve(self._subject, slow_disks=False), list(self._without_syncs()))
 
-    def _switch(self, subject: Subject, actions: Sequence[_Action]) -> None:
+    def _try_subject(self, subject: Subject, actions: Sequence[_Action]) -> None:
         try:
             machine = load_machine(subject)
             if self._attempt(machine, [], actions):
-                self._subject, self._machine = subject, machine
+                self._subject = subject
+                self._machine = machine
         except LabError:  # Such as Raft's lease reads, which need the ticks.
             return
 
@@ -163,8 +174,12 @@ class _Shrinker:
                     has_output = (before.messages, before.writes) != (after.messages, after.writes)
                     if not has_output and old.status().role == new.status().role:
                         continue
-                    timer = "heartbeat" if new.status().role == "leader" else "check-quorum"
-                    timer = timer if old.status().role == "leader" else "election"
+                    if old.status().role != "leader":
+                        timer = "election"
+                    elif new.status().role == "leader":
+                        timer = "heartbeat"
+                    else:
+                        timer = "check-quorum"
                     step = Step("timeout", (node, timer))
             yield evolve(after.action, step=step)
 
@@ -173,7 +188,9 @@ class _Shrinker:
         writers: dict[Hashable, Hashable] = {}
         for action in self._actions():
             cause = action.cause
-            cause = cause and (writers.get(cause[0], cause[0]), *cause[1:])
+            if cause:
+                origin, *details = cause
+                cause = (writers.get(origin, origin), *details)
             if action.step.action == "sync":
                 writers[action.id] = cause[0]
             else:
@@ -190,25 +207,30 @@ class _Shrinker:
         for action in actions:
             if path[-1].state.violation:
                 break
-            self._take(machine, path, action)
-        violation, best = path[-1].state.violation, self._best or path
+            self._apply_action(machine, path, action)
+        violation = path[-1].state.violation
+        best = self._best or path
         if not violation or len(path) > len(best):
             return False
         if _signature(violation) != _signature(best[-1].state.violation):
             return False
         self._best = path
-        self._known = {tag for checkpoint in path for tag in checkpoint.messages}
-        self._known.update(tag for end in path for tags in end.writes.values() for tag in tags)
+        self._best_tags = {tag for checkpoint in path for tag in checkpoint.messages}
+        for checkpoint in path:
+            self._best_tags.update(*checkpoint.writes.values())
         return True
 
-    def _take(
+    def _apply_action(
         self, machine: GroupMachine | ModelMachine, path: list[_Checkpoint], action: _Action
     ) -> None:
+        """Extend ``path`` by an action, or skip the action if it is no longer possible."""
         is_model = isinstance(machine, ModelMachine)
-        for bound in [action] if is_model else self._bind(path[-1], action):
+        bound_actions = [action] if is_model else self._bind(path[-1], action)
+        for bound in bound_actions:
             self._steps_left -= 1
             if self._steps_left < 0 or self._expired():
                 raise _BudgetSpentError
+            # The recorded random draws may no longer fit, so the step is also tried without them.
             for step in dict.fromkeys([bound.step, evolve(bound.step, draws=None)]):
                 try:
                     if isinstance(machine, ModelMachine):
@@ -220,32 +242,37 @@ class _Shrinker:
                 path.append(_checkpoint(path[-1], _Action(bound.id, step, bound.cause), state))
                 break
 
-    def _bind(self, at: _Checkpoint, action: _Action) -> list[_Action]:
+    def _bind(self, checkpoint: _Checkpoint, action: _Action) -> list[_Action]:
         """Find an action's message or write, or else a similar one that the best path lacks."""
         step, cause = action.step, action.cause
         arguments: Any = step.arguments
         if step.action == "sync":
-            tags = at.writes.get(arguments[0], ())
+            tags = checkpoint.writes.get(arguments[0], ())
             if cause in tags:
                 earlier = tags[: tags.index(cause)]
                 return [*(_Action(next(self._ids), step, tag) for tag in earlier), action]
-            return [evolve(action, cause=tag) for tag in tags[:1] if tag not in self._known]
+            if tags and tags[0] not in self._best_tags:
+                return [evolve(action, cause=tags[0])]
+            return []
         if step.action not in ("deliver", "drop", "duplicate"):
             return [action]
-        link = [tag for tag in at.messages if tag[1] == arguments[:2]]
+        source, target, position = arguments
+        link = [tag for tag in checkpoint.messages if tag[_TAG_LINK] == (source, target)]
         if cause is None:
-            cause = next(iter(link[arguments[2] - 1 :]), None)
+            cause = next(iter(link[position - 1 :]), None)
         elif cause not in link:
-            cause = next((t for t in link if t[2] == cause[2] and t not in self._known), None)
+            same_kind = [tag for tag in link if tag[_TAG_KIND] == cause[_TAG_KIND]]
+            cause = next((tag for tag in same_kind if tag not in self._best_tags), None)
         if cause is None:
             return []
-        step = evolve(step, arguments=(*arguments[:2], link.index(cause) + 1))
+        step = evolve(step, arguments=(source, target, link.index(cause) + 1))
         return [_Action(action.id, step, cause)]
 
 
 def _checkpoint(before: _Checkpoint | None, action: _Action, state: Any) -> _Checkpoint:
     """Tag new messages as (action, link, kind, ordinal), and writes as (action, ordinal)."""
-    tags, writes = (list(before.messages), dict(before.writes)) if before else ([], {})
+    tags = list(before.messages) if before else []
+    writes = dict(before.writes) if before else {}
     if action.cause and action.step.action in ("deliver", "drop"):
         tags.remove(action.cause)
     sent: Sequence[Message] = getattr(state, "messages", ())[len(tags) :]
@@ -253,10 +280,13 @@ def _checkpoint(before: _Checkpoint | None, action: _Action, state: Any) -> _Che
     tags += [(action.id, *key, keys[:index].count(key)) for index, key in enumerate(keys)]
     for process in getattr(state, "processes", ()):
         if before is None or process is not before.state.processes[process.id - 1]:
-            kept = writes.get(process.id, ())[action.step.action == "sync" :]
-            kept = () if action.step.action == "restart" or process.node is None else kept
-            new = range(len(process.writes) - len(kept))
-            writes[process.id] = (*kept, *((action.id, ordinal) for ordinal in new))
+            pending = writes.get(process.id, ())
+            if action.step.action == "restart" or process.node is None:
+                pending = ()
+            elif action.step.action == "sync":
+                pending = pending[1:]
+            ordinals = range(len(process.writes) - len(pending))
+            writes[process.id] = (*pending, *((action.id, ordinal) for ordinal in ordinals))
     return _Checkpoint(state, action, tuple(tags), writes)
 
 

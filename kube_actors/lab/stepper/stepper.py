@@ -92,7 +92,8 @@ class Stepper:
             LabError: The file is not a trace, or one of its steps is not possible.
         """
         if not isinstance(trace, Trace):
-            path, trace = trace, Trace.read(trace)
+            path = trace
+            trace = Trace.read(trace)
             if source is None and ":" in trace.subject.name:
                 raise LabError(
                     f"{path} is a trace of {trace.subject.name}; to run that code, "
@@ -189,18 +190,26 @@ class Stepper:
         """
         start = self.moment
         for node in among or ():
-            self._group().process(start.state, node)
-        members = self._group().driver.ids if among is None else among
+            self._require_protocol().process(start.state, node)
+        members = self._require_protocol().driver.ids if among is None else among
         with guarded(self.machine):
             for _ in range(STABILIZE_STEPS_MAX):
                 state = self._state()
-                writers = (p.id for p in state.processes if p.writes and p.id in members)
-                inside = (m for m in state.messages if m.source in members and m.target in members)
+                writers = (
+                    process.id
+                    for process in state.processes
+                    if process.writes and process.id in members
+                )
+                among_members = (
+                    message
+                    for message in state.messages
+                    if message.source in members and message.target in members
+                )
                 if until():
                     return
                 if writer := next(writers, None):
                     self.sync(writer)
-                elif message := next(filter(state.can_deliver, inside), None):
+                elif message := next(filter(state.can_deliver, among_members), None):
                     self.deliver(message.source, message.target)
                 else:
                     return
@@ -245,17 +254,17 @@ class Stepper:
 
     def node(self, node: int) -> Any:
         """Return a running node, to read its attributes; earlier moments share it."""
-        found = self._group().process(self._state(), node).node
-        if found is None:
+        instance = self._require_protocol().process(self._state(), node).node
+        if instance is None:
             raise LabError(f"node {node} is down")
-        return found
+        return instance
 
     def status(self, node: int) -> Status:
         """Return a node's role, term and log. A node that is ``down`` shows what its disk holds."""
-        process = self._group().process(self._state(), node)
+        process = self._require_protocol().process(self._state(), node)
         if process.node is not None:
             return process.node.status()
-        _, output = self._group().driver.apply(process, ("restart",))
+        _, output = self._require_protocol().driver.apply(process, ("restart",))
         return evolve(output.status, role="down")
 
     @property
@@ -278,7 +287,11 @@ class Stepper:
     @property
     def replies(self) -> dict[int, Any]:
         """The value of each reply that a client has got, by the ID of its request."""
-        return {r.id: value for kind, r, value in self._state().observer.history if kind == "ok"}
+        return {
+            request.id: value
+            for kind, request, value in self._state().observer.history
+            if kind == "ok"
+        }
 
     @property
     def violation(self) -> Violation | None:
@@ -311,28 +324,29 @@ class Stepper:
         for process in self._state().processes:
             status = self.status(process.id)
             words = [f"node/{process.id}", status.role or "up"]
-            words += [f"term {status.term}"] if status.term else []
+            if status.term:
+                words.append(f"term {status.term}")
             if status.log:
                 log = [entry if isinstance(entry, str) else show(entry) for entry in status.log]
                 words += ["log", *log[: status.committed], "|", *log[status.committed :]]
             lines.append(" ".join(words))
         return "\n".join(lines)
 
-    def _group(self) -> GroupMachine:
+    def _require_protocol(self) -> GroupMachine:
         if isinstance(self.machine, ModelMachine):
             raise LabError(f"{self.subject.name} is a plain model; use enabled, step and state")
         return self.machine
 
     def _state(self) -> GroupState:
-        self._group()
+        self._require_protocol()
         state: GroupState = self.moment.state
         return state
 
     def _take(self, action: str, *arguments: int | str) -> None:
-        self._group()
+        self._require_protocol()
         self.step(str(Step(action, arguments)))
 
     def _request(self, step: Step) -> int:
-        number = next_request_id(self._state())
+        request_id = next_request_id(self._state())
         self.step(str(step))
-        return number
+        return request_id

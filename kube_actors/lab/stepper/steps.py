@@ -57,7 +57,8 @@ class Step:
         """The node that takes the step; None for a step of the network."""
         if self.action in ("drop", "duplicate", "partition", "heal"):
             return None
-        return int(self.arguments[self.action == "deliver"] or 0)
+        node = self.arguments[1] if self.action == "deliver" else self.arguments[0]
+        return int(node or 0)
 
     def __str__(self) -> str:
         words = [self.action, *("none" if word is None else str(word) for word in self.arguments)]
@@ -65,13 +66,16 @@ class Step:
             words.pop()
         draws = ",".join(map(repr, self.draws)) if self.draws else None
         named = zip(_NAMED, (self.key or None, self.id, self.clock, draws), strict=True)
-        return shlex.join([*words, *(f"{n}={value}" for n, value in named if value is not None)])
+        return shlex.join(
+            [*words, *(f"{name}={value}" for name, value in named if value is not None)]
+        )
 
 
 def parse_step(text: str) -> Step:
     """Parse a step such as ``deliver 1 2``. Raises LabError."""
+    has_quoting = "'" in text or '"' in text or "\\" in text
     try:
-        action, *words = shlex.split(text) if {*"'\"\\"} & {*text} else text.split()
+        action, *words = shlex.split(text) if has_quoting else text.split()
     except ValueError:
         raise LabError(f"{text!r} is not a step; the actions are {', '.join(USAGE)}") from None
     if action not in USAGE:
@@ -81,7 +85,8 @@ def parse_step(text: str) -> Step:
             raise LabError(f"expected groups of nodes, as in 'partition 1,2 3', got {text!r}")
         return Step(action, tuple(words))
     names = USAGE[action].split()[1:]
-    if "[POSITION]" in names and (len(words) == 2 or "=" in "".join(words[2:3])):
+    omits_position = len(words) == 2 or (len(words) > 2 and "=" in words[2])
+    if "[POSITION]" in names and omits_position:
         words.insert(2, "1")
     try:
         arguments = tuple(map(_argument, names, words))

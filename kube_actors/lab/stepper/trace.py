@@ -42,7 +42,8 @@ class Trace:
             document = read_document(Path(path))
             if not isinstance(document.value, dict) or "version" not in document.value:
                 raise document.error("expected a trace, with version, protocol, nodes and steps")
-            if isinstance(version := document.value["version"], int) and version != VERSION:
+            version = document.value["version"]
+            if isinstance(version, int) and version != VERSION:
                 raise document.error(f"this release reads only version {VERSION}", "version")
             file = document.convert(lambda value: _CONVERTER.read(_File, value))
         except InputError as error:

@@ -13,9 +13,10 @@ def first_conflict(statuses: Collection[Status], violation: Violation | None) ->
     The entry that violates agreement comes first, since the other node may have overwritten its
     own. Then come committed entries, because uncommitted ones also differ in correct runs.
     """
-    is_agreement = violation is not None and violation.invariant == "agreement"
-    if violation and is_agreement and (found := re.search(r" at index (\d+),", violation.text)):
-        return int(found[1]) - 1
+    if violation is not None and violation.invariant == "agreement":
+        match = re.search(r" at index (\d+),", violation.text)
+        if match:
+            return int(match[1]) - 1
     committed = [status.log[: status.committed] for status in statuses]
     for logs in (committed, [status.log for status in statuses]):
         for index in range(max(map(len, logs), default=0)):

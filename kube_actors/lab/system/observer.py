@@ -43,29 +43,35 @@ class Observer:
         ``request`` is the client request that the node handled, or None for any other input.
         """
         history = self.history if request is None else (*self.history, ("invoke", request, None))
-        before = len(history)
-        answers = [("ok", *reply) for reply in output.replies]
-        for kind, number, value in [*answers, *(("fail", n, None) for n in output.rejections)]:
-            asked = [sent for _, sent, _ in history if sent.id == number]
-            if len(asked) == 1:
-                history = (*history, (kind, asked[0], value))
-        log, known = tuple(output.status.log[: output.status.committed]), self.committed
+        first_outcome = len(history)
+        outcomes = [("ok", *reply) for reply in output.replies]
+        outcomes += [("fail", request_id, None) for request_id in output.rejections]
+        for kind, request_id, value in outcomes:
+            occurrences = [sent for _, sent, _ in history if sent.id == request_id]
+            if len(occurrences) == 1:  # It was invoked, and has no outcome yet.
+                history = (*history, (kind, occurrences[0], value))
+        log = tuple(output.status.log[: output.status.committed])
+        committed = self.committed
         violation = self.violation
         if violation is None and output.error:
             violation = Violation("exception", output.error)
-        if violation is None and log[: len(known)] != known[: len(log)]:
-            index = next(i for i, (a, b) in enumerate(zip(log, known, strict=False)) if a != b)
+        if violation is None and log[: len(committed)] != committed[: len(log)]:
+            index = next(index for index, entry in enumerate(log) if entry != committed[index])
             text = (
                 f"node/{node} committed {show(log[index])} at index {index + 1}, "
-                f"where {show(known[index])} was committed before"
+                f"where {show(committed[index])} was committed before"
             )
             violation = Violation("agreement", text)
         # A write that has just succeeded fits at the end of any order, and a rejected read is void.
         harmless = (("ok", "write"), ("fail", "read"))
-        keys = {r.key for kind, r, _ in history[before:] if (kind, r.function) not in harmless}
+        keys = {
+            completed.key
+            for kind, completed, _ in history[first_outcome:]
+            if (kind, completed.function) not in harmless
+        }
         if violation is None and keys:
             violation = _check_history(history, keys)
-        return Observer(history, known + log[len(known) :], violation)
+        return Observer(history, committed + log[len(committed) :], violation)
 
 
 def _check_history(history: Sequence[tuple[str, Request, Any]], keys: set[int]) -> Violation | None:
@@ -78,16 +84,16 @@ def _check_history(history: Sequence[tuple[str, Request, Any]], keys: set[int]) 
         if request.function == "cas":
             value = (request.expected, request.value)
             kind = "fail" if kind == "ok" and not result else kind
-        where = f"request {request.id}"
-        events.append(Event(request.id, kind, request.function, value, request.key, where))
+        location = f"request {request.id}"
+        events.append(Event(request.id, kind, request.function, value, request.key, location))
     try:
-        judgement = check(events, _REGISTER, steps_max=CHECK_STEPS_MAX)
+        checked = check(events, _REGISTER, steps_max=CHECK_STEPS_MAX)
     except HistoryError as error:
         return Violation("linearizability", str(error))
-    if judgement.verdict is Verdict.UNDECIDED:
+    if checked.verdict is Verdict.UNDECIDED:
         raise LabError("the history is too hard to check: use fewer requests")
-    if judgement.verdict is Verdict.NOT:
-        return Violation("linearizability", explain(judgement, _REGISTER))
+    if checked.verdict is Verdict.NOT:
+        return Violation("linearizability", explain(checked, _REGISTER))
     return None
 
 

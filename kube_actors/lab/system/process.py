@@ -84,13 +84,13 @@ class Driver:
         slow_disks: bool,
         mutant: Callable[[], AbstractContextManager[Any]] = nullcontext,
     ) -> None:
-        self.node_class, self.ids = protocol.node, tuple(range(1, nodes + 1))
-        self.draws, self.read_clock = Draws(), False
-        self._options, self._slow_disks, self._mutant = (
-            _Options(protocol.options),
-            slow_disks,
-            mutant,
-        )
+        self.node_class = protocol.node
+        self.ids = tuple(range(1, nodes + 1))
+        self.draws = Draws()
+        self.read_clock = False
+        self._options = _Options(protocol.options)
+        self._slow_disks = slow_disks
+        self._mutant = mutant
 
     def apply(
         self, process: Process, given: Input, draws: Sequence[float] | None = None
@@ -117,15 +117,21 @@ class Driver:
         except (LabError, RecursionError) as error:
             raise LabError(f"{self.node_class.__name__}: {error}") from error
 
-    def _run(self, process: Process, given: Input) -> tuple[Process, Output]:
+    def _run(self, process: Process, node_input: Input) -> tuple[Process, Output]:
+        """Run the handler on a copy of the node, and finish its writes unless disks are slow."""
         try:
-            node, pending, (kind, *arguments) = clone((process.node, process.writes, given), {})
+            node, pending, (kind, *arguments) = clone(
+                (process.node, process.writes, node_input), {}
+            )
         except TypeError as error:
             raise LabError(f"cannot copy the node's state: {error}") from error
-        timers, writes, disk = set(process.timers), list(pending), list(process.disk)
+        timers = set(process.timers)
+        writes = list(pending)
+        disk = list(process.disk)
         if kind == "restart":
             node = self.node_class(process.id, self.ids, self._options)
-            kind, arguments = "start", [clone(process.disk, {})]
+            kind = "start"
+            arguments = [clone(process.disk, {})]
         elif kind == "timer":
             timers.discard(arguments[0])
         output = Output()
@@ -133,13 +139,16 @@ class Driver:
             if kind == "sync":
                 record, token = writes.pop(0)
                 disk.append(record)
-                kind, arguments = "durable", [token]
+                kind = "durable"
+                arguments = [token]
             out = WatchedEffects(self.draws)
             out.now_s = process.now_s
             getattr(node, f"on_{kind}")(out, *arguments)
             self._collect(out, output, kind)
             timers.update(out.timers)
-            timers.difference_update(name for name, after in out.timers.items() if after is None)
+            timers.difference_update(
+                name for name, after_s in out.timers.items() if after_s is None
+            )
             writes += [(clone(record, {}), token) for record, token in out.writes]
             if self._slow_disks or not writes:
                 break

@@ -53,18 +53,19 @@ class RaftTimers(Node):
             state.heartbeat_elapsed = state.config.heartbeat_ticks
         elif name == "check-quorum":
             state.heard.clear()
-        own = name in ("election", "heartbeat", "check-quorum")
-        self._handle(super().on_timer, out, "tick" if own else name)
+        is_raft_timer = name in ("election", "heartbeat", "check-quorum")
+        self._handle(super().on_timer, out, "tick" if is_raft_timer else name)
 
     def _handle(self, handler: Callable[..., None], out: Effects, *arguments: Any) -> None:
-        writes = len(out.writes)
+        """Run a handler, set the timers of the node's role, and normalize Raft's counters."""
+        writes_before = len(out.writes)
         handler(out, *arguments)
-        self._writes_pending += len(out.writes) - writes
+        self._writes_pending += len(out.writes) - writes_before
         state = self.raft._state
-        leads = state.is_leader
-        out.set_timer("election", None if leads else 0)
-        out.set_timer("heartbeat", 0 if leads else None)
-        out.set_timer("check-quorum", 0 if leads and state.config.check_quorum else None)
+        is_leader = state.is_leader
+        out.set_timer("election", None if is_leader else 0)
+        out.set_timer("heartbeat", 0 if is_leader else None)
+        out.set_timer("check-quorum", 0 if is_leader and state.config.check_quorum else None)
         if self.keeps_ticks:
             return
         out.set_timer("tick", None)

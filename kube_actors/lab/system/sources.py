@@ -28,7 +28,8 @@ class Draws(Random, Shared):
 
     def begin(self, node: int, nonces: int, recorded: Sequence[float] | None) -> None:
         """Reset the generator before a handler of ``node`` runs, replaying any ``recorded``."""
-        self._node, self.nonces = node, nonces
+        self._node = node
+        self.nonces = nonces
         self._stream: Random | None = None
         self._recorded: Iterator[float] | None = None if recorded is None else iter(recorded)
 

@@ -44,45 +44,56 @@ class Subject:
         """The built-in name, or ``file.py:Class``."""
         if isinstance(self.source, str):
             return self.source
-        kind = self.source
+        cls = self.source
         for name, path in SHIPPED.items():
-            if f"{kind.__module__}:{kind.__name__}" == f"kube_actors.lab.protocols.{path}":
+            if f"{cls.__module__}:{cls.__name__}" == f"kube_actors.lab.protocols.{path}":
                 return name
         for name, model in MODELS.items():
-            if model is kind:
+            if model is cls:
                 return name
-        files = [f.__code__.co_filename for f in vars(kind).values() if inspect.isfunction(f)]
+        files = [
+            member.__code__.co_filename
+            for member in vars(cls).values()
+            if inspect.isfunction(member)
+        ]
         try:
-            file = files[0] if files else inspect.getfile(kind)
+            file = files[0] if files else inspect.getfile(cls)
         except (TypeError, OSError):
             file = "protocol.py"
-        return f"{os.path.relpath(file)}:{kind.__name__}"
+        return f"{os.path.relpath(file)}:{cls.__name__}"
 
     def describe(self) -> str:
         """List the settings in words."""
-        parts = [f"{self.nodes} nodes", *(f"{n}={json.dumps(v)}" for n, v in self.options.items())]
-        parts += [f"mutant: {self.mutant}"] if self.mutant else []
-        parts += ["from a seeded run"] if self.recorded else ["slow disks"] * self.slow_disks
+        parts = [
+            f"{self.nodes} nodes",
+            *(f"{name}={json.dumps(value)}" for name, value in self.options.items()),
+        ]
+        if self.mutant:
+            parts.append(f"mutant: {self.mutant}")
+        if self.recorded:
+            parts.append("from a seeded run")
+        elif self.slow_disks:
+            parts.append("slow disks")
         return ", ".join(parts)
 
     def load(self) -> Driver | Model:
         """Return the driver of a protocol, or an instance of a model. Raises LabError."""
         if not 1 <= self.nodes <= NODES_MAX:
             raise LabError(f"nodes must be from 1 to {NODES_MAX}, not {self.nodes}")
-        found = find_model(self.source)
+        resolved = find_model(self.source)
         try:
-            if isinstance(found, type) and issubclass(found, Model):
-                return self._load_model(found)
-            return self._load_protocol(found)
+            if isinstance(resolved, type) and issubclass(resolved, Model):
+                return self._load_model(resolved)
+            return self._load_protocol(resolved)
         except LabError:
             raise
         except Exception as error:
             raise LabError(describe_error(error)) from error
 
-    def _load_model(self, kind: type[Model]) -> Model:
+    def _load_model(self, cls: type[Model]) -> Model:
         if self.mutant or self.slow_disks:
             raise LabError(f"{self.name} is a plain model, so it has no mutants and no disks")
-        return kind(self.nodes, load_protocol(kind, self.options).options)  # type: ignore[arg-type]
+        return cls(self.nodes, load_protocol(cls, self.options).options)  # type: ignore[arg-type]
 
     def _load_protocol(self, source: str | type[Node]) -> Driver:
         protocol = load_protocol(source, self.options)
@@ -104,11 +115,11 @@ def with_mutant(source: str, mutant: str) -> tuple[str, str]:
 
     ``no-sync`` of ``raft`` is the built-in protocol ``raft/no-sync``. Raises LabError.
     """
-    own = [name.partition("/")[2] for name in SHIPPED if name.startswith(f"{source}/")]
-    if mutant in own:
+    mutants = [name.partition("/")[2] for name in SHIPPED if name.startswith(f"{source}/")]
+    if mutant in mutants:
         return f"{source}/{mutant}", ""
     if mutant and not issubclass(load_protocol(source).node, RaftNode):
-        raise LabError(f"{source} has no mutant {mutant!r}; it has {', '.join(own) or 'none'}")
+        raise LabError(f"{source} has no mutant {mutant!r}; it has {', '.join(mutants) or 'none'}")
     return source, mutant
 
 

@@ -69,7 +69,10 @@ def _is_frozen(kind: type) -> bool:
 
 
 def _fields(value: Any, slots: tuple[str, ...]) -> dict[str, Any]:
-    fields = {n: held for n in slots if (held := getattr(value, n, _ABSENT)) is not _ABSENT}
+    fields = {}
+    for name in slots:
+        if (item := getattr(value, name, _ABSENT)) is not _ABSENT:
+            fields[name] = item
     fields.update(getattr(value, "__dict__", ()))
     return fields
 
@@ -129,14 +132,15 @@ def clone(value: Any, memo: dict[int, Any]) -> Any:
         return copy.deepcopy(value, memo)
     else:
         copied = memo[identity] = object.__new__(kind)
-        names, held = _reader(kind)(value)
-        items = [item if type(item) in _SCALARS else clone(item, memo) for item in held]
-        if _is_frozen(kind) and all(map(is_, items, held)):
+        names, originals = _reader(kind)(value)
+        items = [item if type(item) in _SCALARS else clone(item, memo) for item in originals]
+        if _is_frozen(kind) and all(map(is_, items, originals)):
             if len(_IMMUTABLE) >= IMMUTABLE_MAX:
                 _IMMUTABLE.clear()
             _IMMUTABLE[identity] = [value, None]
             copied = memo[identity] = value
         else:
+            # An empty deque exhausts the iterator without the cost of a Python loop.
             deque(map(object.__setattr__, repeat(copied), names, items), maxlen=0)
     return copied
 
@@ -150,9 +154,9 @@ def freeze(value: Any, parents: tuple[int, ...] = ()) -> Hashable:
     kind: Any = type(value)
     if kind in _SCALARS:
         return value  # type: ignore[no-any-return]
-    if (known := _IMMUTABLE.get(id(value))) is not None:
-        known[1] = known[1] or _freeze_object(value, ())
-        return known[1]  # type: ignore[no-any-return]
+    if (cache_entry := _IMMUTABLE.get(id(value))) is not None:
+        cache_entry[1] = cache_entry[1] or _freeze_object(value, ())
+        return cache_entry[1]  # type: ignore[no-any-return]
     if isinstance(value, _SEQUENCES):
         items = [item if type(item) in _SCALARS else freeze(item, parents) for item in value]
         return tuple(items) if kind is tuple else (kind, *items)
@@ -165,14 +169,16 @@ def freeze(value: Any, parents: tuple[int, ...] = ()) -> Hashable:
         return frozenset([freeze(item, parents) for item in value])
     if id(value) in parents:
         return (Shared, parents.index(id(value)))
-    return (_freeze_builtin if _slots(kind) is None else _freeze_object)(value, parents)
+    if _slots(kind) is None:
+        return _freeze_builtin(value, parents)
+    return _freeze_object(value, parents)
 
 
 def _freeze_object(value: Any, parents: tuple[int, ...]) -> Hashable:
     kind: Any = type(value)
     parents = (*parents, id(value))
-    names, held = _reader(kind)(value)
-    items = [item if type(item) in _SCALARS else freeze(item, parents) for item in held]
+    names, field_values = _reader(kind)(value)
+    items = [item if type(item) in _SCALARS else freeze(item, parents) for item in field_values]
     if names is _slots(kind):
         return (kind, *items)
     return (kind, *chain.from_iterable(sorted(zip(names, items, strict=True))))
@@ -198,7 +204,7 @@ def _freeze_builtin(value: Any, parents: tuple[int, ...]) -> Hashable:
 def show(value: Any, depth: int = 8) -> str:
     """Format a value on one line, in the same way in every process."""
     kind: Any = type(value)
-    below = depth - 1
+    inner_depth = depth - 1
     if isinstance(value, Enum):
         return value.name
     if kind in _SCALARS:
@@ -208,37 +214,40 @@ def show(value: Any, depth: int = 8) -> str:
     if depth <= 0:
         return "…"
     if isinstance(value, set | frozenset):
-        return "{" + ", ".join(sorted(show(item, below) for item in value)) + "}"
+        return "{" + ", ".join(sorted(show(item, inner_depth) for item in value)) + "}"
     if isinstance(value, Mapping):
-        pairs = (f"{show(key, below)}: {show(item, below)}" for key, item in value.items())
+        pairs = (
+            f"{show(key, inner_depth)}: {show(item, inner_depth)}" for key, item in value.items()
+        )
         return "{" + ", ".join(pairs) + "}"
     if hasattr(kind, "_fields") and isinstance(value, tuple):
         fields = dict(zip(kind._fields, value, strict=True))
     elif isinstance(value, list | tuple | deque):
-        items = ", ".join(show(item, below) for item in value)
+        items = ", ".join(show(item, inner_depth) for item in value)
         return f"({items})" if kind is tuple else f"[{items}]"
     elif _is_atom(kind) or (slots := _slots(kind)) is None:
         name = getattr(value, "__qualname__", kind.__name__)
-        return name if " at 0x" in (text := repr(value)) else text
+        text = repr(value)
+        return name if " at 0x" in text else text
     else:
         fields = _fields(value, slots)
-        for field in attrs.fields(kind) if attrs.has(kind) else ():
-            if (
-                type(field.default) is type(held := fields.get(field.name))
-                and field.default == held
-            ):
-                fields.pop(field.name, None)
-    return f"{kind.__name__}({', '.join(f'{n}={show(e, below)}' for n, e in fields.items())})"
+        if attrs.has(kind):  # Fields that have their default are left out.
+            for field in attrs.fields(kind):
+                current = fields.get(field.name)
+                if type(field.default) is type(current) and field.default == current:
+                    fields.pop(field.name, None)
+    arguments = ", ".join(f"{name}={show(item, inner_depth)}" for name, item in fields.items())
+    return f"{kind.__name__}({arguments})"
 
 
 def attributes(value: Any, prefix: str = "", depth: int = 4) -> Iterator[tuple[str, str]]:
     """Yield the dotted name and the text of each attribute, descending into mutable objects."""
-    own: Any = type(value)
-    for name, held in _fields(value, _slots(own) or ()).items():
-        kind: Any = type(held)
-        if isinstance(held, Shared):
+    cls: Any = type(value)
+    for name, attribute in _fields(value, _slots(cls) or ()).items():
+        kind: Any = type(attribute)
+        if isinstance(attribute, Shared):
             continue
         if depth and not _is_atom(kind) and _slots(kind) is not None and not _is_frozen(kind):
-            yield from attributes(held, f"{prefix}{name}.", depth - 1)
+            yield from attributes(attribute, f"{prefix}{name}.", depth - 1)
         else:
-            yield prefix + name, show(held)
+            yield prefix + name, show(attribute)

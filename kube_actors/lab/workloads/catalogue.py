@@ -39,13 +39,15 @@ WORKLOADS: Final[dict[str, type[Workload]]] = {
 
 def find_workload(source: object) -> type[Workload]:
     """Return the workload for a built-in name, ``file.py:Class`` or a class. Raises LabError."""
-    found = WORKLOADS.get(source) or _load(source) if isinstance(source, str) else source
-    if not isinstance(found, type) or not issubclass(found, Workload):
+    workload = source
+    if isinstance(source, str):
+        workload = WORKLOADS.get(source) or _load(source)
+    if not isinstance(workload, type) or not issubclass(workload, Workload):
         raise LabError(f"the workload {source!r} is not a subclass of kube_actors.lab.Workload")
     for method in ("generate", "check"):
-        if getattr(found, method) is getattr(Workload, method):
-            raise LabError(f"the workload {found.__name__} must define {method}")
-    return found
+        if getattr(workload, method) is getattr(Workload, method):
+            raise LabError(f"the workload {workload.__name__} must define {method}")
+    return workload
 
 
 def _load(source: str) -> object:

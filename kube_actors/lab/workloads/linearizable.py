@@ -31,22 +31,24 @@ class LinearizableWorkload(Workload):
 
     def check(self, history: Sequence[Call]) -> Anomaly | None:
         """Explain the smallest part of the history that is not linearizable."""
-        judgement = self._judge(history, shrinks=True)
-        if judgement.verdict is Verdict.LINEARIZABLE:
+        result = self._check_linearizable(history, explains=True)
+        if result.verdict is Verdict.LINEARIZABLE:
             return None
-        return Anomaly(self.name, explain(judgement, self.model))
+        return Anomaly(self.name, explain(result, self.model))
 
     def is_violated(self, history: Sequence[Call]) -> bool:
         """Search for a linearization, without explaining a failure."""
-        return self._judge(history, shrinks=False).verdict is Verdict.NOT
+        return self._check_linearizable(history, explains=False).verdict is Verdict.NOT
 
-    def _judge(self, history: Sequence[Call], *, shrinks: bool) -> Judgement:
-        model, events = self.model, dict[float, Event]()
+    def _check_linearizable(self, history: Sequence[Call], *, explains: bool) -> Judgement:
+        model = self.model
+        events: dict[float, Event] = {}
         has_keys = len({call.key for call in history}) > 1
         # A model with its own ``answer`` has writes that return something, such as a dequeue.
         takes_results = type(model).answer is not Model.answer
         for number, call in enumerate(history, 1):
-            function, key = call.function, call.key if has_keys else None
+            function = call.function
+            key = call.key if has_keys else None
             if call.outcome != "fail":
                 events[call.invoked] = Event(
                     number, "invoke", function, call.value, key, call.where
@@ -56,13 +58,13 @@ class LinearizableWorkload(Workload):
                 value = call.result if takes_results or model.is_read(function) else call.value
                 events[call.returned] = Event(number, kind, function, value, key, call.where)
         ordered = [events[position] for position in sorted(events)]
-        judgement = self._search(ordered, shrinks)
-        if judgement.verdict is Verdict.UNDECIDED:
+        result = self._search(ordered, explains)
+        if result.verdict is Verdict.UNDECIDED:
             raise LabError("the history is too hard to check: use fewer clients or more keys")
-        return judgement
+        return result
 
-    def _search(self, events: list[Event], shrinks: bool) -> Judgement:
-        return check(events, self.model, steps_max=CHECK_STEPS_MAX, explain=shrinks)
+    def _search(self, events: list[Event], explains: bool) -> Judgement:
+        return check(events, self.model, steps_max=CHECK_STEPS_MAX, explain=explains)
 
 
 class RegisterWorkload(LinearizableWorkload):
@@ -72,12 +74,12 @@ class RegisterWorkload(LinearizableWorkload):
 
     def __init__(self, mix: Mix) -> None:
         super().__init__(mix)
-        rest = 1 - mix.reads
-        shares = {"read": mix.reads, "write": rest - mix.cas, "cas": min(rest, mix.cas)}
+        updates = 1 - mix.reads
+        shares = {"read": mix.reads, "write": updates - mix.cas, "cas": min(updates, mix.cas)}
         self.functions = tuple(function for function, share in shares.items() if share > 1e-9)
-        self._seen: dict[int, Any] = {}
+        self._last_values: dict[int, Any] = {}
 
-    def _search(self, events: list[Event], shrinks: bool) -> Judgement:
+    def _search(self, events: list[Event], explains: bool) -> Judgement:
         """Leave out each failed compare-and-set if the search does not end soon with them.
 
         Any write that timed out can explain such a failure, so their combinations are exponential.
@@ -85,29 +87,28 @@ class RegisterWorkload(LinearizableWorkload):
         """
         failed = {event.process for event in events if event.type == "fail"}
         relaxed = [event for event in events if event.process not in failed]
-        if failed and not (shrinks and super()._search(relaxed, False).verdict is Verdict.NOT):
-            judgement = check(
-                events, self.model, steps_max=5000 + 10 * len(events), explain=shrinks
-            )
-            if judgement.verdict is not Verdict.UNDECIDED:
-                return judgement
-        return super()._search(relaxed, shrinks)
+        if failed and not (explains and super()._search(relaxed, False).verdict is Verdict.NOT):
+            result = check(events, self.model, steps_max=5000 + 10 * len(events), explain=explains)
+            if result.verdict is not Verdict.UNDECIDED:
+                return result
+        return super()._search(relaxed, explains)
 
     def generate(self, random: Random, id: int, client: int) -> Request:
         """Draw a key and a function."""
-        key, draw = random.randrange(self.mix.keys), random.random()
+        key = random.randrange(self.mix.keys)
+        draw = random.random()
         if draw < self.mix.reads:
             return Request(id, "read", None, key)
         if draw < self.mix.reads + self.mix.cas:
-            return Request(id, "cas", id, key, self._seen.get(key))
+            return Request(id, "cas", id, key, self._last_values.get(key))
         return Request(id, "write", id, key)
 
     def on_outcome(self, client: int, request: Request, outcome: str, result: Any) -> None:
         """Remember the register's value."""
         if outcome == "ok" and request.function == "read":
-            self._seen[request.key] = result
+            self._last_values[request.key] = result
         elif outcome == "ok" and (result or request.function == "write"):
-            self._seen[request.key] = request.value
+            self._last_values[request.key] = request.value
 
 
 class LockWorkload(LinearizableWorkload):
@@ -123,12 +124,12 @@ class LockWorkload(LinearizableWorkload):
 
     def generate(self, random: Random, id: int, client: int) -> Request:
         """Release until that is acknowledged, and then acquire."""
-        held = self._held.get(client)
-        if held is None and self._unanswered and random.random() < 0.2:
+        acquire = self._held.get(client)
+        if acquire is None and self._unanswered and random.random() < 0.2:
             # An acquire that timed out may take effect after its release, and block everyone.
-            held = random.choice(self._unanswered)
-        if held is not None:
-            return Request(id, "release", held.value, held.key)
+            acquire = random.choice(self._unanswered)
+        if acquire is not None:
+            return Request(id, "release", acquire.value, acquire.key)
         return Request(id, "acquire", id, random.randrange(self.mix.keys))
 
     def on_outcome(self, client: int, request: Request, outcome: str, result: Any) -> None:
@@ -142,12 +143,15 @@ class LockWorkload(LinearizableWorkload):
 
     def check(self, history: Sequence[Call]) -> Anomaly | None:
         """Name two simultaneous holders if there are any, and otherwise check linearizability."""
-        releases = [c for c in history if c.function == "release" and c.outcome != "fail"]
+        releases = [
+            call for call in history if call.function == "release" and call.outcome != "fail"
+        ]
         released = {call.value: call.invoked for call in reversed(releases)}
         grants = [call for call in history if call.function == "acquire" and call.result]
         holders: dict[object, Call] = {}
         for call in sorted(grants, key=lambda call: call.returned):
-            holder, holders[call.key] = holders.get(call.key), call
+            holder = holders.get(call.key)
+            holders[call.key] = call
             if holder and released.get(holder.value, math.inf) > call.returned:
                 text = f"{call} succeeded while {holder} held the lock"
                 return Anomaly("mutual-exclusion", text)

@@ -24,7 +24,8 @@ class ListAppendWorkload(ModelWorkload):
 
     def generate(self, random: Random, id: int, client: int) -> Request:
         """Draw a transaction, whose elements are unique within their keys."""
-        slots, steps = max(self.mix.keys, _KEYS_MIN), list[tuple[str, int, int | None]]()
+        slots = max(self.mix.keys, _KEYS_MIN)
+        steps: list[tuple[str, int, int | None]] = []
         for _ in range(random.randint(1, _STEPS_MAX)):
             slot = random.randrange(slots)
             generation, length = divmod(self._appends.setdefault(slot, 0), _APPENDS_PER_KEY)

@@ -75,16 +75,16 @@ class ModelWorkload(Workload):
 def run_checker(workload: Workload, history: Sequence[Call]) -> Anomaly | None:
     """Call ``workload.check``. Raises HistoryError, or LabError if the checker is at fault."""
     try:
-        found: object = workload.check(history)
+        anomaly: object = workload.check(history)
     except (HistoryError, LabError):
         raise
     except Exception as error:
         raise LabError(describe_error(error)) from error
-    if isinstance(found, str) and found:
-        return Anomaly(workload.name or type(workload).__name__, found)
-    if found is None or isinstance(found, Anomaly):
-        return found
+    if isinstance(anomaly, str) and anomaly:
+        return Anomaly(workload.name or type(workload).__name__, anomaly)
+    if anomaly is None or isinstance(anomaly, Anomaly):
+        return anomaly
     raise LabError(
-        f"{locate(workload.check)} returned {found!r}; a checker returns None if the history is "
+        f"{locate(workload.check)} returned {anomaly!r}; a checker returns None if the history is "
         "right, and otherwise a string that describes the violation"
     )

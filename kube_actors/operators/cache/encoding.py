@@ -40,5 +40,6 @@ def decode(data: dict[str, Any]) -> Any:
     """Undo ``encode`` as the ``object_hook`` of ``json.loads``. Raises KeyError or TypeError."""
     if _TAG not in data:
         return data
-    make, content = _TYPES[data[_TAG]], data["content"]
-    return make(**content) if isinstance(content, dict) else make(content)
+    constructor = _TYPES[data[_TAG]]
+    content = data["content"]
+    return constructor(**content) if isinstance(content, dict) else constructor(content)

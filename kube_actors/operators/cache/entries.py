@@ -37,12 +37,14 @@ class Cache:
     """
 
     def __init__(self, directory: Path | None = None, problem: str = "") -> None:
-        self._directory, self._problem, self.reused = directory, problem, 0
-        self._asked: Counter[str] = Counter()
-        self._earlier: dict[str, int] = {}
+        self._directory = directory
+        self._problem = problem
+        self.reused = 0
+        self._slot_uses: Counter[str] = Counter()
+        self._earlier_progress: dict[str, int] = {}
         with suppress(AttributeError, TypeError, ValueError):
-            self._earlier = {run: int(turn) for run, turn in self._read(_PROGRESS).items()}
-        self._made: dict[str, int] = {}
+            self._earlier_progress = {run: int(turn) for run, turn in self._read(_PROGRESS).items()}
+        self._new_progress: dict[str, int] = {}
 
     @classmethod
     def open(
@@ -65,12 +67,13 @@ class Cache:
     def slot(self, *settings: object) -> str:
         """Name the next fault-free run with these settings; a repetition is a run of its own."""
         name = hashlib.sha256(ascii(settings).encode()).hexdigest()[:32]
-        self._asked[name] += 1
-        return f"{name}-{self._asked[name]}"
+        self._slot_uses[name] += 1
+        return f"{name}-{self._slot_uses[name]}"
 
     def load(self, slot: str) -> Record | None:
         """Return the run that was saved in a slot, if any."""
-        if not isinstance(record := self._read(slot), Record):
+        record = self._read(slot)
+        if not isinstance(record, Record):
             return None
         self.reused += 1
         return record
@@ -87,17 +90,20 @@ class Cache:
         """Forget everything, because the operator no longer behaves as it did."""
         if self._directory:
             remove_tree(self._directory)
-            self._directory = None if self._directory.exists() else self._directory
-        self._asked, self._earlier, self.reused = Counter(), {}, 0
+            if self._directory.exists():  # Stale entries remain, and must not be read.
+                self._directory = None
+        self._slot_uses = Counter()
+        self._earlier_progress = {}
+        self.reused = 0
 
     def turn(self, run: str) -> int:
         """Return how often earlier searches made a run, or -1 if it revealed a finding."""
-        return self._earlier.get(run, 0)
+        return self._earlier_progress.get(run, 0)
 
     def add(self, run: str, *, revealed: bool) -> None:
         """Note that a run was made, and whether it ``revealed`` a finding."""
-        self._made[run] = -1 if revealed else max(self.turn(run), 0) + 1
-        self.save(_PROGRESS, self._earlier | self._made)
+        self._new_progress[run] = -1 if revealed else max(self.turn(run), 0) + 1
+        self.save(_PROGRESS, self._earlier_progress | self._new_progress)
 
     @property
     def notes(self) -> list[str]:
@@ -105,7 +111,7 @@ class Cache:
         notes = [self._problem] if self._problem else []
         if self.reused:
             notes.append(f"fault-free runs from the cache: {self.reused}, checked by a new one")
-        if others := len(self._earlier.keys() - self._made.keys()):
+        if others := len(self._earlier_progress.keys() - self._new_progress.keys()):
             notes.append(f"other runs with the same inputs, made by earlier commands: {others}")
         return notes
 

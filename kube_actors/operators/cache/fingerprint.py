@@ -41,17 +41,24 @@ class UnknownInputs(Exception):
 
 def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
     """Hash a test's inputs. ``outputs`` are paths that it only writes. Raises UnknownInputs."""
-    inherited = {k: v for k, v in sorted(os.environ.items()) if k not in _SHELL_VARIABLES}
+    inherited = {
+        name: value for name, value in sorted(os.environ.items()) if name not in _SHELL_VARIABLES
+    }
     arguments = {name: value for name, value in test.arguments.items() if name != "faults"}
-    own, operator = list(_strings(arguments)), list(_strings(test.operator.arguments))
-    own += _strings([(image.directory, image.interpreter) for image in test.images.values()])
+    test_strings, operator_strings = (
+        list(_strings(arguments)),
+        list(_strings(test.operator.arguments)),
+    )
+    test_strings += _strings(
+        [(image.directory, image.interpreter) for image in test.images.values()]
+    )
     files = _Files(outputs, inherited | dict(test.operator.arguments.get("env") or {}))
     try:
         files.add_tree(Path(__file__).parents[2])
         if not test.operator.real_time:
             files.add_python(Path(sys.executable))
         files.add_tree(Path.cwd())
-        for text in (*own, *operator, *filter(os.path.isfile, inherited.values())):
+        for text in (*test_strings, *operator_strings, *filter(os.path.isfile, inherited.values())):
             files.add_named(text, Path.cwd())
     except (OSError, subprocess.SubprocessError) as error:
         raise UnknownInputs(str(error)) from None
@@ -59,7 +66,15 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
     objects = [obj for step in (test.setup, *test.steps) for obj in step.applied]
     fields = fields_of([obj for obj in objects if "tls.key" not in (obj.get("data") or ())])
     rendered = [field for field in fields if not field[0].endswith(".caBundle")]
-    parts = (sys.version, os.getcwd(), inherited, own, operator, rendered, files.stamps)
+    parts = (
+        sys.version,
+        os.getcwd(),
+        inherited,
+        test_strings,
+        operator_strings,
+        rendered,
+        files.stamps,
+    )
     return hashlib.sha256(ascii(parts).encode()).hexdigest()[:32]
 
 
@@ -82,9 +97,10 @@ class _Files:
 
     def __init__(self, outputs: Iterable[Path], env: Mapping[str, str]) -> None:
         self.stamps: dict[str, object] = {}
-        self._env, self._followed = env, set[Path]()
+        self._env = env
+        self._followed: set[Path] = set()
         self._skipped = {
-            os.path.realpath(p) for p in (*map(str, outputs), "/dev/stdout", "/dev/stderr")
+            os.path.realpath(path) for path in (*map(str, outputs), "/dev/stdout", "/dev/stderr")
         }
 
     def add_named(self, text: str, directory: Path) -> None:
@@ -94,15 +110,18 @@ class _Files:
         for word in dict.fromkeys((text, *quoted, *_WORD.findall(text.removeprefix("#!")))):
             if not (word.strip("/.") or word == text) or "\0" in word:
                 continue
-            if program := "/" not in word and shutil.which(word, path=self._env.get("PATH")):
-                self._follow(Path(program))
+            if "/" not in word:
+                program = shutil.which(word, path=self._env.get("PATH"))
+                if program:
+                    self._follow(Path(program))
             # In a script, a path often continues that of the script's own directory.
             for path in (os.path.expanduser(word), f"{directory}/{word}"):
                 if os.path.exists(path):
                     self._follow(Path(os.path.abspath(path)))
 
     def _follow(self, path: Path) -> None:
-        real = os.path.realpath(path)
+        """Add a path and, if it is a script or an interpreter, the files that it uses."""
+        real_path = os.path.realpath(path)
         if path in self._followed or _SYSTEM.fullmatch(str(path)):
             return
         self._followed.add(path)
@@ -110,12 +129,12 @@ class _Files:
             self._follow(path / "bin" / "python")
         elif path.is_dir():
             self.add_tree(path)
-        elif path.is_file() and real not in self._skipped:
-            self.stamps[real] = _stamp(real, _PROGRAM_BYTES_MAX)
+        elif path.is_file() and real_path not in self._skipped:
+            self.stamps[real_path] = _stamp(real_path, _PROGRAM_BYTES_MAX)
             if _PYTHON.fullmatch(path.name):
                 self.add_python(path)
             elif path.stat().st_size <= _READ_BYTES_MAX and os.access(path, os.R_OK):
-                self._add_script(Path(real))
+                self._add_script(Path(real_path))
 
     def _add_script(self, path: Path) -> None:
         content = os.fsdecode(path.read_bytes())
@@ -136,14 +155,15 @@ class _Files:
     def add_python(self, interpreter: Path) -> None:
         """Add all that an interpreter can import, with the sources of editable installations."""
         command = [str(interpreter), "-c", _PRINT_PATH]
-        done = subprocess.run(
+        process = subprocess.run(
             command, env=self._env, input=b"", capture_output=True, check=True, timeout=60
         )
-        for entry in map(Path, os.fsdecode(done.stdout).splitlines()):
+        for entry in map(Path, os.fsdecode(process.stdout).splitlines()):
             self.add_tree(entry)
             for link in sorted(entry.glob("*.dist-info/direct_url.json")):
                 with suppress(ValueError, KeyError):
-                    if (origin := json.loads(link.read_bytes()))["dir_info"]["editable"]:
+                    origin = json.loads(link.read_bytes())
+                    if origin["dir_info"]["editable"]:
                         self.add_tree(Path(unquote(urlsplit(origin["url"]).path)))
 
     def add_tree(self, root: Path) -> None:

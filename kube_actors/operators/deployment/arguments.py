@@ -26,8 +26,11 @@ def program_arguments(
     words = [*command, *args]
     if not command and not (args and _is_program(args[0])):
         # The image's entry point is the program, and may be kopf.
-        is_kopf = words[:1] == ["run"] and bool(_split_kopf(words[1:])[0])
-        return _split_kopf(words[1:])[1] if is_kopf else words
+        if words[:1] == ["run"]:
+            handlers, options = _split_kopf(words[1:])
+            if handlers:
+                return options
+        return words
     return split_command(words, env or {})[1]
 
 
@@ -36,16 +39,17 @@ def split_command(words: Sequence[str], env: Mapping[str, str]) -> tuple[list[st
 
     The program is ``[FILE]``, ``["-m", MODULE]``, or ``kopf run`` with its files and modules.
     """
-    rest, program = _unwrapped(list(words), env), []
-    if rest and _INTERPRETER.fullmatch(_name(rest[0])):
-        rest = rest[1:]
-        while rest and rest[0].startswith("-"):
-            program = ["-m"] if re.fullmatch(r"-[uBO]*m", rest[0]) else []
-            rest = rest[2:] if rest[0] in _OPTIONS_WITH_VALUE else rest[1:]
-    if rest[1:2] == ["run"] and _name(rest[0]) == "kopf":
-        handlers, options = _split_kopf(rest[2:])
+    remaining = _strip_wrappers(list(words), env)
+    program = []
+    if remaining and _INTERPRETER.fullmatch(_basename(remaining[0])):
+        remaining = remaining[1:]
+        while remaining and remaining[0].startswith("-"):
+            program = ["-m"] if re.fullmatch(r"-[uBO]*m", remaining[0]) else []
+            remaining = remaining[2:] if remaining[0] in _OPTIONS_WITH_VALUE else remaining[1:]
+    if remaining[1:2] == ["run"] and _basename(remaining[0]) == "kopf":
+        handlers, options = _split_kopf(remaining[2:])
         return ["kopf", "run", *handlers], options
-    return program + rest[:1], rest[1:]
+    return program + remaining[:1], remaining[1:]
 
 
 def expand_variables(text: str, env: Mapping[str, str]) -> str:
@@ -58,7 +62,7 @@ def expand_variables(text: str, env: Mapping[str, str]) -> str:
     return _VARIABLE.sub(value, text)
 
 
-def _name(word: str) -> str:
+def _basename(word: str) -> str:
     return PurePosixPath(word).name
 
 
@@ -67,16 +71,18 @@ def _is_program(word: str) -> bool:
     return bool(known) or word.startswith(("/", "./"))
 
 
-def _unwrapped(words: list[str], env: Mapping[str, str]) -> list[str]:
-    words = list(dropwhile(lambda w: _name(w) in _WRAPPERS or _ASSIGNMENT.match(w), words))
-    name = _name(words[0]) if words else ""
+def _strip_wrappers(words: list[str], env: Mapping[str, str]) -> list[str]:
+    words = list(
+        dropwhile(lambda word: _basename(word) in _WRAPPERS or _ASSIGNMENT.match(word), words)
+    )
+    name = _basename(words[0]) if words else ""
     if name in _LAUNCHERS and words[1:2] == ["run"]:
-        return _unwrapped(list(dropwhile(lambda word: word.startswith("-"), words[2:])), env)
+        return _strip_wrappers(list(dropwhile(lambda word: word.startswith("-"), words[2:])), env)
     if name not in _SHELLS:
         return words
     for index, word in enumerate(words[:-1]):
         if re.fullmatch(r"-[a-z]*c", word):
-            return _unwrapped(_last_command(expand_variables(words[index + 1], env)), env)
+            return _strip_wrappers(_last_command(expand_variables(words[index + 1], env)), env)
     return words[1:]
 
 
@@ -95,7 +101,8 @@ def _last_command(script: str) -> list[str]:
 
 def _split_kopf(words: Sequence[str]) -> tuple[list[str], list[str]]:
     """Split the arguments of ``kopf run`` into those that name handlers, and the options."""
-    handlers, options = [], []
+    handlers = []
+    options = []
     remaining = iter(words)
     for word in remaining:
         if word in ("-m", "--module"):

@@ -45,8 +45,8 @@ class Certificates:
         bundle = b""
         with suppress(ValueError, TypeError):
             bundle = b64decode(client_config.get("caBundle") or "")
-        own = bundle.strip() + b"\n" if b"BEGIN CERTIFICATE" in bundle else b""
-        client_config["caBundle"] = b64encode(own + self.authority_pem).decode()
+        existing_pem = bundle.strip() + b"\n" if b"BEGIN CERTIFICATE" in bundle else b""
+        client_config["caBundle"] = b64encode(existing_pem + self.authority_pem).decode()
 
 
 def make_certificates(hosts: Sequence[str]) -> Certificates:

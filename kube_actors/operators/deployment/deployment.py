@@ -92,13 +92,15 @@ def read_deployment(
         raise ValueError("--values and --set need a Helm chart")
     files = [Path(path) for path in values]
     rendered = deepcopy(render(source, namespace=namespace, values=files, settings=settings))
-    unknown_fields = list(filter(None, map(_check, rendered)))
+    unknown_fields = list(filter(None, map(_validate_and_prune, rendered)))
     workload_name, _, container_name = name.partition("/")
     workload = _find_workload(rendered, workload_name)
-    own = workload["metadata"].get("namespace") if workload else None
-    if namespace and own and own != namespace:
-        raise ValueError(f"the manifests put the operator in namespace {own}, not {namespace}")
-    namespace = own or namespace or "default"
+    workload_namespace = workload["metadata"].get("namespace") if workload else None
+    if namespace and workload_namespace and workload_namespace != namespace:
+        raise ValueError(
+            f"the manifests put the operator in namespace {workload_namespace}, not {namespace}"
+        )
+    namespace = workload_namespace or namespace or "default"
     objects, notes = _installable(rendered, namespace)
     notes += unknown_fields
     if workload is None:
@@ -107,11 +109,12 @@ def read_deployment(
         return Deployment(
             installed, namespace, notes=notes, host_network=host_network, origin=origin
         )
-    pod = _pod(workload, container_name, notes)
+    pod = _operator_pod(workload, container_name, notes)
     workload["spec"]["replicas"] = 0
-    others = [_template(obj) for obj in objects if obj["kind"] in (*_WORKLOADS, "DaemonSet")]
-    notes += filter(None, [drop_foreign_webhooks(objects, pod, others)])
-    secrets, mounted = _certify(rendered, pod)
+    pod_templates = [_template(obj) for obj in objects if obj["kind"] in (*_WORKLOADS, "DaemonSet")]
+    if note := drop_foreign_webhooks(objects, pod, pod_templates):
+        notes.append(note)
+    secrets, mounted = _provide_certificates(rendered, pod)
     objects += [*secrets, *_companions(pod, objects)]
     installed = with_namespaces(in_install_order(objects), [namespace])
     return Deployment(installed, namespace, pod, mounted, notes, no_args, host_network, origin)
@@ -121,13 +124,13 @@ def with_namespaces(objects: Sequence[Object], more: Sequence[str | None] = ()) 
     """Prepend the missing Namespaces: those that the objects use and those named in ``more``."""
     metadata = [(obj["kind"], obj.get("metadata") or {}) for obj in objects]
     needed = dict.fromkeys([*more, *(meta.get("namespace") for _, meta in metadata)])
-    there = {
+    existing = {
         None,
         "",
         *_SYSTEM_NAMESPACES,
-        *(m.get("name") for kind, m in metadata if kind == "Namespace"),
+        *(meta.get("name") for kind, meta in metadata if kind == "Namespace"),
     }
-    missing = [name for name in needed if name not in there]
+    missing = [name for name in needed if name not in existing]
     return [*(_object("Namespace", name=name) for name in missing), *objects]
 
 
@@ -135,22 +138,24 @@ def _object(kind: str, **metadata: Any) -> Object:
     return {"apiVersion": "v1", "kind": kind, "metadata": metadata}
 
 
-def _builtin(obj: Object) -> Kind | None:
-    wanted = obj["apiVersion"], obj["kind"]
-    return next((kind for kind in BUILTIN.all() if (kind.api_version, kind.kind) == wanted), None)
+def _builtin_kind(obj: Object) -> Kind | None:
+    version_kind = obj["apiVersion"], obj["kind"]
+    return next(
+        (kind for kind in BUILTIN.all() if (kind.api_version, kind.kind) == version_kind), None
+    )
 
 
 def _describe(obj: Object) -> str:
     return f"{obj['kind']} {obj['metadata'].get('name', '')}"
 
 
-def _check(obj: Object) -> str:
+def _validate_and_prune(obj: Object) -> str:
     """Reject fields of the wrong type now, since they are read before the API sees them.
 
     Unknown fields are removed, as the API does without strict validation; the result names them.
     """
     obj["metadata"] = obj.get("metadata") or {}
-    if (kind := _builtin(obj)) is None:
+    if (kind := _builtin_kind(obj)) is None:
         return ""
     pruned, unknown, errors = validate_structure(kind, obj)
     if errors:
@@ -178,46 +183,71 @@ def _account(spec: Object) -> str:
 
 
 def _find_workload(objects: Sequence[Object], name: str) -> Object | None:
-    found = [o for o in objects if o["kind"] in _WORKLOADS and o["apiVersion"] == "apps/v1"]
-    names = ", ".join(workload["metadata"].get("name", "") for workload in found) or "none"
+    """Return the operator's workload. Raises ValueError if it is ambiguous or not there."""
+    candidates = [
+        obj for obj in objects if obj["kind"] in _WORKLOADS and obj["apiVersion"] == "apps/v1"
+    ]
+    names = ", ".join(workload["metadata"].get("name", "") for workload in candidates) or "none"
     if name:
-        found = [workload for workload in found if workload["metadata"].get("name") == name]
-        if not found:
+        candidates = [
+            workload for workload in candidates if workload["metadata"].get("name") == name
+        ]
+        if not candidates:
             raise ValueError(f"there is no Deployment {name!r}; the manifests have: {names}")
     subjects = (
-        s for o in objects if o["kind"].endswith("Binding") for s in o.get("subjects") or ()
+        subject
+        for obj in objects
+        if obj["kind"].endswith("Binding")
+        for subject in obj.get("subjects") or ()
     )
     bound = {subject.get("name") for subject in subjects}
-    found = [workload for workload in found if _account(_pod_spec(workload)) in bound] or found
-    found = [o for o in found if _OPERATOR_NAME.search(o["metadata"].get("name", ""))] or found
-    found = [o for o in found if not _COMPANION.search(o["metadata"].get("name", ""))] or found
-    if len(found) > 1:
+
+    def has_role_binding(workload: Object) -> bool:
+        return _account(_pod_spec(workload)) in bound
+
+    def has_operator_name(workload: Object) -> bool:
+        return bool(_OPERATOR_NAME.search(workload["metadata"].get("name", "")))
+
+    def is_not_companion(workload: Object) -> bool:
+        return not _COMPANION.search(workload["metadata"].get("name", ""))
+
+    for is_preferred in (has_role_binding, has_operator_name, is_not_companion):
+        if preferred := list(filter(is_preferred, candidates)):
+            candidates = preferred
+    if len(candidates) > 1:
         raise ValueError(f"which of {names} is the operator? Name it with --deployment")
-    return found[0] if found else None
+    return candidates[0] if candidates else None
 
 
 def _installable(objects: Sequence[Object], namespace: str) -> tuple[list[Object], list[str]]:
     """Put objects into the namespace, and leave out those that need other software."""
-    specs = [o.get("spec") or {} for o in objects if o["kind"] == "CustomResourceDefinition"]
-    scopes = {(s.get("group"), (s.get("names") or {}).get("kind")): s.get("scope") for s in specs}
+    specs = [obj.get("spec") or {} for obj in objects if obj["kind"] == "CustomResourceDefinition"]
+    scopes = {
+        (spec.get("group"), (spec.get("names") or {}).get("kind")): spec.get("scope")
+        for spec in specs
+    }
     builtin_groups = {kind.group for kind in BUILTIN.all()}
-    kept, skipped = [], []
+    installable = []
+    skipped = []
     for obj in objects:
         group = obj["apiVersion"].rpartition("/")[0]
-        kind, scope = _builtin(obj), scopes.get((group, obj["kind"]))
-        if kind.namespaced if kind else scope != "Cluster":
+        kind = _builtin_kind(obj)
+        scope = scopes.get((group, obj["kind"]))
+        is_namespaced = kind.namespaced if kind else scope != "Cluster"
+        if is_namespaced:
             obj["metadata"]["namespace"] = obj["metadata"].get("namespace") or namespace
         # An unknown kind of a built-in group is a mistake, which the API reports.
         if obj["kind"] != "APIService" and (scope or group in builtin_groups):
-            kept.append(obj)
+            installable.append(obj)
         elif group != "cert-manager.io":
             skipped.append(_describe(obj))
     if not skipped:
-        return kept, []
-    return kept, [f"not installed, as nothing here serves them: {', '.join(skipped)}"]
+        return installable, []
+    return installable, [f"not installed, as nothing here serves them: {', '.join(skipped)}"]
 
 
-def _pod(workload: Object, container_name: str, notes: list[str]) -> Object:
+def _operator_pod(workload: Object, container_name: str, notes: list[str]) -> Object:
+    """Build the workload's pod with only the operator's container, and note the others."""
     spec = deepcopy(_pod_spec(workload))
     containers = {
         container.get("name", ""): container for container in spec.get("containers") or ()
@@ -239,10 +269,10 @@ def _pod(workload: Object, container_name: str, notes: list[str]) -> Object:
     if others := [name for name in others if name != chosen]:
         notes.append(f"the operator is container {chosen}; not run: {', '.join(others)}")
     spec |= {"containers": [containers[chosen]], "serviceAccountName": _account(spec)}
-    name, namespace = workload["metadata"].get("name", ""), workload["metadata"]["namespace"]
-    return _object("Pod", **metadata | {"name": f"{name}-test", "namespace": namespace}) | {
-        "spec": spec
-    }
+    name = workload["metadata"].get("name", "")
+    namespace = workload["metadata"]["namespace"]
+    metadata |= {"name": f"{name}-test", "namespace": namespace}
+    return _object("Pod", **metadata) | {"spec": spec}
 
 
 def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
@@ -262,48 +292,62 @@ def _likelihood(container: Object, workload: Object) -> tuple[bool, ...]:
 
 def _companions(pod: Object, objects: Sequence[Object]) -> Iterator[Object]:
     """Yield the default service account, and a simulated pod if the operator may look it up."""
-    spec, (container,) = pod["spec"], pod["spec"]["containers"]
+    spec = pod["spec"]
+    (container,) = pod["spec"]["containers"]
     account = _object("ServiceAccount", name="default", namespace=pod["metadata"]["namespace"])
-    if spec["serviceAccountName"] == "default" and _describe(account) not in map(
-        _describe, objects
-    ):
+    uses_default = spec["serviceAccountName"] == "default"
+    if uses_default and _describe(account) not in map(_describe, objects):
         yield account
     sources = (variable.get("valueFrom") or {} for variable in container.get("env") or ())
     fields = {(source.get("fieldRef") or {}).get("fieldPath") for source in sources}
     if fields & {"metadata.name", "metadata.uid"}:
-        kept = ("name", "image", "ports", "securityContext", "serviceAccountName")
-        bare = {key: value for key, value in container.items() if key in kept}
-        yield pod | {"spec": {k: v for k, v in spec.items() if k in kept} | {"containers": [bare]}}
+        copied_keys = ("name", "image", "ports", "securityContext", "serviceAccountName")
+        bare_container = {key: value for key, value in container.items() if key in copied_keys}
+        bare_spec = {key: value for key, value in spec.items() if key in copied_keys}
+        bare_spec["containers"] = [bare_container]
+        yield pod | {"spec": bare_spec}
 
 
-def _certify(objects: Sequence[Object], pod: Object) -> tuple[list[Object], dict[str, bytes]]:
+def _provide_certificates(
+    objects: Sequence[Object], pod: Object
+) -> tuple[list[Object], dict[str, bytes]]:
     """Make webhooks trust our authority; return the missing TLS Secrets and the pod's files."""
-    configs, namespace = list(client_configs(objects)), pod["metadata"]["namespace"]
-    wanted: dict[tuple[str, str], list[str]] = {}
+    configs = list(client_configs(objects))
+    namespace = pod["metadata"]["namespace"]
+    keys_by_secret: dict[tuple[str, str], list[str]] = {}
     hosts = [urlsplit(config["url"]).hostname or "" for config in configs if config.get("url")]
     services = filter(None, (config.get("service") for config in configs))
     hosts += (f"{service.get('name')}.{service.get('namespace')}.svc" for service in services)
     for obj in objects:
         if (obj["apiVersion"].partition("/")[0], obj["kind"]) == ("cert-manager.io", "Certificate"):
             name = (obj.get("spec") or {}).get("secretName") or obj["metadata"].get("name", "")
-            wanted[obj["metadata"]["namespace"], name] = []
+            keys_by_secret[obj["metadata"]["namespace"], name] = []
     for volume in pod["spec"].get("volumes") or ():
-        name = (secret := volume.get("secret") or {}).get("secretName", "")
+        secret = volume.get("secret") or {}
+        name = secret.get("secretName", "")
         if name and re.search("cert|tls|ssl|webhook", f"{name} {volume.get('name')}"):
-            wanted[namespace, name] = [item.get("key", "") for item in secret.get("items") or ()]
-    if not configs and not wanted:
+            keys_by_secret[namespace, name] = [
+                item.get("key", "") for item in secret.get("items") or ()
+            ]
+    if not configs and not keys_by_secret:
         return [], {}
     certificates = make_certificates([host for host in hosts if host and host.isascii()])
     for config in configs:
         certificates.inject(config)
     secrets = (obj["metadata"] for obj in objects if obj["kind"] == "Secret")
-    there = {(secret["namespace"], secret.get("name")) for secret in secrets}
-    made = [certificates.secret(*key, keys) for key, keys in wanted.items() if key not in there]
+    existing = {(secret["namespace"], secret.get("name")) for secret in secrets}
+    new_secrets = [
+        certificates.secret(*key, keys)
+        for key, keys in keys_by_secret.items()
+        if key not in existing
+    ]
     mounts = (
         mount.get("mountPath", "")
         for mount in pod["spec"]["containers"][0].get("volumeMounts") or ()
     )
     if not configs or any(mount.rstrip("/") == _CERTIFICATE_DIRECTORY for mount in mounts):
-        return made, {}
+        return new_secrets, {}
     names = ("tls.crt", "tls.key")
-    return made, {f"{_CERTIFICATE_DIRECTORY}/{name}": certificates.file(name) for name in names}
+    return new_secrets, {
+        f"{_CERTIFICATE_DIRECTORY}/{name}": certificates.file(name) for name in names
+    }

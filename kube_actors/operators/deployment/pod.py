@@ -35,12 +35,13 @@ class Pod:
     """
 
     def __init__(self, operator: Operator, deployment: Deployment | None, stage: Stage) -> None:
-        self._operator, self._deployment = operator, deployment
+        self._operator = operator
+        self._deployment = deployment
         self._pod = deployment.pod if deployment else None
         self.writable = writable_mounts(self._pod) if self._pod else []
         self._is_process = isinstance(operator, Command)
-        self._life: Life | None = None
-        self._lives = 0
+        self._instance: Life | None = None
+        self._instance_count = 0
         private = not deployment.host_network if deployment else stage.servers is not None
         self._stage = evolve(stage, private_network=private)
         self._client = stage.cluster.client.with_timeouts(attempt_s=_RETRY_S, retry_s=_RETRY_S)
@@ -53,11 +54,14 @@ class Pod:
             ValueError: The pod needs a ConfigMap or Secret that does not exist.
         """
         deployment, pod = self._deployment, self._pod
-        for note in deployment.notes if deployment else ():
-            self._stage.note(note)
-        if not (deployment and pod):
+        if not deployment:
             return
-        metadata, (container,) = pod["metadata"], pod["spec"]["containers"]
+        for note in deployment.notes:
+            self._stage.note(note)
+        if not pod:
+            return
+        metadata = pod["metadata"]
+        (container,) = pod["spec"]["containers"]
         nodes = (await self._client.list("nodes"))["items"]
         node = nodes[0]["metadata"]["name"] if nodes else ""
         stored = await self._get("Pod", metadata["name"]) or pod
@@ -79,14 +83,14 @@ class Pod:
         command, words = (expand_all(container.get(key) or (), env) for key in ("command", "args"))
         args = [] if deployment.no_args else program_arguments(command, words, env)
         # These describe the image, or would lead to another cluster.
-        foreign = (
+        excluded = (
             "PATH",
             "HOME",
             "PYTHONPATH",
             "KUBERNETES_SERVICE_HOST",
             "KUBERNETES_SERVICE_PORT",
         )
-        env = {name: value for name, value in env.items() if name not in foreign}
+        env = {name: value for name, value in env.items() if name not in excluded}
         self._stage = evolve(self._stage, env=env, args=args, files=self._files)
         if any(map(volume_sources.references, pod["spec"].get("volumes") or ())):
             self._stage.tasks.start_soon(self._sync_volumes, pod)
@@ -106,19 +110,20 @@ class Pod:
 
     def life(self) -> Life:
         """Return a new instance of the operator, in this pod."""
-        self._life, self._lives = self._operator.life(self._stage), self._lives + 1
-        return self._life
+        self._instance = self._operator.life(self._stage)
+        self._instance_count = self._instance_count + 1
+        return self._instance
 
     def suspend(self) -> bool:
         """End the operator's process before a fork; return whether ``resume`` can follow."""
         # Only the last instance is rebuilt, so the files of an earlier one would be missing.
-        suspended = isinstance(self._life, Resumable) and self._life.suspend()
-        return self._lives == int(suspended)
+        suspended = isinstance(self._instance, Resumable) and self._instance.suspend()
+        return self._instance_count == (1 if suspended else 0)
 
     def resume(self, directory: Path) -> bool:
         """Go on with the files in ``directory``; return whether the operator is as it was."""
         self._stage = evolve(self._stage, directory=directory)
-        return not isinstance(self._life, Resumable) or self._life.resume(directory)
+        return not isinstance(self._instance, Resumable) or self._instance.resume(directory)
 
     async def _get(self, kind: str, name: str) -> Object | None:
         try:
@@ -129,11 +134,13 @@ class Pod:
         return None
 
     async def _sources(self, pod: Object) -> Sources:
-        wanted = references(pod["spec"]["containers"][0])
+        needed = references(pod["spec"]["containers"][0])
         for volume in pod["spec"].get("volumes") or ():
-            wanted += volume_sources.references(volume)
-        found = {reference: await self._get(reference.kind, reference.name) for reference in wanted}
-        objects = {reference: obj for reference, obj in found.items() if obj}
+            needed += volume_sources.references(volume)
+        fetched = {
+            reference: await self._get(reference.kind, reference.name) for reference in needed
+        }
+        objects = {reference: obj for reference, obj in fetched.items() if obj}
         return Sources(objects, (), DEFAULT_CAPACITY, _LOOPBACK, _LOOPBACK)
 
     async def _sync_volumes(self, pod: Object) -> None:
@@ -166,9 +173,11 @@ def target_port(pod: Object, service: Object, port: int) -> int | None:
         return None
     spec = service["spec"]
     ports = pod["spec"]["containers"][0].get("ports") or ()
-    named = {port.get("name"): port.get("containerPort") for port in ports}
-    target = next((p["targetPort"] for p in spec.get("ports") or () if p["port"] == port), None)
-    return named.get(target) if isinstance(target, str) else target
+    ports_by_name = {port.get("name"): port.get("containerPort") for port in ports}
+    target = next(
+        (entry["targetPort"] for entry in spec.get("ports") or () if entry["port"] == port), None
+    )
+    return ports_by_name.get(target) if isinstance(target, str) else target
 
 
 def volume_files(pod: Object, sources: Sources) -> dict[str, bytes]:
@@ -176,14 +185,18 @@ def volume_files(pod: Object, sources: Sources) -> dict[str, bytes]:
     volumes = {volume.get("name"): volume for volume in pod["spec"].get("volumes") or ()}
     files: dict[str, bytes] = {}
     for mount in pod["spec"]["containers"][0].get("volumeMounts") or ():
-        volume, part = volumes.get(mount.get("name"), {}), PurePosixPath(mount.get("subPath", ""))
-        at = PurePosixPath("/", mount.get("mountPath", ""))
+        volume = volumes.get(mount.get("name"), {})
+        sub_path = PurePosixPath(mount.get("subPath", ""))
+        mount_path = PurePosixPath("/", mount.get("mountPath", ""))
         contents = volume_sources.contents(pod, volume, sources)
-        inside = {
-            str(at / PurePosixPath(path).relative_to(part)): file.data
+        mounted = {
+            str(mount_path / PurePosixPath(path).relative_to(sub_path)): file.data
             for path, file in contents.items()
-            if PurePosixPath(path).is_relative_to(part)
+            if PurePosixPath(path).is_relative_to(sub_path)
         }
+        if mounted:
+            files |= mounted
         # An empty volume at /tmp must not replace the machine's, where the operator may be.
-        files |= inside or ({} if str(at) == "/tmp" else {str(at / PLACEHOLDER): b""})
+        elif str(mount_path) != "/tmp":
+            files[str(mount_path / PLACEHOLDER)] = b""
     return files

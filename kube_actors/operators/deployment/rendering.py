@@ -68,17 +68,29 @@ def render(
         options = [f"--namespace={namespace or 'default'}", f"--kube-version={_KUBE_VERSION}"]
         options += [
             *(f"--values={values_file}" for values_file in values),
-            *(f"--set={s}" for s in settings),
+            *(f"--set={setting}" for setting in settings),
         ]
         # Helm installs a chart's crds/ before it renders the templates.
-        own = _own_definitions(chart)
-        options += [f"--api-versions={name}" for name in _api_versions([*installed, *own])]
-        arguments = ["template", _release(chart), str(chart.absolute()), "--include-crds", *options]
-        return in_install_order(list(filter(_is_installed, _run(chart, "helm", arguments))))
+        chart_crds = _chart_crds(chart)
+        options += [f"--api-versions={name}" for name in _api_versions([*installed, *chart_crds])]
+        arguments = [
+            "template",
+            _release_name(chart),
+            str(chart.absolute()),
+            "--include-crds",
+            *options,
+        ]
+        return in_install_order(
+            list(filter(_is_installed, _run_renderer(chart, "helm", arguments)))
+        )
     if folder := _find_folder(source, _KUSTOMIZATIONS):
         if not shutil.which("kubectl") and shutil.which("kustomize"):
-            return in_install_order(_run(folder, "kustomize", ["build", str(folder.absolute())]))
-        return in_install_order(_run(folder, "kubectl", ["kustomize", str(folder.absolute())]))
+            return in_install_order(
+                _run_renderer(folder, "kustomize", ["build", str(folder.absolute())])
+            )
+        return in_install_order(
+            _run_renderer(folder, "kubectl", ["kustomize", str(folder.absolute())])
+        )
     return objects_of(source)
 
 
@@ -135,24 +147,24 @@ def _api_versions(objects: Sequence[Object]) -> list[str]:
     return sorted({name for version, kind in kinds for name in (version, f"{version}/{kind}")})
 
 
-def _own_definitions(chart: Path) -> list[Object]:
+def _chart_crds(chart: Path) -> list[Object]:
     """Return the CRDs in the crds/ of a chart and its subcharts."""
-    shown = _output(chart, "helm", ["show", "crds", str(chart.absolute())])
+    output = _output(chart, "helm", ["show", "crds", str(chart.absolute())])
     # Some versions of Helm put no separator between the files.
     with suppress(MalformedManifest):
-        return parse_manifest(re.sub(rb"(?m)^(?=apiVersion:)", b"---\n", shown))
+        return parse_manifest(re.sub(rb"(?m)^(?=apiVersion:)", b"---\n", output))
     with suppress(MalformedManifest):
-        return parse_manifest(shown)
+        return parse_manifest(output)
     return []
 
 
-def _release(chart: Path) -> str:
+def _release_name(chart: Path) -> str:
     """Name the release after its chart, as most installation guides do."""
     if chart.is_dir():
         metadata = read_document(chart / _CHART).value
     else:
-        shown = _output(chart, "helm", ["show", "chart", str(chart.absolute())])
-        metadata = parse_document(shown, chart).value
+        output = _output(chart, "helm", ["show", "chart", str(chart.absolute())])
+        metadata = parse_document(output, chart).value
     name = metadata.get("name") if isinstance(metadata, dict) else None
     return str(name or "operator").lower().replace("_", "-")
 
@@ -174,7 +186,7 @@ def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
             "install it, or give the rendered manifests"
         )
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             [program, *arguments],
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -183,12 +195,14 @@ def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
         )
     except subprocess.TimeoutExpired:
         raise ValueError(f"{source}: {name} did not finish within {_TIMEOUT_S} s") from None
-    if done.returncode:
-        raise ValueError(f"{source}: {name} failed: {done.stderr.decode(errors='replace').strip()}")
-    return done.stdout
+    if process.returncode:
+        raise ValueError(
+            f"{source}: {name} failed: {process.stderr.decode(errors='replace').strip()}"
+        )
+    return process.stdout
 
 
-def _run(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
+def _run_renderer(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
     name = f"`{program} {arguments[0]}`"
     try:
         objects = parse_manifest(_output(source, program, arguments))

@@ -45,16 +45,16 @@ def summarize(content: bytes) -> str:
 
 def read_volumes(root: Path, mounts: Sequence[str]) -> dict[str, str]:
     """Summarize the files below ``mounts``, which are kept in ``root``, by their paths."""
-    found = {}
+    summaries = {}
     for file in islice(_files(root, mounts), _FILES_MAX):
         path = f"/{file.relative_to(root).as_posix()}"
         with suppress(OSError):  # A process may remove it meanwhile.
             if file.is_symlink():
-                found[path] = f"-> {file.readlink()}"
+                summaries[path] = f"-> {file.readlink()}"
             elif file.is_file():
                 is_large = file.stat().st_size > _BYTES_MAX
-                found[path] = "(large)" if is_large else summarize(file.read_bytes())
-    return found
+                summaries[path] = "(large)" if is_large else summarize(file.read_bytes())
+    return summaries
 
 
 def _files(root: Path, mounts: Sequence[str]) -> Iterator[Path]:

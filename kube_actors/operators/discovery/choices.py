@@ -53,9 +53,10 @@ def discover(given: Mapping[str, Any], *, as_process: bool = False) -> Iterator[
         yield Choice("nodes", "3", "its source gives pods an anti-affinity")
     setup = render(list(given["setup"])) if "setup" in given else []
     definitions = _own_definitions([*(deployment.objects if deployment else ()), *setup])
-    for path, objects in () if definitions else find_definitions(repository):
-        definitions += _own_definitions(objects)
-        yield Choice("setup", path.as_posix(), "it has CRDs that nothing else installs")
+    if not definitions:
+        for path, objects in find_definitions(repository):
+            definitions += _own_definitions(objects)
+            yield Choice("setup", path.as_posix(), "it has CRDs that nothing else installs")
     if given.keys() & {"example", "step"} or any(map(has_custom_group, setup)):
         return
     namespace = watched_namespace(program, deployment)

@@ -26,26 +26,28 @@ class Image:
 def parse_dockerfile(text: str) -> Image:
     """Return the image that a Dockerfile builds. Lines that cannot be parsed are skipped."""
     text = re.sub(r"\\[ \t]*\n", " ", re.sub(r"(?m)^\s*#.*\n", "", text))
-    image, stages, build_args = Image(), dict[str, Image](), dict[str, str]()
-    for instruction, rest in re.findall(r"(?m)^[ \t]*([A-Za-z]+)[ \t]+(.*\S)", text):
-        expanded = expand_variables(rest, build_args | image.env)
+    image = Image()
+    stages: dict[str, Image] = {}
+    build_args: dict[str, str] = {}
+    for instruction, arguments in re.findall(r"(?m)^[ \t]*([A-Za-z]+)[ \t]+(.*\S)", text):
+        expanded = expand_variables(arguments, build_args | image.env)
         with suppress(ValueError, IndexError):
             match instruction.upper():
                 case "FROM":
                     names = [word for word in expanded.split() if not word.startswith("--")]
                     image = deepcopy(stages.get(names[0], Image()))
                     stages |= dict.fromkeys(names[2:], image)
-                case "ARG":
-                    build_args |= _assignments(expanded) if "=" in expanded else {}
+                case "ARG" if "=" in expanded:
+                    build_args |= _assignments(expanded)
                 case "ENV":
                     image.env |= _assignments(expanded)
                 case "WORKDIR":
                     image.workdir = posixpath.join(image.workdir, expanded.strip("\"'"))
                 case "ENTRYPOINT":
-                    image.entrypoint = _command(rest)
+                    image.entrypoint = _command(arguments)
                 case "CMD":
-                    image.cmd = _command(rest)
-                case "COPY" | "ADD" if "--from" not in rest:
+                    image.cmd = _command(arguments)
+                case "COPY" | "ADD" if "--from" not in arguments:
                     paths = re.sub(r"--\S+\s+", "", expanded)
                     *sources, target = _command(paths) if paths[0] == "[" else paths.split()
                     target = posixpath.join(image.workdir, target)
@@ -55,7 +57,8 @@ def parse_dockerfile(text: str) -> Image:
 
 def _command(text: str) -> list[str]:
     with suppress(ValueError):
-        if isinstance(words := json.loads(text), list):
+        words = json.loads(text)
+        if isinstance(words, list):
             return list(map(str, words))
     return ["/bin/sh", "-c", text]
 

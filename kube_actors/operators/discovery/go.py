@@ -34,8 +34,8 @@ def find_go_program(repository: Repository, executable: str) -> list[Choice]:
     )
     module = next(folder for folder in main.parents if folder in modules)
     package = "/".join((".", *main.parent.relative_to(module).parts))
-    inside = ["-C", module.as_posix()] if module.parts else []
-    build = shlex.join(["go", "build", *inside, "-o", "bin/manager", package])
+    chdir_option = ["-C", module.as_posix()] if module.parts else []
+    build = shlex.join(["go", "build", *chdir_option, "-o", "bin/manager", package])
     data = main.parent / "kodata"
     variable = Choice("env", f"KO_DATA_PATH={data.as_posix()}", "ko puts this into the image")
     env = [variable] if data.is_dir() else []

@@ -45,7 +45,8 @@ def find_installation(repository: Repository, read: Reader) -> list[Choice]:
         try:
             deployment = read(choices)
         except (ValueError, OSError, StatusError) as error:
-            errors += [] if is_auxiliary(sources[0]) else [str(error)]
+            if not is_auxiliary(sources[0]):
+                errors.append(str(error))
             continue
         if deployment.pod is None:
             continue
@@ -72,6 +73,7 @@ def find_installation(repository: Repository, read: Reader) -> list[Choice]:
 
 
 def _candidates(repository: Repository) -> Iterator[list[Path]]:
+    """Yield the sets of files that may install the operator, the likeliest first."""
     charts = [
         chart for chart in repository.charts if not set(repository.charts) & set(chart.parents)
     ]
@@ -82,9 +84,9 @@ def _candidates(repository: Repository) -> Iterator[list[Path]]:
     charts.sort(key=lambda chart: not _OPERATOR.search(chart.name))
     bundles = repository.named(r"(bundle|install)\.ya?ml")
     bundles = [path for path in bundles if f"kind: {CRD}" in repository.text(path)]
-    for where in (lambda path: not is_auxiliary(path), is_auxiliary):
-        yield from ([path] for path in (*defaults, *charts, *bundles, *overlays) if where(path))
-        workloads = islice(repository.manifests("Deployment|StatefulSet", where), _WORKLOADS_MAX)
+    for in_scope in (lambda path: not is_auxiliary(path), is_auxiliary):
+        yield from ([path] for path in (*defaults, *charts, *bundles, *overlays) if in_scope(path))
+        workloads = islice(repository.manifests("Deployment|StatefulSet", in_scope), _WORKLOADS_MAX)
         for path in sorted(workloads, key=lambda path: not _OPERATOR.search(repository.text(path))):
             yield _with_neighbours(repository, path)
 
@@ -96,9 +98,12 @@ def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
         return {(obj["kind"], obj["metadata"]["name"]) for obj in repository.objects(path)}
 
     def is_near(path: Path) -> bool:
-        return path.is_relative_to(workload.parent) and is_auxiliary(path) <= is_auxiliary(workload)
+        if is_auxiliary(path) and not is_auxiliary(workload):
+            return False
+        return path.is_relative_to(workload.parent)
 
-    chosen, known = [workload], names(workload)
+    chosen = [workload]
+    known = names(workload)
     if {CRD, "ServiceAccount"} <= {kind for kind, _ in known}:
         return chosen
     for path in repository.manifests(_SUPPORTING, is_near):
@@ -121,13 +126,18 @@ def _bound_namespaces(deployment: Deployment) -> list[str]:
 
 
 def _crd_switches(repository: Repository, source: Path) -> Iterator[Choice]:
+    """Yield the ``--set`` options that make a chart install its CRDs."""
     values = None
     with suppress(InputError):
         text = repository.text(source / "values.yaml") if find_chart(source) else ""
         values = parse_document(text, allow_duplicates=True).value
-    for key, value in values.items() if isinstance(values, dict) else ():
-        inner = value.items() if isinstance(value, dict) else ()
-        for path, flag in [(key, value), *((f"{key}.{name}", flag) for name, flag in inner)]:
+    if not isinstance(values, dict):
+        return
+    for key, value in values.items():
+        settings = [(key, value)]
+        if isinstance(value, dict):
+            settings += [(f"{key}.{name}", flag) for name, flag in value.items()]
+        for path, flag in settings:
             if flag is False and _CRD_SWITCH.fullmatch(path):
                 yield Choice("set", f"{path}=true", "the chart leaves out its CRDs by default")
 

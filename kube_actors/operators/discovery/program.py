@@ -18,7 +18,7 @@ from kube_actors.operators.discovery.repository import (
     is_auxiliary,
 )
 
-_OF_THE_IMAGE = re.compile(
+_IMAGE_ONLY_VARIABLE = re.compile(
     r"(PYTHON|PIP_|UV_|POETRY_|LC_|LD_|CGO|DEBIAN_|SSL_|KUBERNETES_).*"
     r"|PATH|HOME|LANG|USER|VIRTUAL_ENV|GO(PATH|OS|ARCH|PROXY|FLAGS|111MODULE)"
 )
@@ -35,66 +35,83 @@ def find_program(repository: Repository, deployment: Deployment | None) -> Itera
     env = _known_variables(container, deployment.namespace if deployment else "default")
     layouts = list(_layouts(repository, container, env))
     commands = [_command(layout, container, env) for layout in layouts]
-    layout, (program, arguments) = layouts[0], commands[0]
-    local = python.translate(layout, program)
-    built = [] if local else find_go_program(repository, PurePosixPath(*program[:1]).name)
-    for other, command in () if local or built else zip(layouts, commands, strict=True):
-        if local := python.translate(other, command[0]):
-            layout, (program, arguments) = other, command
-            break
-    reason, mentions = f"its container runs {shlex.join(program)}", list(arguments)
+    layout = layouts[0]
+    program, arguments = commands[0]
+    python_program = python.translate(layout, program)
+    go_options = []
+    if not python_program:
+        go_options = find_go_program(repository, PurePosixPath(*program[:1]).name)
+    if not python_program and not go_options:
+        for candidate, command in zip(layouts, commands, strict=True):
+            if python_program := python.translate(candidate, command[0]):
+                layout = candidate
+                program, arguments = command
+                break
+    reason = f"its container runs {shlex.join(program)}"
+    mentions = list(arguments)
     # The pod adds the container's own arguments, with their references resolved.
-    passed = program_arguments(container.get("command") or (), container.get("args") or (), env)
-    if passed == arguments[len(arguments) - len(passed) :]:
-        arguments = arguments[: len(arguments) - len(passed)]
-    elif local:
+    pod_arguments = program_arguments(
+        container.get("command") or (), container.get("args") or (), env
+    )
+    if pod_arguments == arguments[len(arguments) - len(pod_arguments) :]:
+        arguments = arguments[: len(arguments) - len(pod_arguments)]
+    elif python_program:
         yield Choice("no-args", True, "the entry point does not pass them on as they are")
-    if built:
-        yield from built[:-1]
-        yield built[-1]._replace(value=f"{built[-1].value} {shlex.join(arguments)}".strip())
+    if go_options:
+        yield from go_options[:-1]
+        yield go_options[-1]._replace(
+            value=f"{go_options[-1].value} {shlex.join(arguments)}".strip()
+        )
     else:
-        if not local:
+        if not python_program:
             if not (guessed := python.guess_program(repository)):
                 raise NotDiscovered(
                     "no operator was found in this directory: "
                     "give either --operator COMMAND or --python FILE"
                 )
-            (local, reason), arguments = guessed, []
-        yield from python.python_options(layout, local, arguments, reason)
+            python_program, reason = guessed
+            arguments = []
+        yield from python.python_options(layout, python_program, arguments, reason)
         yield from python.find_environment(layout)
         yield from python.copy_options(layout, [*mentions, *(layout.image.env | env).values()])
     overridden = _variable_names(container, deployment)
     for name, value in layout.image.env.items():
-        if name not in overridden and not _OF_THE_IMAGE.fullmatch(name):
+        if name not in overridden and not _IMAGE_ONLY_VARIABLE.fullmatch(name):
             yield Choice("env", f"{name}={value}", "the Dockerfile sets it")
 
 
 def watched_namespace(program: Sequence[Choice], deployment: Deployment | None) -> str:
     """Return the only namespace that the operator watches, if that is not its own; or else ""."""
     container = deployment.pod["spec"]["containers"][0] if deployment and deployment.pod else {}
-    env = _known_variables(container, own := deployment.namespace if deployment else "default")
+    own_namespace = deployment.namespace if deployment else "default"
+    env = _known_variables(container, own_namespace)
     words = [str(choice.value) for choice in program if choice.option in ("python", "operator")]
     words += program_arguments(container.get("command") or (), container.get("args") or (), env)
     words += [f"--watch-namespace={env[name]}" for name in env if _WATCH_VARIABLE.fullmatch(name)]
     flag = _WATCH_FLAG.search(" ".join(words))
-    return flag[1] if flag and flag[1] not in (own, "all") else ""
+    return flag[1] if flag and flag[1] not in (own_namespace, "all") else ""
 
 
 def _known_variables(container: Object, namespace: str) -> dict[str, str]:
     known = {}
     for variable in container.get("env") or ():
         field = ((variable.get("valueFrom") or {}).get("fieldRef") or {}).get("fieldPath")
-        if value := namespace if field == "metadata.namespace" else variable.get("value"):
+        value = namespace if field == "metadata.namespace" else variable.get("value")
+        if value:
             known[variable.get("name", "")] = value
     return known
 
 
 def _variable_names(container: Object, deployment: Deployment | None) -> set[str]:
     names = {variable.get("name") for variable in container.get("env") or ()}
+    objects = deployment.objects if deployment else ()
     for source in container.get("envFrom") or ():
-        wanted = (source.get("configMapRef") or source.get("secretRef") or {}).get("name")
-        for obj in deployment.objects if deployment else ():
-            if obj["kind"] in ("ConfigMap", "Secret") and obj["metadata"].get("name") == wanted:
+        source_name = (source.get("configMapRef") or source.get("secretRef") or {}).get("name")
+        for obj in objects:
+            if (
+                obj["kind"] in ("ConfigMap", "Secret")
+                and obj["metadata"].get("name") == source_name
+            ):
                 keys = [*(obj.get("data") or ()), *(obj.get("stringData") or ())]
                 names.update((source.get("prefix") or "") + key for key in keys)
     return names
@@ -123,8 +140,11 @@ def _command(
     layout: Layout, container: Object, env: Mapping[str, str]
 ) -> tuple[list[str], list[str]]:
     """Return the container's program and its arguments, looking into an entry point script."""
-    image, own = layout.image, container.get("command")
-    words = [*(own or image.entrypoint), *(container.get("args") or (() if own else image.cmd))]
+    image = layout.image
+    if command := container.get("command"):
+        words = [*command, *(container.get("args") or ())]
+    else:
+        words = [*image.entrypoint, *(container.get("args") or image.cmd)]
     env = {**image.env, **env}
     program, arguments = split_command(words, env)
     if program and program[0].startswith("-") and program[0] != "-m":

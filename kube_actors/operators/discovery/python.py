@@ -21,14 +21,19 @@ class Layout:
     """Maps the paths of an image to the repository. ``context`` is its Dockerfile's directory."""
 
     def __init__(self, repository: Repository, image: Image, context: Path) -> None:
-        self.repository, self.image = repository, image
+        self.repository = repository
+        self.image = image
         self.copies: list[tuple[PurePosixPath, Path]] = []
         # A Dockerfile with no source beside it is built from the root, which "COPY ." then means.
-        has_source = any(p.suffix == ".py" and context in p.parents for p in repository.files)
+        has_source = any(
+            path.suffix == ".py" and context in path.parents for path in repository.files
+        )
         bases = (context, Path()) if has_source else (Path(), context)
         for source, target in reversed(image.copies):
             paths = (Path(os.path.normpath(base / source.lstrip("/"))) for base in bases)
-            local = next((p for p in paths if os.path.exists(p) and ".." not in p.parts), None)
+            local = next(
+                (path for path in paths if os.path.exists(path) and ".." not in path.parts), None
+            )
             if local:
                 name = local.name if local.is_file() and target.endswith(("/", "/.")) else ""
                 self.copies.append((PurePosixPath(target, name), local))
@@ -37,10 +42,10 @@ class Layout:
         """Return the file or directory that the Dockerfile copies to a path."""
         path = PurePosixPath(self.image.workdir, name)
         for target, source in self.copies:
-            if (
-                path.is_relative_to(target)
-                and (local := source / path.relative_to(target)).exists()
-            ):
+            if not path.is_relative_to(target):
+                continue
+            local = source / path.relative_to(target)
+            if local.exists():
                 return local
         return None
 
@@ -49,17 +54,20 @@ class Layout:
         if (local := self.copied(name)) and local.is_file():
             return local
         parts = PurePosixPath(name).parts
-        return next(filter(None, (self._ending(parts[n:]) for n in range(len(parts)))), None)
+        for start in range(len(parts)):
+            if file := self._file_ending_with(parts[start:]):
+                return file
+        return None
 
     def module_root(self, module: str) -> Path | None:
         """Return the directory from which a module of the repository is imported."""
         *packages, name = module.split(".")
         for last in ((name, "__main__.py"), (name, "__init__.py"), (f"{name}.py",)):
-            if found := self._ending((*packages, *last)):
-                return found.parents[len(packages) + len(last) - 1]
+            if file := self._file_ending_with((*packages, *last)):
+                return file.parents[len(packages) + len(last) - 1]
         return None
 
-    def _ending(self, parts: tuple[str, ...]) -> Path | None:
+    def _file_ending_with(self, parts: tuple[str, ...]) -> Path | None:
         files = self.repository.files
         return next((path for path in files if path.parts[-len(parts) :] == parts), None)
 
@@ -75,7 +83,8 @@ def translate(layout: Layout, program: Sequence[str]) -> list[str] | None:
         case ["-m", module] if layout.module_root(module):
             return ["-m", module]
         case [name]:
-            local, script = layout.file(name), posixpath.basename(name)
+            local = layout.file(name)
+            script = posixpath.basename(name)
             if local and (local.suffix == ".py" or re.match("#!.*python", repository.text(local))):
                 return [local.as_posix()]
             declared = re.compile(rf"""(?<![\w-]){re.escape(script)}["']?\s*=\s*["']?[\w.]+:\w""")
@@ -121,13 +130,15 @@ def python_options(
     workdir = layout.copied(".") or Path()
     files = [Path(word) for word in program if word.endswith(".py")]
     # kopf opens its files after the change of directory.
-    words = [os.path.relpath(w, workdir) if w.endswith(".py") else w for w in program[1:]]
+    words = [
+        os.path.relpath(word, workdir) if word.endswith(".py") else word for word in program[1:]
+    ]
     yield Choice("python", shlex.join([program[0], *words, *arguments]), reason)
     if workdir.parts:
         yield Choice("workdir", workdir.as_posix(), f"the image starts in {layout.image.workdir}")
     modules = [word for flag, word in pairwise(program) if flag == "-m"]
     roots = [layout.module_root(module) for module in modules if module != "kopf"]
-    roots += [top for path in files if (top := _import_root(path)) != path.parent]
+    roots += [_import_root(path) for path in files if _import_root(path) != path.parent]
     roots += map(layout.copied, filter(None, layout.image.env.get("PYTHONPATH", "").split(":")))
     implied = (None, workdir) if program[0] == "-m" else (None,)
     if paths := dict.fromkeys(str(root) for root in roots if root not in implied):
@@ -141,11 +152,11 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
     python = (
         os.path.relpath(f"{environment}/bin/python", workdir) if environment else sys.executable
     )
-    first, *rest = shlex.split(values["python"])
-    if first != "-m":
-        script = os.path.join(os.path.dirname(python), first)
-        first = os.path.relpath(first, workdir) if os.path.isfile(first) else script
-    line = shlex.join([python, first, *rest])
+    program, *arguments = shlex.split(values["python"])
+    if program != "-m":
+        script = os.path.join(os.path.dirname(python), program)
+        program = os.path.relpath(program, workdir) if os.path.isfile(program) else script
+    line = shlex.join([python, program, *arguments])
     if workdir != ".":
         line = f"cd {shlex.quote(workdir)} && exec {line}"
     yield Choice("operator", line, "it cannot run on virtual time")
@@ -161,10 +172,13 @@ def to_process(choices: Sequence[Choice]) -> Iterator[Choice]:
 def copy_options(layout: Layout, mentions: Sequence[str]) -> Iterator[Choice]:
     """Yield the image's files that the source or ``mentions`` name by their absolute paths."""
     repository = layout.repository
-    texts = [*map(repository.text, repository.sources(".py")), *(f'"{m}' for m in mentions)]
-    named = {path for text in texts for path in re.findall(r"""["'=]((?:/\w[\w.-]*)+)""", text)}
-    for path in sorted(named):
-        is_outermost = named.isdisjoint(map(str, PurePosixPath(path).parents))
+    texts = [
+        *map(repository.text, repository.sources(".py")),
+        *(f'"{mention}' for mention in mentions),
+    ]
+    mentioned = {path for text in texts for path in re.findall(r"""["'=]((?:/\w[\w.-]*)+)""", text)}
+    for path in sorted(mentioned):
+        is_outermost = mentioned.isdisjoint(map(str, PurePosixPath(path).parents))
         if is_outermost and (local := layout.copied(path)):
             yield Choice("copy", f"{local.as_posix()}:{path}", "the Dockerfile copies it there")
 

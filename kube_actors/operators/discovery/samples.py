@@ -38,38 +38,44 @@ def find_sample(
         if not has_custom_group(obj) or obj["kind"].endswith("KopfPeering"):
             return False
         group = obj["apiVersion"].partition("/")[0]
-        named = (group in repository.text(path) for path in sources)
-        return (obj["apiVersion"], obj["kind"]) in served or any(named)
+        mentions_group = (group in repository.text(path) for path in sources)
+        return (obj["apiVersion"], obj["kind"]) in served or any(mentions_group)
 
     ranked = []
     kinds = "|".join(re.escape(str(kind)) for _, kind in served) or r"\w+"
     for path, objects in _candidates(repository, kinds):
-        if not (own := list(filter(is_own, objects))):
+        if not (custom_objects := list(filter(is_own, objects))):
             continue
-        usable = [obj for obj in objects if obj in own or not has_custom_group(obj)]
+        usable = [obj for obj in objects if obj in custom_objects or not has_custom_group(obj)]
         if any(obj["kind"] == "CustomResourceDefinition" for obj in objects):
-            usable = own
-        usable = [_moved(obj, namespace) for obj in usable]
+            usable = custom_objects
+        usable = [_in_namespace(obj, namespace) for obj in usable]
         is_whole = usable == objects and path.suffix not in _BLOCKS
         value = path.as_posix() if is_whole else " ".join(map(json.dumps, usable))
-        reason = f"a sample of {own[0]['kind']}" + ("" if is_whole else f", from {path.as_posix()}")
+        reason = f"a sample of {custom_objects[0]['kind']}" + (
+            "" if is_whole else f", from {path.as_posix()}"
+        )
         choice = Choice("example", value, reason)
-        ranked.append((_rank(path, own[0]), choice, own[0]["kind"], path.as_posix()))
-    for (version, kind), crd in () if ranked else served.items():
-        made = _moved(_from_schema(version, kind, crd), namespace)
-        choice = Choice("example", json.dumps(made), "no sample was found, so this is made up")
-        ranked.append((_rank(Path(), made), choice, kind, "no sample"))
+        ranked.append(
+            (_rank(path, custom_objects[0]), choice, custom_objects[0]["kind"], path.as_posix())
+        )
+    if not ranked:
+        for (version, kind), crd in served.items():
+            generated = _in_namespace(_from_schema(version, kind, crd), namespace)
+            reason = "no sample was found, so this is made up"
+            choice = Choice("example", json.dumps(generated), reason)
+            ranked.append((_rank(Path(), generated), choice, kind, "no sample"))
     if not ranked:
         return None
-    places: dict[str, str] = {}
-    for _, _, kind, place in sorted(ranked):
-        places.setdefault(kind, f"{kind} ({place})")
+    source_by_kind: dict[str, str] = {}
+    for _, _, kind, source in sorted(ranked):
+        source_by_kind.setdefault(kind, f"{kind} ({source})")
     best = min(ranked)[1]
-    others = ", ".join(islice(places.values(), 1, 1 + _OTHER_KINDS_MAX))
+    others = ", ".join(islice(source_by_kind.values(), 1, 1 + _OTHER_KINDS_MAX))
     return best._replace(reason=f"{best.reason}; test separately: {others}") if others else best
 
 
-def _moved(obj: Object, namespace: str) -> Object:
+def _in_namespace(obj: Object, namespace: str) -> Object:
     if not namespace or obj["kind"] == "Namespace":
         return obj
     return obj | {"metadata": obj["metadata"] | {"namespace": namespace}}
@@ -85,7 +91,7 @@ def _from_schema(api_version: str, kind: str, crd: Object) -> Object:
         image = {"image"}.intersection(spec.get("properties") or ())
         body["spec"] = required_of(spec | {"required": [*(spec.get("required") or ()), *image]})
     head = {"apiVersion": api_version, "kind": kind, "metadata": {"name": "sample"}}
-    return head | body | head
+    return head | body | head  # The head's keys come first, and its values win.
 
 
 def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list[Object]]]:
@@ -101,16 +107,17 @@ def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list
 
 
 def _rank(path: Path, obj: Object) -> tuple[int, ...]:
-    where = path.as_posix().lower()
+    """Return a sort key that puts the most suitable sample first."""
+    path_text = path.as_posix().lower()
     return (
-        bool(_UNSUITABLE.search(where)),
+        bool(_UNSUITABLE.search(path_text)),
         not any(
             value for key, value in obj.items() if key not in ("apiVersion", "kind", "metadata")
         ),
         bool(_SECONDARY.search(obj["kind"])),
         path.suffix in _BLOCKS,
-        not re.search(r"example|sample|\bcr\b|readme", where),
-        not re.search(r"simple|minim|basic|quick", where),
+        not re.search(r"example|sample|\bcr\b|readme", path_text),
+        not re.search(r"simple|minim|basic|quick", path_text),
         not obj["kind"].endswith("Cluster"),
         len(obj["kind"]),
         len(path.parts),

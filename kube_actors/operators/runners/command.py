@@ -51,7 +51,8 @@ class Command:
         if not command or not 1 <= pace <= 100:
             raise ValueError("an operator is a command, and its cluster's pace is from 1 to 100")
         self._line = command if isinstance(command, str) else shlex.join(map(str, command))
-        self._env, self.pace = dict(env or {}), pace
+        self._env = dict(env or {})
+        self.pace = pace
         self._time = choose_time(self._line, skip_idle, pace)
         if self.skips_idle:
             # Waiting is cheap, and an operator is silent while it awaits a timeout of 30 s.
@@ -64,7 +65,7 @@ class Command:
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
         """Run ``main`` on the machine's clock, a multiple of it, or skipped time."""
-        make_loop = SkippingLoop if self._time.traces else partial(_HurriedLoop, self.pace)
+        make_loop = SkippingLoop if self._time.traces else partial(_ScaledTimeLoop, self.pace)
         anyio.run(main, backend_options={"loop_factory": make_loop})
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
@@ -74,10 +75,12 @@ class Command:
     def life(self, stage: Stage) -> Life:
         """Return a new instance of the operator: a process group that cannot outlive ours."""
         # Clients prefer the cluster that they run in, and a test must never reach that one.
-        ours = {k: v for k, v in os.environ.items() if not k.startswith("KUBERNETES_")}
+        inherited = {
+            name: value for name, value in os.environ.items() if not name.startswith("KUBERNETES_")
+        }
         config = {"KUBECONFIG": stage.kubeconfig(stage.cluster.url), "PYTHONUNBUFFERED": "1"}
         line = f"{self._line.rstrip()} {shlex.join(stage.args)}" if stage.args else self._line
-        return _Process(line, {**ours, **stage.env, **self._env, **config}, stage, self._time)
+        return _Process(line, {**inherited, **stage.env, **self._env, **config}, stage, self._time)
 
     def lines_missed(self) -> str:
         """Return "": line coverage is left to the tools of the operator's own language."""
@@ -90,24 +93,27 @@ class _Process:
         env = {**env, **self._namespaces.environment()}
         command = self._namespaces.command(("/bin/sh", "-c", line))
         self._spawn = behind_shell(traced(command) if time.traces else command, Path.cwd(), env)
-        self._output, self._note, self._time = stage.output, stage.note, time
+        self._output = stage.output
+        self._note = stage.note
+        self._time = time
         self._tree: ProcessTree | None = None
         self._refused = stage.refused
-        self._code, self._last = 0, ""
+        self._exit_code = 0
+        self._last_line = ""
 
     async def run(self) -> str:
         with self._namespaces.prepared(), closing(GroupWatch()) as watch:
             self._group = ProcessGroup(self._spawn)
-            watch.admit(self._group, self._said, self._ended)
+            watch.admit(self._group, self._on_output, self._on_exit)
             with self._skipping():
                 async with anyio.create_task_group() as tasks:
                     self._scope = tasks.cancel_scope
                     tasks.start_soon(self._namespaces.serve)
                     tasks.start_soon(watch_refusals, self._group.pid, self._refused)
                     await watch.run()
-        if self._code in (126, 127):
-            raise ValueError(f"the operator cannot be run: {self._last}")
-        return f"exit code {self._code}: {self._last}".rstrip(": ")
+        if self._exit_code in (126, 127):  # The shell's codes for not executable and not found.
+            raise ValueError(f"the operator cannot be run: {self._last_line}")
+        return f"exit code {self._exit_code}: {self._last_line}".rstrip(": ")
 
     @contextmanager
     def _skipping(self) -> Iterator[None]:
@@ -132,13 +138,13 @@ class _Process:
             if loop.skipped_s:
                 self._note("idle time was skipped")
 
-    def _said(self, stream: str, data: bytes) -> None:
+    def _on_output(self, stream: str, data: bytes) -> None:
         self._output.write(data)
         text = data.decode(errors="replace")
-        self._last = text.strip().rpartition("\n")[2][:300] or self._last
+        self._last_line = text.strip().rpartition("\n")[2][:300] or self._last_line
 
-    def _ended(self, code: int) -> None:
-        self._code = code
+    def _on_exit(self, code: int) -> None:
+        self._exit_code = code
         self._scope.cancel()
 
     def kill(self) -> None:
@@ -147,30 +153,29 @@ class _Process:
     def busy(self) -> bool:
         if self._tree:
             return self._tree.is_running()
-        return any(map(_wants_to_run, group_members(self._group.pid)))
+        return any(map(_is_runnable, group_members(self._group.pid)))
 
 
-def _wants_to_run(pid: int) -> bool:
+def _is_runnable(pid: int) -> bool:
     try:
         threads = Path(f"/proc/{pid}/task").iterdir()
-        return any(
-            (thread / "stat").read_text().rpartition(") ")[2][0] in "RD" for thread in threads
-        )
+        states = ((thread / "stat").read_text().rpartition(") ")[2][0] for thread in threads)
+        return any(state in "RD" for state in states)  # Running, or waiting for the disk.
     except OSError:
-        # It has just ended, and who waited for that goes on.
+        # It has just exited, which wakes the process that waited for it.
         return True
 
 
-class _HurriedSelector(selectors.DefaultSelector):
+class _ScaledTimeSelector(selectors.DefaultSelector):
     pace = 1.0
 
     def select(self, timeout: float | None = None) -> Any:
-        return super().select(timeout and timeout / self.pace)
+        return super().select(None if timeout is None else timeout / self.pace)
 
 
-class _HurriedLoop(asyncio.SelectorEventLoop):
+class _ScaledTimeLoop(asyncio.SelectorEventLoop):
     def __init__(self, pace: float) -> None:
-        selector = _HurriedSelector()
+        selector = _ScaledTimeSelector()
         self._pace = selector.pace = pace
         super().__init__(selector)
 

@@ -27,10 +27,12 @@ class FunctionLife:
     def __init__(
         self, main: Main, env: dict[str, str], stage: Stage, network: OperatorNetwork
     ) -> None:
-        self._main, self._env, self._stage = main, env, stage
+        self._main = main
+        self._env = env
+        self._stage = stage
         self._ended = asyncio.Event()
         self._loop = GuestLoop(network.host, stage.note)
-        self._how = "it has exited"
+        self._exit_reason = "it has exited"
 
     async def run(self) -> str:
         """Run the function, and return how it ended."""
@@ -38,7 +40,7 @@ class FunctionLife:
         # The address exists in the simulation only, so no proxy of the machine leads to it.
         env = {"KUBECONFIG": config, "NO_PROXY": API_HOST, "no_proxy": API_HOST}
         with _as_a_process({**self._env, **self._stage.env, **env}, self._stage.output):
-            task = self._loop.start(self._live())
+            task = self._loop.start(self._run_main())
             task.add_done_callback(lambda _: self._ended.set())
             try:
                 await self._ended.wait()
@@ -46,14 +48,14 @@ class FunctionLife:
                 self._stage.output.deaf = True
                 await self._loop.end()
                 self._stage.output.deaf = False
-        return self._how
+        return self._exit_reason
 
-    async def _live(self) -> None:
+    async def _run_main(self) -> None:
         try:
             await self._main()
         except (Exception, SystemExit) as error:
             if not self._loop.cut_off:
-                self._how = describe_exception(error)
+                self._exit_reason = describe_exception(error)
                 traceback.print_exc()
 
     def kill(self) -> None:
@@ -68,27 +70,32 @@ class FunctionLife:
 
 @contextmanager
 def _as_a_process(env: Mapping[str, str], output: Output) -> Iterator[None]:
-    foreign = ("KUBERNETES_", "HTTP_PROXY", "ALL_PROXY")
-    ours = {name: text for name, text in os.environ.items() if not name.upper().startswith(foreign)}
+    """Give the operator its own environment, standard streams and logging inside the block."""
+    excluded = ("KUBERNETES_", "HTTP_PROXY", "ALL_PROXY")
+    inherited = {
+        name: text for name, text in os.environ.items() if not name.upper().startswith(excluded)
+    }
     text = io.TextIOWrapper(output, "utf-8", "replace", write_through=True)
     root = logging.getLogger()
-    level, handlers, root.handlers = root.level, root.handlers, []
+    level = root.level
+    handlers = root.handlers
+    root.handlers = []
     try:
         with (
-            mock.patch.dict(os.environ, {**ours, **env}, clear=True),
+            mock.patch.dict(os.environ, {**inherited, **env}, clear=True),
             mock.patch.multiple(
                 sys, stdout=text, stderr=text, argv=["operator"], path=list(sys.path)
             ),
         ):
-            _tell_clients()
+            _update_client_defaults()
             yield
     finally:
         root.handlers = handlers
         root.setLevel(level)
-        _tell_clients()
+        _update_client_defaults()
 
 
-def _tell_clients() -> None:
+def _update_client_defaults() -> None:
     """The official clients look at $KUBECONFIG once, when they are imported."""
     path = os.environ.get("KUBECONFIG", "~/.kube/config")
     for package in ("kubernetes", "kubernetes.aio", "kubernetes_asyncio"):

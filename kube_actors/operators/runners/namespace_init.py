@@ -26,13 +26,16 @@ _SIOCSIFFLAGS, _IFF_UP = 0x8914, 1
 
 def main(directory: str, api_port: str, network: str, *command: str) -> None:
     """Set up the namespaces as far as the kernel allows, and execute the command."""
-    home = os.getcwd()
+    workdir = os.getcwd()
     control = socket.socket(socket.AF_UNIX)
     # The path of a socket is limited to about 100 bytes.
     os.chdir(directory)
     control.connect("control")
+    flags = _NEWNS
+    if network == "private":
+        flags |= _NEWNET
     try:
-        _unshare(_NEWNS | _NEWNET * (network == "private"))
+        _unshare(flags)
     except OSError as error:
         control.sendall(str(error.strerror).encode())
     else:
@@ -46,7 +49,7 @@ def main(directory: str, api_port: str, network: str, *command: str) -> None:
         socket.send_fds(control, [status.encode()], [listener.fileno() for listener in listeners])
         if listeners:
             _fork_socket_server(control)
-    os.chdir(home)
+    os.chdir(workdir)
     # Python ignores these, and a program would inherit that.
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
@@ -68,7 +71,8 @@ def _write(path: str, text: str) -> None:
 
 
 def _unshare(flags: int) -> None:
-    uid, gid = os.geteuid(), os.getegid()
+    uid = os.geteuid()
+    gid = os.getegid()
     try:
         _call("unshare", flags)
     except PermissionError:
@@ -88,39 +92,41 @@ def _listen(port: int) -> socket.socket:
     return socket.create_server(("127.0.0.1", port))
 
 
-def _enter_root(ours: str, root: str) -> None:
+def _enter_root(overlay: str, root: str) -> None:
     _mount("none", "/", _REC | _SLAVE)
     os.makedirs(root, exist_ok=True)
     _mount("tmpfs", root, 0, b"tmpfs")
     # Otherwise the new root would be bound into itself, as part of the temporary directory.
     _mount("none", root, _UNBINDABLE)
-    _merge("/", ours, root)
+    _merge("/", overlay, root)
     _mount("none", root, _SLAVE)
     os.chdir(root)
     _mount(".", "/", _MOVE)
     os.chroot(".")
 
 
-def _merge(host: str, ours: str, new: str) -> None:
-    """Fill the directory ``new`` with the entries of both; ours win, and directories are merged."""
-    os.chmod(new, os.stat(host).st_mode | 0o700)
-    own = os.listdir(ours)
-    for name in {*os.listdir(host), *own}:
-        theirs, mine, target = (os.path.join(namespace, name) for namespace in (host, ours, new))
+def _merge(host: str, overlay: str, merged: str) -> None:
+    """Fill ``merged`` with the entries of both; the overlay wins, and directories are merged."""
+    os.chmod(merged, os.stat(host).st_mode | 0o700)
+    overlay_names = os.listdir(overlay)
+    for name in {*os.listdir(host), *overlay_names}:
+        host_path, overlay_path, target = (
+            os.path.join(directory, name) for directory in (host, overlay, merged)
+        )
         if (
-            name in own
-            and os.path.isdir(mine)
-            and os.path.isdir(theirs)
-            and os.access(theirs, os.R_OK)
+            name in overlay_names
+            and os.path.isdir(overlay_path)
+            and os.path.isdir(host_path)
+            and os.access(host_path, os.R_OK)
         ):
             os.mkdir(target)
-            _merge(theirs, mine, target)
-        elif name in own:
-            _bind(mine, target)
+            _merge(host_path, overlay_path, target)
+        elif name in overlay_names:
+            _bind(overlay_path, target)
         else:
             # It may be gone by now, or out of this user's reach.
             with suppress(OSError):
-                _bind(theirs, target)
+                _bind(host_path, target)
 
 
 def _bind(source: str, target: str) -> None:
@@ -142,8 +148,8 @@ def _fork_socket_server(control: socket.socket) -> None:
     try:
         if not os.fork():
             while control.recv(1):
-                with socket.socket() as made:
-                    socket.send_fds(control, [b"s"], [made.fileno()])
+                with socket.socket() as new_socket:
+                    socket.send_fds(control, [b"s"], [new_socket.fileno()])
     finally:
         os._exit(0)
 

@@ -28,16 +28,17 @@ class Namespaces:
     """
 
     def __init__(self, stage: Stage) -> None:
-        self._stage, self._api_port = stage, urlsplit(stage.cluster.url).port or 443
+        self._stage = stage
+        self._api_port = urlsplit(stage.cluster.url).port or 443
         self._control: socket.socket | None = None
         self._private = stage.private_network
         self._lock = anyio.Lock()
 
     def command(self, words: Sequence[str]) -> list[str]:
         """Return the command that runs ``words`` in the namespaces."""
-        where = [str(self._stage.directory), str(self._api_port)]
+        arguments = [str(self._stage.directory), str(self._api_port)]
         network = "private" if self._private else "host"
-        return [sys.executable, "-I", "-S", str(_SCRIPT), *where, network, *words]
+        return [sys.executable, "-I", "-S", str(_SCRIPT), *arguments, network, *words]
 
     def environment(self) -> dict[str, str]:
         """Return the variables that lead to stand-ins, whose proxy shares the API's port."""
@@ -57,7 +58,8 @@ class Namespaces:
         with ExitStack() as self._sockets:
             self._listener = self._sockets.enter_context(socket.socket(socket.AF_UNIX))
             # The path of a socket is limited to about 100 bytes.
-            self._sockets.callback(os.close, directory := os.open(stage.directory, os.O_PATH))
+            directory = os.open(stage.directory, os.O_PATH)
+            self._sockets.callback(os.close, directory)
             self._listener.bind(f"/proc/self/fd/{directory}/control")
             self._listener.listen()
             stage.ports.dial = self._dial
@@ -85,14 +87,14 @@ class Namespaces:
         """Connect to a port of the process. Raises OSError."""
         if not self._private:
             return await connect_tcp(_LOOPBACK, port)
-        made = None
+        passed_socket = None
         if self._control:
             async with self._lock:
                 self._control.send(b"s")
-                _, made = await _receive(self._control)
-        if made is None:
+                _, passed_socket = await _receive(self._control)
+        if passed_socket is None:
             raise ConnectionRefusedError("the operator is not running")
-        return await connect_socket(made, _LOOPBACK, port)
+        return await connect_socket(passed_socket, _LOOPBACK, port)
 
     async def _relay(self, accepted: socket.socket) -> None:
         with accepted, suppress(*STREAM_ERRORS):
@@ -111,11 +113,11 @@ class Namespaces:
                 tasks.start_soon(_copy, outside, inside, tasks.cancel_scope)
 
 
-async def _copy(source: ByteStream, sink: ByteStream, both: anyio.CancelScope) -> None:
+async def _copy(source: ByteStream, sink: ByteStream, relay_scope: anyio.CancelScope) -> None:
     with suppress(*STREAM_ERRORS):
         async for data in source:
             await sink.send(data)
-    both.cancel()
+    relay_scope.cancel()
 
 
 async def _accept(listener: socket.socket) -> socket.socket:
@@ -126,5 +128,5 @@ async def _accept(listener: socket.socket) -> socket.socket:
 async def _receive(control: socket.socket) -> tuple[str, socket.socket | None]:
     await anyio.wait_readable(control)
     data, descriptors, *_ = socket.recv_fds(control, 4096, 1)
-    made = socket.socket(fileno=descriptors[0]) if descriptors else None
-    return data.decode(errors="replace"), made
+    passed_socket = socket.socket(fileno=descriptors[0]) if descriptors else None
+    return data.decode(errors="replace"), passed_socket

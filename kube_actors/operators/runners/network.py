@@ -37,7 +37,8 @@ class OperatorNetwork(Fabric):
         serve: Callable[[ByteStream], None],
         servers: Servers | None = None,
     ) -> None:
-        self._random, self._servers = random, servers
+        self._random = random
+        self._servers = servers
         self._names: dict[str, str] = {}
         self._handlers: dict[int, Handler] = {}
         self._ports = cycle(range(1, 1 << 16))
@@ -72,28 +73,31 @@ class OperatorNetwork(Fabric):
         """
         for ip in ("127.0.0.1", "::1"):
             stand_in = self.host.bound("TCP", (ip, ANY_PORT))
-            if self.host.bound("TCP", (ip, port)) not in (None, stand_in) and not self.host.bound(
-                "TCP", (_OPERATOR_IP, port)
-            ):
+            on_loopback = self.host.bound("TCP", (ip, port)) not in (None, stand_in)
+            if on_loopback and not self.host.bound("TCP", (_OPERATOR_IP, port)):
                 return self._delayed(await connect(self.host, ip, port))
         return self._delayed(await connect(self._api, _OPERATOR_IP, port))
 
     def resolve(self, source: Host, name: str) -> list[str]:
         """Resolve the names of the ``kubernetes`` Service, of stand-ins and of operands."""
-        bare, servers = name.rstrip("."), self._servers
-        if bare in _API_NAMES:
+        hostname = name.rstrip(".")
+        servers = self._servers
+        if hostname in _API_NAMES:
             return [API_HOST]
-        if servers and servers.has_stand_in(bare):
-            unused = str(ip_address(_GATEWAY_IP) + 1 + len(self._names))
-            return [self._names.setdefault(bare, unused)]
-        return (servers and servers.addresses(bare)) or super().resolve(source, name)
+        if servers and servers.has_stand_in(hostname):
+            next_ip = str(ip_address(_GATEWAY_IP) + 1 + len(self._names))
+            return [self._names.setdefault(hostname, next_ip)]
+        if servers and (addresses := servers.addresses(hostname)):
+            return addresses
+        return super().resolve(source, name)
 
     def route(self, source: Host, protocol: str, to: Endpoint) -> Endpoint | None:
         """Give a connection to another server a port of the gateway, by which it is known there."""
         if self._servers and protocol == "TCP" and to[0] not in source.network.hosts:
             name = next((name for name, ip in self._names.items() if ip == to[0]), to[0])
             if handler := self._servers.find(name, to[1]):
-                self._handlers[port := next(self._ports)] = handler
+                port = next(self._ports)
+                self._handlers[port] = handler
                 return _GATEWAY_IP, port
         return super().route(source, protocol, to)
 

@@ -135,13 +135,12 @@ class Program:
             network = _network(stage, random.random(), stage.cluster.app)
             return FunctionLife(self._source, self._env, stage, network)
 
-        hooks = Hooks(
-            stage.output.write, stage.note, _coverage() and self._lines.add, stage.refused
-        )
+        on_line = self._lines.add if _coverage() else None
+        hooks = Hooks(stage.output.write, stage.note, on_line, stage.refused)
         invocation = self._source.with_arguments(stage.args)
         env = _environment({**stage.env, **self._env})
         files = {**_credentials(stage), **stage.files, **self._files}
-        return _ProcessLife(stage, hooks, invocation, env, files, self._epoch_s)
+        return _ProcessInstance(stage, hooks, invocation, env, files, self._epoch_s)
 
     def lines_missed(self) -> str:
         """Name the lines of the main file that never ran, if coverage.py is running."""
@@ -156,7 +155,7 @@ class Program:
         return f"lines of {Path(self._source.target).name} that never ran: {missed or 'none'}"
 
 
-class _ProcessLife:
+class _ProcessInstance:
     def __init__(
         self,
         stage: Stage,
@@ -166,7 +165,8 @@ class _ProcessLife:
         contents: Mapping[str, bytes],
         epoch_s: float,
     ) -> None:
-        seed, timers = random.random(), stage.cluster.system.timers
+        seed = random.random()
+        timers = stage.cluster.system.timers
         self._network = _network(stage, seed, self._serve_api)
         self._process = GuestProcess(
             self._network.host,
@@ -176,7 +176,8 @@ class _ProcessLife:
             is_operator=True,
         )
         self._run = partial(self._process.run, invocation, env)
-        self._stage, self._files = stage, dict(stage.files)
+        self._stage = stage
+        self._files = dict(stage.files)
         self._view = partial(HostView, files=contents, now_s=epoch_s, for_c_code=bool(stage.files))
 
     async def run(self) -> str:
@@ -233,9 +234,13 @@ def _coverage() -> Any:
     return sys.modules["coverage"].Coverage.current() if "coverage" in sys.modules else None
 
 
-def _environment(given: Mapping[str, str]) -> dict[str, str]:
-    ours = {k: v for k, v in os.environ.items() if not k.upper().startswith(_NOT_INHERITED)}
-    return {**ours, **_POD_ENV, **given, "KUBECONFIG": _KUBECONFIG}
+def _environment(overrides: Mapping[str, str]) -> dict[str, str]:
+    inherited = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.upper().startswith(_NOT_INHERITED)
+    }
+    return {**inherited, **_POD_ENV, **overrides, "KUBECONFIG": _KUBECONFIG}
 
 
 def _credentials(stage: Stage) -> dict[str, bytes]:

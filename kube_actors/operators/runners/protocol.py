@@ -95,11 +95,12 @@ class Stage:
 
         The user's own kubeconfig, if there is one, is covered with one for ``server``.
         """
-        own, covered = os.path.expanduser("~/.kube/config"), {}
-        if os.path.isfile(own):
-            covered[own] = orjson.dumps(self._config(server or self.cluster.url))
+        user_config = os.path.expanduser("~/.kube/config")
+        overrides = {}
+        if os.path.isfile(user_config):
+            overrides[user_config] = orjson.dumps(self._config(server or self.cluster.url))
         return {
-            **covered,
+            **overrides,
             f"{_ACCOUNT}/token": self.token.encode(),
             f"{_ACCOUNT}/namespace": self.namespace.encode(),
             f"{_ACCOUNT}/ca.crt": self.cluster.keys.authority.certificate_pem,
@@ -148,9 +149,9 @@ def given_arguments(
     """Return those of a constructor's ``values`` that are not its defaults, to repeat the call."""
     parameters = inspect.signature(cls).parameters
     return {
-        n: values[n]
-        for n, parameter in parameters.items()
-        if n != skip and values[n] != parameter.default
+        name: values[name]
+        for name, parameter in parameters.items()
+        if name != skip and values[name] != parameter.default
     }
 
 

@@ -26,13 +26,16 @@ _MALFORMED = (ValueError, anyio.IncompleteRead, anyio.DelimiterNotFound, anyio.E
 
 def proxy_environment(stage: Stage, port: int) -> dict[str, str]:
     """Return the variables that make a process use and trust the proxy on a loopback port."""
-    (authority := stage.directory / "proxy-ca.crt").write_bytes(
-        stage.cluster.keys.authority.certificate_pem
-    )
+    authority = stage.directory / "proxy-ca.crt"
+    authority.write_bytes(stage.cluster.keys.authority.certificate_pem)
     url = f"http://127.0.0.1:{port}"
     env = {"HTTP_PROXY": url, "HTTPS_PROXY": url, "NO_PROXY": "127.0.0.1,localhost"}
     trust = ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")
-    return env | {k.lower(): v for k, v in env.items()} | dict.fromkeys(trust, str(authority))
+    return (
+        env
+        | {name.lower(): value for name, value in env.items()}
+        | dict.fromkeys(trust, str(authority))
+    )
 
 
 async def serve_proxy(stage: Stage, client: ByteStream) -> None:
@@ -41,26 +44,31 @@ async def serve_proxy(stage: Stage, client: ByteStream) -> None:
     reader = BufferedByteReceiveStream(client)
     with suppress(*STREAM_ERRORS, *_MALFORMED):
         head = await reader.receive_until(b"\r\n\r\n", _HEAD_MAX)
-        start, *headers = head.decode("latin-1").split("\r\n")
-        method, target, version = start.split(" ")
+        request_line, *headers = head.decode("latin-1").split("\r\n")
+        method, target, version = request_line.split(" ")
         url = urlsplit(f"//{target}" if method == "CONNECT" else target)
-        host, port = url.hostname or "", url.port or 80
+        host = url.hostname or ""
+        port = url.port or 80
         if (handler := stage.servers.find(host, port)) is None:
             stage.refused(f"{host}:{port}")
             await client.send(b"HTTP/1.1 502 Bad Gateway\r\nconnection: close\r\n\r\n")
             return
         if method == "CONNECT":
             await client.send(b"HTTP/1.1 200 OK\r\n\r\n")
-            first = await reader.receive()
+            first_bytes = await reader.receive()
         else:
             # The client's next request on this connection could be for another server.
-            kept = (line for line in headers if not line.lower().startswith("connection:"))
-            start = f"{method} {url._replace(scheme='', netloc='').geturl() or '/'} {version}"
-            first = "\r\n".join((start, *kept, "Connection: close", "", "")).encode("latin-1")
+            forwarded = (line for line in headers if not line.lower().startswith("connection:"))
+            request_line = (
+                f"{method} {url._replace(scheme='', netloc='').geturl() or '/'} {version}"
+            )
+            first_bytes = "\r\n".join(
+                (request_line, *forwarded, "Connection: close", "", "")
+            ).encode("latin-1")
         replayed = BufferedByteReceiveStream(reader)
-        replayed.feed_data(first)
+        replayed.feed_data(first_bytes)
         stream: AnyByteStream = StapledByteStream(client, replayed)
-        if first.startswith(TLS_HANDSHAKE):
+        if first_bytes.startswith(TLS_HANDSHAKE):
             stream = await TLSStream.wrap(
                 stream, server_side=True, ssl_context=_tls(stage, host), standard_compatible=False
             )
@@ -76,7 +84,8 @@ def _tls(stage: Stage, host: str) -> ssl.SSLContext:
         valid_s=100 * YEAR_S,
         entropy=Random(f"{stage.token}/{host}").randbytes,
     )
-    write_private(path := stage.directory / "proxy.pem", pair.certificate_pem + pair.key_pem)
+    path = stage.directory / "proxy.pem"
+    write_private(path, pair.certificate_pem + pair.key_pem)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(path)
     return context

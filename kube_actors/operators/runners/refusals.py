@@ -17,15 +17,17 @@ _COUNTERS = ("AttemptFails", "OutNoRoutes")
 
 async def watch_refusals(group: int, refused: Callable[[str], None]) -> None:
     """Call ``refused`` whenever the kernel has counted more failures of a process group."""
-    known, pid = 0, None
+    failures = 0
+    pid = None
     for attempt in count():
         await anyio.sleep(_PERIOD_S)
-        # The search for the process reads all of /proc, and may never succeed.
+        # The search reads all of /proc and may never succeed, so it runs only at powers of two.
         if pid is None and attempt.bit_count() <= 1:
             pid = _isolated_member(group)
         with suppress(InputError):
-            before, known = known, _failures(pid) if pid else 0
-            if known > before:
+            previous = failures
+            failures = _failures(pid) if pid else 0
+            if failures > previous:
                 refused("a server outside the API")
 
 

@@ -19,7 +19,7 @@ STREAM_ERRORS = (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError)
 
 @frozen
 class Servers:
-    """Finds who answers at a name or address. A stand-in's rule comes before a pod.
+    """Finds the server at a name or address. A stand-in's rule comes before a pod.
 
     ``operands`` is a host on the cluster's simulated network, if any pod runs a program.
     """
@@ -49,9 +49,12 @@ class Servers:
         for ip in self.addresses(host):
             assert self.operands
             with suppress(OSError):
-                to = None if is_loopback(ip) else self.operands.route("TCP", (ip, port))
-                if to and (pod := self.operands.find(to[0])) and pod.bound("TCP", to):
-                    return partial(_relay, self.operands, *to)
+                endpoint = None if is_loopback(ip) else self.operands.route("TCP", (ip, port))
+                if not endpoint:
+                    continue
+                pod = self.operands.find(endpoint[0])
+                if pod and pod.bound("TCP", endpoint):
+                    return partial(_relay, self.operands, *endpoint)
         return self.serve_script if self.stand_ins.answers_all else None
 
     def start(self, handler: Handler, stream: AnyByteStream) -> None:
@@ -60,15 +63,15 @@ class Servers:
             self.tasks.start_soon(handler, stream)
 
 
-async def _relay(source: Host, ip: str, port: int, inside: AnyByteStream) -> None:
+async def _relay(source: Host, ip: str, port: int, client: AnyByteStream) -> None:
     with suppress(*STREAM_ERRORS):
         async with (
-            inside,
+            client,
             await connect(source, ip, port) as pod,
             anyio.create_task_group() as tasks,
         ):
-            tasks.start_soon(_copy, inside, pod)
-            await _copy(pod, inside)
+            tasks.start_soon(_copy, client, pod)
+            await _copy(pod, client)
             tasks.cancel_scope.cancel()
 
 

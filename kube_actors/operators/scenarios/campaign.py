@@ -35,8 +35,9 @@ _NAMES_MAX = 4
 
 def list_scenarios(test: OperatorTest) -> list[Scenario]:
     """Return the scenarios of a test with an example; this takes one run. Raises InvalidTest."""
-    _check(test)
-    check_start(test, first := run_once(test, 1))
+    _require_example(test)
+    first = run_once(test, 1)
+    check_start(test, first)
     return generate(test, first.end)
 
 
@@ -76,34 +77,34 @@ def search_scenarios(
     Raises:
         InvalidTest: The test cannot be run.
     """
-    _check(test)
-    known = read_accepted(accepted)
-    limits = _Limits(clock, clock() + time_s, budget, findings_max, known)
+    _require_example(test)
+    accepted_ids = read_accepted(accepted)
+    limits = _Limits(clock, clock() + time_s, budget, findings_max, accepted_ids)
     patterns = [scenarios] if isinstance(scenarios, str) else list(scenarios)
     points = [inject] if isinstance(inject, str) else list(inject)
-    kept = Cache.open(cache, test, [Path(accepted)] if accepted else [])
-    baseline = Baseline(test, jobs or default_jobs(test), kept)
+    run_cache = Cache.open(cache, test, [Path(accepted)] if accepted else [])
+    baseline = Baseline(test, jobs or default_jobs(test), run_cache)
     test, verdict = baseline.test, baseline.verdict
-    for found in (verdict.findings, verdict.warnings):
-        found[:] = [evolve(finding, scenario=OWN) for finding in found]
+    for diagnoses in (verdict.findings, verdict.warnings):
+        diagnoses[:] = [evolve(finding, scenario=OWN) for finding in diagnoses]
     if baseline.usable:
-        chosen = _select(
+        selected = _select(
             generate(test, verdict.fault_free.end), patterns or [OWN if points else "*"]
         )
         campaign = _Campaign(test, baseline, limits, progress)
-        if points and len(chosen) > 1:
-            raise InvalidTest(f"inject needs one scenario, but {len(chosen)} are selected")
+        if points and len(selected) > 1:
+            raise InvalidTest(f"inject needs one scenario, but {len(selected)} are selected")
         if points:
-            campaign.replay(chosen[0], points)
+            campaign.replay(selected[0], points)
         else:
             with campaign.checkpoints:
-                campaign.run(chosen, with_faults)
-    verdict.notes += kept.notes
-    conclude(verdict, known, strict=strict, searched=baseline.usable)
+                campaign.run(selected, with_faults)
+    verdict.notes += run_cache.notes
+    conclude(verdict, accepted_ids, strict=strict, searched=baseline.usable)
     return verdict
 
 
-def _check(test: OperatorTest) -> None:
+def _require_example(test: OperatorTest) -> None:
     if test.example is None:
         raise InvalidTest("scenarios are generated from an example: give one")
 
@@ -112,11 +113,8 @@ def _select(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scen
     chosen = set()
     for pattern in patterns:
         expression = re.compile(".*".join(map(re.escape, pattern.split("*"))))
-        if not (
-            names := {
-                scenario.name for scenario in scenarios if expression.fullmatch(scenario.name)
-            }
-        ):
+        names = {scenario.name for scenario in scenarios if expression.fullmatch(scenario.name)}
+        if not names:
             hint = suggestion(pattern, (scenario.name for scenario in scenarios))
             raise InvalidTest(f"there is no scenario {pattern!r} in --list-scenarios{hint}")
         chosen |= names
@@ -148,11 +146,15 @@ class _Campaign:
     def __init__(
         self, test: OperatorTest, baseline: Baseline, limits: _Limits, progress: Progress
     ) -> None:
-        self._test, self._jobs, self._verdict = test, baseline.jobs, baseline.verdict
-        self._limits, self._progress, self._began_s = limits, progress, limits.clock()
-        own = test, self._verdict.fault_free, self._verdict.mask
-        self.checkpoints = Checkpoints(*own, steps=[0])
-        self._prober = Prober(*own, self.checkpoints)
+        self._test = test
+        self._jobs = baseline.jobs
+        self._verdict = baseline.verdict
+        self._limits = limits
+        self._progress = progress
+        self._began_s = limits.clock()
+        fault_free, mask = self._verdict.fault_free, self._verdict.mask
+        self.checkpoints = Checkpoints(test, fault_free, mask, steps=[0])
+        self._prober = Prober(test, fault_free, mask, self.checkpoints)
         self._references: dict[str, _Reference] = {}
         self._baselines = {OWN: baseline}
         self._cache = baseline.cache
@@ -165,32 +167,37 @@ class _Campaign:
         """Run one scenario with the given faults."""
         if scenario.fallback:
             scenario = self._prober.probe(scenario).scenario
-        found = search(variant(self._test, scenario.steps), inject=points, jobs=self._jobs)
+        result = search(variant(self._test, scenario.steps), inject=points, jobs=self._jobs)
         verdict = self._verdict
-        replayed = [evolve(finding, scenario=scenario.name) for finding in found.findings]
+        replayed = [evolve(finding, scenario=scenario.name) for finding in result.findings]
         tolerated = verdict.findings if self._test is not verdict.test else []
-        verdict.findings = replayed + [f for f in tolerated if _find(replayed, f) is None]
-        verdict.runs, verdict.broken, verdict.missed = found.runs, found.broken, found.missed
-        verdict.results, verdict.notes = found.results, [*found.notes, f"scenario: {scenario.name}"]
+        verdict.findings = replayed + [
+            finding for finding in tolerated if _index_of_cause(replayed, finding) is None
+        ]
+        verdict.runs = result.runs
+        verdict.broken = result.broken
+        verdict.missed = result.missed
+        verdict.results = result.results
+        verdict.notes = [*result.notes, f"scenario: {scenario.name}"]
 
     def run(self, scenarios: Sequence[Scenario], with_faults: bool) -> None:
         """Work through the scenarios and their injection points, until a limit is reached."""
         queue = ScenarioQueue(scenarios, self._cache.turn)
-        while (queue or self._injections) and not self._stopped():
-            batch = self._batch(queue)
+        while (queue or self._injections) and not self._reached_limit():
+            batch = self._next_batch(queue)
             jobs = min(self._jobs, len(batch))
-            with closing(run_in_order(self._work, batch, jobs=jobs)) as results:
+            with closing(run_in_order(self._run_task, batch, jobs=jobs)) as results:
                 for task, result in zip(batch, results, strict=True):
                     if isinstance(result, Lost):
                         raise InvalidTest(f"a run was lost: {result.reason}")
                     self._add(queue, task, result, with_faults)
-                    self._describe(len(scenarios))
-                    if self._stopped():
+                    self._update_coverage(len(scenarios))
+                    if self._reached_limit():
                         break
-        self._describe(len(scenarios))
-        left = len(scenarios) - self._passed.total() - sum(map(len, self._skipped.values()))
-        if left or self._verdict.runs < self._injections.total:
-            self._verdict.notes.append(f"stopped early, by {self._stopped()}")
+        self._update_coverage(len(scenarios))
+        remaining = len(scenarios) - self._passed.total() - sum(map(len, self._skipped.values()))
+        if remaining or self._verdict.runs < self._injections.total:
+            self._verdict.notes.append(f"stopped early, by {self._reached_limit()}")
 
     def _add(
         self,
@@ -201,20 +208,21 @@ class _Campaign:
     ) -> None:
         """Add a run's result to the verdict, to the order of further runs and to the cache."""
         findings = self._verdict.findings
-        known, ids = len(findings), self._verdict.ids
+        count_before = len(findings)
+        ids_before = self._verdict.ids
         if isinstance(result, Probe):
             queue.observe(result.scenario, result.record)
             self._add_probe(result, with_faults)
-            self._cache.add(task.name, revealed=self._verdict.ids != ids)
+            self._cache.add(task.name, revealed=self._verdict.ids != ids_before)
         elif isinstance(task, Injection):
             self._add_run(task, result)
-            self._injections.yields.observe(result, task.point, len(findings) - known)
-            revealed = self._verdict.ids != ids
+            self._injections.yields.observe(result, task.point, len(findings) - count_before)
+            revealed = self._verdict.ids != ids_before
             self._cache.add(task.name, revealed=revealed)
             if revealed:  # The next search reaches this run through its scenario.
                 self._cache.add(task.scenario, revealed=True)
 
-    def _stopped(self) -> str:
+    def _reached_limit(self) -> str:
         limits, verdict = self._limits, self._verdict
         if count_new(verdict, limits.accepted) >= limits.findings_max:
             return "--findings"
@@ -222,7 +230,7 @@ class _Campaign:
             return "--budget"
         return "--time" if limits.clock() >= limits.deadline_s else ""
 
-    def _batch(self, queue: ScenarioQueue) -> list[Scenario | Injection]:
+    def _next_batch(self, queue: ScenarioQueue) -> list[Scenario | Injection]:
         """Take two faults for each scenario, which costs two runs; repeats wait until the end.
 
         The early scenarios get only one, as they may bring better injection points.
@@ -230,19 +238,23 @@ class _Campaign:
         batch: list[Scenario | Injection] = []
         if queue and not self._passed and not self._skipped:
             # The user's scenario has run already, and its points can fill the next batch.
-            batch.append(first := queue.pop())
+            first = queue.pop()
+            batch.append(first)
             if first.name == OWN:
                 return batch
         # Real-time runs are slow, so it pays to choose again after fewer of them.
         for _ in range(self._jobs * (1 if self._test.operator.real_time else 3)):
-            batch += [queue.pop()] if queue else []
+            if queue:
+                batch.append(queue.pop())
             for _ in range(1 if queue.has_early else 2):
-                batch += [self._injections.pop()] if self._injections.new else []
+                if not self._injections.new:
+                    break
+                batch.append(self._injections.pop())
         while not queue and self._injections and len(batch) < 6 * self._jobs:
             batch.append(self._injections.pop())
         return batch
 
-    def _work(self, task: Scenario | Injection) -> Probe | Record:
+    def _run_task(self, task: Scenario | Injection) -> Probe | Record:
         if isinstance(task, Scenario):
             return self._prober.probe(task)
         test, record, mask = self._references[task.scenario]
@@ -253,17 +265,17 @@ class _Campaign:
             return Record(0)
 
     def _add_probe(self, probe: Probe, with_faults: bool) -> None:
-        scenario, record, verdict = probe.scenario, probe.record, self._verdict
+        scenario = probe.scenario
+        record = probe.record
+        verdict = self._verdict
         if probe.skipped:
             self._skipped[probe.skipped].append(scenario.name)
             return
         self._passed[re.split("[:#]", scenario.name)[0]] += 1
-        for finding, found in (
-            (probe.finding, verdict.findings),
-            (probe.warning, verdict.warnings),
-        ):
-            if finding:
-                _file(found, evolve(finding, scenario=scenario.name))
+        if probe.finding:
+            _add_finding(verdict.findings, evolve(probe.finding, scenario=scenario.name))
+        if probe.warning:
+            _add_finding(verdict.warnings, evolve(probe.warning, scenario=scenario.name))
         if with_faults and record and not failures(record):
             test = variant(self._test, scenario.steps)
             mask = evolve(probe.mask or verdict.mask, leaks=verdict.mask.leaks | record.leaks)
@@ -273,50 +285,70 @@ class _Campaign:
             points, _ = find_points(record, len(test.steps), test.faults)
             # In real time, the second creation may be that of another object in the next run.
             aliases = mask.names.aliases(record.objects) if test.operator.real_time else {}
-            stable = {key.name for key, alias in aliases.items() if key == alias}
-            own = (point for point in points if _belongs(point, scenario))
-            self._injections.add(scenario, record, own, stable)
+            stable_names = {key.name for key, alias in aliases.items() if key == alias}
+            scenario_points = (point for point in points if _belongs_to_scenario(point, scenario))
+            self._injections.add(scenario, record, scenario_points, stable_names)
 
     def _add_run(self, injection: Injection, record: Record) -> None:
-        verdict, faults = self._verdict, (injection.point,)
-        name, replay = injection.scenario, f"--inject {injection.point}"
+        """Add a run with a fault to the verdict, after confirming any new violation."""
+        verdict = self._verdict
+        faults = (injection.point,)
+        name = injection.scenario
+        replay = f"--inject {injection.point}"
         verdict.runs += 1
-        verdict.missed += not record.happened
+        if not record.happened:
+            verdict.missed += 1
         verdict.lasted_s += record.lasted_s
         reference = self._references[name]
-        seen = list(Attempt(*reference).findings(record, faults))
-        new = {found.invariant for found in seen if _find(verdict.findings, found) is None}
-        known = self._baselines.get(name)
-        if new == {"final-state"} and known and known.ends_as_long_run(record):
-            seen = [found for found in seen if found.invariant not in new]
-        elif new == {"no-loss"} and len(seen) == 1 and self._test.operator.real_time:
+        findings = list(Attempt(*reference).findings(record, faults))
+        new_invariants = {
+            finding.invariant
+            for finding in findings
+            if _index_of_cause(verdict.findings, finding) is None
+        }
+        known_baseline = self._baselines.get(name)
+        if (
+            new_invariants == {"final-state"}
+            and known_baseline
+            and known_baseline.ends_as_long_run(record)
+        ):
+            findings = [finding for finding in findings if finding.invariant not in new_invariants]
+        elif new_invariants == {"no-loss"} and len(findings) == 1 and self._test.operator.real_time:
             # It does not depend on the mask, which would take many slow runs to learn.
             outcome = Attempt(*reference).confirm(Plan(SEED, faults, replay), record, ())
-            seen = [found for found in outcome.confirmed if found.invariant in new]
-        elif new:
-            baseline = known.reused() if known else Baseline(reference.test, self._jobs)
-            self._baselines |= {name: baseline} if baseline.usable else {}
-            found = confirm(baseline, injection.point)
-            if not failures(found.fault_free):
-                self._references[name] = _Reference(baseline.test, found.fault_free, found.mask)
+            findings = [
+                finding for finding in outcome.confirmed if finding.invariant in new_invariants
+            ]
+        elif new_invariants:
+            baseline = (
+                known_baseline.reused() if known_baseline else Baseline(reference.test, self._jobs)
+            )
+            if baseline.usable:
+                self._baselines[name] = baseline
+            confirmation = confirm(baseline, injection.point)
+            if not failures(confirmation.fault_free):
+                self._references[name] = _Reference(
+                    baseline.test, confirmation.fault_free, confirmation.mask
+                )
             reference = self._references[name]
-            seen = [finding for finding in found.findings if not self._is_warned_of(finding, name)]
-            verdict.slow += found.slow
-            for warning in found.warnings:
+            findings = [
+                finding
+                for finding in confirmation.findings
+                if not self._is_warned_of(finding, name)
+            ]
+            verdict.slow += confirmation.slow
+            for warning in confirmation.warnings:
                 if warning.faults:
-                    _file(verdict.warnings, evolve(warning, scenario=name))
+                    _add_finding(verdict.warnings, evolve(warning, scenario=name))
         indexes = []
-        for finding in seen:
+        for finding in findings:
             located = evolve(
                 finding, scenario=name, run=verdict.runs, replay=finding.replay or replay
             )
-            indexes.append(
-                _file(
-                    verdict.findings,
-                    evolve(located, reference=finding.reference or reference.record),
-                )
-            )
-        verdict.broken += any(finding.faults for finding in seen)
+            located = evolve(located, reference=finding.reference or reference.record)
+            indexes.append(_add_finding(verdict.findings, located))
+        if any(finding.faults for finding in findings):
+            verdict.broken += 1
         index = min(indexes, default=None)
         happened = faults if record.happened else ()
         verdict.results.append(RunResult(replay, faults, bool(happened), index, name, happened))
@@ -325,18 +357,23 @@ class _Campaign:
         """Check for a path dependence that may be intended, and which a fault has shown again."""
         warnings = [warning for warning in self._verdict.warnings if warning.invariant == ORACLE]
         located = evolve(finding, scenario=scenario)
-        return finding.invariant == ORACLE and _find(warnings, located) is not None
+        return finding.invariant == ORACLE and _index_of_cause(warnings, located) is not None
 
-    def _describe(self, total: int) -> None:
+    def _update_coverage(self, total: int) -> None:
         """Bring the verdict's coverage up to date, as the search may be interrupted at any time."""
-        verdict, limits, injections = self._verdict, self._limits, self._injections
+        verdict = self._verdict
+        limits = self._limits
+        injections = self._injections
         kinds = ", ".join(f"{kind} {count}" for kind, count in self._passed.items())
         faults = Counter(point.fault for result in verdict.results for point in result.faults)
         tried = ", ".join(f"{name} {count}" for name, count in faults.items())
         verdict.notes = [
             *self._notes,
             f"scenarios: {self._passed.total()} of {total} ({kinds or 'none'})",
-            *(f"skipped, as {why} them: {_some(names)}" for why, names in self._skipped.items()),
+            *(
+                f"skipped, as {reason} them: {_abbreviate(names)}"
+                for reason, names in self._skipped.items()
+            ),
         ]
         if injections.total:
             verdict.notes.append(
@@ -344,25 +381,30 @@ class _Campaign:
                 f"; {injections.new} of the rest are unlike any that was tried"
             )
         elapsed_s = max(limits.clock() - self._began_s, 1e-3)
-        in_time = max(verdict.runs, 1) * (limits.deadline_s - self._began_s) / elapsed_s
-        expected = injections.total * total / max(self._passed.total(), 1)
-        self._progress(verdict, max(int(min(in_time, expected, limits.budget)), verdict.runs))
+        runs_by_deadline = max(verdict.runs, 1) * (limits.deadline_s - self._began_s) / elapsed_s
+        expected_points = injections.total * total / max(self._passed.total(), 1)
+        self._progress(
+            verdict, max(int(min(runs_by_deadline, expected_points, limits.budget)), verdict.runs)
+        )
 
 
-def _belongs(point: InjectionPoint, scenario: Scenario) -> bool:
+def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
     """Leave a generated scenario's first steps to the user's own, which has the same."""
     last = len(scenario.steps)
     overtaken = point.fault == "api-delay" and (point.step, point.span) == (last - 1, 1)
-    if scenario.name in ("delete", MID_RECONCILE) and (overtaken or scenario.name != "delete"):
-        return overtaken and scenario.name == MID_RECONCILE
+    if scenario.name == MID_RECONCILE:
+        return overtaken
+    if scenario.name == "delete" and overtaken:
+        return False
     if scenario.name.startswith(OWN):
         return True
-    return point.step + point.span * (point.fault != "time-travel") >= last
+    end_step = point.step if point.fault == "time-travel" else point.step + point.span
+    return end_step >= last
 
 
-def _find(found: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
+def _index_of_cause(findings: Sequence[Diagnosis], finding: Diagnosis) -> int | None:
     """Return the index of the finding with the same cause."""
-    for index, known in enumerate(found):
+    for index, known in enumerate(findings):
         if finding.invariant == known.invariant == ORACLE:
             if _subject(known) == _subject(finding):
                 return index
@@ -379,21 +421,21 @@ def _subject(finding: Diagnosis) -> tuple[object, ...]:
     return key.resource, actual is None, expected is None, finding.scenario.startswith("rollback")
 
 
-def _file(found: list[Diagnosis], finding: Diagnosis) -> int:
+def _add_finding(findings: list[Diagnosis], finding: Diagnosis) -> int:
     """Add a finding, or list it under the one with the same cause; return the index."""
-    if (index := _find(found, finding)) is None:
-        found.append(finding)
-        return len(found) - 1
-    known = found[index]
+    if (index := _index_of_cause(findings, finding)) is None:
+        findings.append(finding)
+        return len(findings) - 1
+    known = findings[index]
     description = "; ".join((f"scenario {finding.scenario}", *finding.record.injected))
     symptom = "" if known.cause.same_symptom(finding.cause) else finding.text
     trigger = Trigger(
         finding.faults, description, finding.replay, symptom, finding.scenario, finding.cause
     )
-    found[index] = evolve(known, also=(*known.also, trigger))
+    findings[index] = evolve(known, also=(*known.also, trigger))
     return index
 
 
-def _some(names: Sequence[str]) -> str:
+def _abbreviate(names: Sequence[str]) -> str:
     more = len(names) - _NAMES_MAX
     return ", ".join(names[:_NAMES_MAX]) + (f" and {more} more" if more > 0 else "")

@@ -48,13 +48,13 @@ def generate(test: OperatorTest, state: State) -> list[Scenario]:
     assert test.example is not None
     example = _Example(test, state)
     mutations = list(mutations_of(example.kind, example.obj))
-    own = [
-        Scenario(name, steps, direct_steps(steps) or ())
-        for count in (len(test.steps), *range(1, len(test.steps)))
-        for steps in [test.steps[:count]]
-        for name in [f"{OWN}:{count}" if count < len(test.steps) else OWN]
-    ]
-    scenarios = [*own, *example.deletions(mutations), *map(example.updated, mutations)]
+    scenarios = []
+    for count in (len(test.steps), *range(1, len(test.steps))):
+        steps = test.steps[:count]
+        name = f"{OWN}:{count}" if count < len(test.steps) else OWN
+        scenarios.append(Scenario(name, steps, direct_steps(steps) or ()))
+    scenarios += example.deletions(mutations)
+    scenarios += map(example.updated, mutations)
     scenarios += example.creations(mutations)
     return list(_named_uniquely(scenarios))
 
@@ -63,12 +63,10 @@ def _named_uniquely(scenarios: Sequence[Scenario]) -> Iterator[Scenario]:
     seen: Counter[str] = Counter()
     for scenario in scenarios:
         seen[scenario.name] += 1
-        name = (
-            scenario.name if seen[scenario.name] == 1 else f"{scenario.name}#{seen[scenario.name]}"
-        )
-        yield evolve(
-            scenario, name=name, fallback=scenario.fallback and evolve(scenario.fallback, name=name)
-        )
+        count = seen[scenario.name]
+        name = scenario.name if count == 1 else f"{scenario.name}#{count}"
+        fallback = evolve(scenario.fallback, name=name) if scenario.fallback else None
+        yield evolve(scenario, name=name, fallback=fallback)
 
 
 class _Example:
@@ -77,7 +75,7 @@ class _Example:
     def __init__(self, test: OperatorTest, state: State) -> None:
         assert test.example is not None
         self._step = test.example
-        self._before = test.steps[: test.steps.index(test.example)]
+        self._earlier_steps = test.steps[: test.steps.index(test.example)]
         kinds: dict[tuple[str, str], Kind] = {
             (kind.api_version, kind.kind): kind
             for key, definition in state.items()
@@ -95,17 +93,19 @@ class _Example:
 
     def deletions(self, mutations: Sequence[Mutation]) -> Iterator[Scenario]:
         """Yield the scenarios that delete the object."""
-        metadata, created = self.obj["metadata"], self._created(self.obj)
+        metadata = self.obj["metadata"]
+        created = self._creation_steps(self.obj)
         target = (self.kind.group_resource, metadata["name"], metadata.get("namespace"))
         deleted = [*created, Step(f"delete {self._name}", deleted=target)]
         yield Scenario("delete", deleted)
         yield Scenario(MID_RECONCILE, deleted)
         # The whole example is applied again: its other objects may have gone with this one.
-        again = Step(f"recreate {self._name}", created[-1].applied)
-        yield Scenario("recreate", [*deleted, again], created)
-        for first in [mutation for mutation in mutations if mutation.action == "change"][:1]:
-            text = f"recreate {self._name} with {first.field} = {first.value_text}"
-            direct = self._created(first.after)
+        recreate = Step(f"recreate {self._name}", created[-1].applied)
+        yield Scenario("recreate", [*deleted, recreate], created)
+        change = next((mutation for mutation in mutations if mutation.action == "change"), None)
+        if change:
+            text = f"recreate {self._name} with {change.field} = {change.value_text}"
+            direct = self._creation_steps(change.after)
             yield Scenario("recreate-changed", [*deleted, Step(text, direct[-1].applied)], direct)
 
     def creations(self, mutations: Sequence[Mutation]) -> Iterator[Scenario]:
@@ -113,18 +113,20 @@ class _Example:
         for mutation in mutations:
             if mutation.action == "change" and type(mutation.value) is bool:
                 name = f"create:{mutation.field}={mutation.value_text}"
-                steps = self._created(mutation.after)
+                steps = self._creation_steps(mutation.after)
                 yield Scenario(name, steps, steps, evolve(mutation, action="create"))
 
     def updated(self, mutation: Mutation) -> Scenario:
         """Return the scenario that makes one mutation."""
-        action, field, value = mutation.action, mutation.field, mutation.value_text
+        action = mutation.action
+        field = mutation.field
+        value = mutation.value_text
         plain = not isinstance(mutation.value, dict | list) and len(value) <= _NAMED_VALUE_MAX
         suffix = "=" + value.strip('"') if plain and action in ("add", "change", "toggle") else ""
         name = f"{action}:{field}{suffix}"
         if action in ("rollback", "toggle"):
             return self._rollback(name, mutation, mutation.before)
-        created = self._created(mutation.before)
+        created = self._creation_steps(mutation.before)
         if mutation.before is not self.obj:
             start = f"without {field}" if action == "add" else f"with {field} = {value}"
             created[-1] = evolve(
@@ -138,16 +140,18 @@ class _Example:
         update = Step(text.get(action, f"set {field} to {value}"), [mutation.after])
         settable = mutation.before is self.obj and action != "remove"
         fallback = self._rollback(name, mutation, mutation.after) if settable else None
-        return Scenario(name, [*created, update], self._created(mutation.after), mutation, fallback)
+        return Scenario(
+            name, [*created, update], self._creation_steps(mutation.after), mutation, fallback
+        )
 
     def _rollback(self, name: str, mutation: Mutation, broken: Object) -> Scenario:
-        created = self._created(self.obj)
+        created = self._creation_steps(self.obj)
         steps = [
             Step(f"set {mutation.field} to {mutation.value_text}", [broken], unsatisfiable=True),
             Step(f"roll {mutation.field} back", [self.obj]),
         ]
         return Scenario(name, [*created, *steps], created, mutation)
 
-    def _created(self, obj: Object) -> list[Step]:
+    def _creation_steps(self, obj: Object) -> list[Step]:
         applied = [obj if other is self.obj else other for other in self._step.applied]
-        return [*self._before, evolve(self._step, applied=applied)]
+        return [*self._earlier_steps, evolve(self._step, applied=applied)]

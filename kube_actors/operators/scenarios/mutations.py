@@ -51,7 +51,7 @@ class Mutation:
     @property
     def field(self) -> str:
         """The path, as in ``spec.ports[0].name``."""
-        return "".join(f"[{k}]" if isinstance(k, int) else f".{k}" for k in self.path)[1:]
+        return "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in self.path)[1:]
 
     @property
     def value_text(self) -> str:
@@ -75,12 +75,17 @@ class _Field(NamedTuple):
 def mutations_of(kind: Kind, example: Object) -> Iterator[Mutation]:
     """Yield the valid mutations of every field, the example's own and the shallow ones first."""
     assert kind.definition is not None
-    check = _Validator(kind)
+    validator = _Validator(kind)
     for field in islice(_fields(kind.definition.tree, example), _FIELDS_MAX):
-        path, absent = field.path, field.value is _ABSENT
+        path = field.path
+        absent = field.value is _ABSENT
         value = None if absent else field.value
-        many = "enum" in field.schema or (not absent and type(value) in (int, float))
-        count = (_VALUES_MAX if "enum" in field.schema else 2) if many else 1
+        if "enum" in field.schema:
+            count = _VALUES_MAX
+        elif type(value) in (int, float):
+            count = 2  # One higher and one lower.
+        else:
+            count = 1
         # An absent object is added through each of its fields.
         proposals: Iterable[Any] = (
             () if field.schema.get("properties") else values_for(field.name, field.schema, value)
@@ -88,27 +93,25 @@ def mutations_of(kind: Kind, example: Object) -> Iterator[Mutation]:
         if absent and names_namespaces(field.name) and type_of(field.schema, None) == "array":
             # The list may be one of exclusions, which matter only where the operator acts.
             proposals = chain([[example["metadata"].get("namespace") or "default"]], proposals)
-        for number, (new, after) in enumerate(
-            islice(check.updates(example, field, proposals), count)
-        ):
+        updates = islice(validator.updates(example, field, proposals), count)
+        for index, (new, after) in enumerate(updates):
             yield Mutation("add" if absent else "change", path, new, example, after)
-            if not absent and is_switch(field.name, new) and check.allows(after, example):
+            if not absent and is_switch(field.name, new) and validator.allows(after, example):
                 yield Mutation("toggle", path, new, after, example)
-            if (
-                not number
-                and (absent or isinstance(value, list | dict))
-                and check.allows(after, example)
-            ):
+            grows = absent or isinstance(value, list | dict)
+            if index == 0 and grows and validator.allows(after, example):
                 yield Mutation("remove" if absent else "shrink", path, new, after, example)
         if not absent and len(path) > 1:
             after = _replaced(example, path, _ABSENT)
-            if check.allows(example, after):
+            if validator.allows(example, after):
                 yield Mutation("remove", path, value, example, after)
-                if check.allows(after, example):
+                if validator.allows(after, example):
                     yield Mutation("add", path, value, after, example)
-        bad = check.updates(example, field, unsatisfiable_for(field.name, field.schema, value))
-        for new, broken in islice(bad, 1):
-            if check.allows(broken, example):
+        unsatisfiable = validator.updates(
+            example, field, unsatisfiable_for(field.name, field.schema, value)
+        )
+        for new, broken in islice(unsatisfiable, 1):
+            if validator.allows(broken, example):
                 yield Mutation("rollback", path, new, broken, example)
                 yield Mutation("repair", path, new, broken, example)
 
@@ -119,13 +122,13 @@ class _Validator:
 
     def _stored(self, obj: Object) -> Object | None:
         """Return the object as the API would store it, or None if it cannot be created."""
-        metadata = {"name": "example", "resourceVersion": "1"}
-        metadata |= {"namespace": "default"} if self._kind.namespaced else {}
-        metadata["name"] = obj["metadata"]["name"]
-        found = validate_structure(self._kind, {**obj, "metadata": metadata})
-        if found.errors or found.unknown or validate_create(self._kind, found.obj):
+        metadata = {"name": obj["metadata"]["name"], "resourceVersion": "1"}
+        if self._kind.namespaced:
+            metadata["namespace"] = "default"
+        result = validate_structure(self._kind, {**obj, "metadata": metadata})
+        if result.errors or result.unknown or validate_create(self._kind, result.obj):
             return None
-        return found.obj
+        return result.obj
 
     def allows(self, before: Object, after: Object) -> bool:
         """Check that both can be created, and that the update is accepted and has an effect."""
@@ -145,25 +148,29 @@ class _Validator:
 
 
 def _fields(root: Schema, example: Object) -> Iterator[_Field]:
-    present, absent = deque([_Field((), root, example, example, 0)]), deque[_Field]()
+    """Yield the fields breadth first, those that the example has before those that it lacks."""
+    present = deque([_Field((), root, example, example, 0)])
+    absent: deque[_Field] = deque()
     while present or absent:
         parent = (present or absent).popleft()
         if parent.path:
             yield parent
         for child in _children(parent):
             if child.path[0] not in _NOT_SPEC and child.absent_depth <= _ABSENT_DEPTH_MAX:
-                (absent if child.absent_depth else present).append(child)
+                queue = absent if child.absent_depth else present
+                queue.append(child)
 
 
 def _children(parent: _Field) -> Iterator[_Field]:
     path, schema, value, holder, depth = parent
     if isinstance(value, list):
         # The items of a list are alike, so the first stands for all.
-        for item in value[:1]:
-            yield _Field((*path, 0), schema.get("items") or {}, item, holder, 0)
+        if value:
+            yield _Field((*path, 0), schema.get("items") or {}, value[0], holder, 0)
         return
     if value is _ABSENT and type_of(schema, None) == "object":
-        holder, value = _replaced(holder, path, required_of(schema)), {}
+        holder = _replaced(holder, path, required_of(schema))
+        value = {}
     if not isinstance(value, dict):
         return
     properties = schema.get("properties") or implied_properties(value)
@@ -178,7 +185,8 @@ def _children(parent: _Field) -> Iterator[_Field]:
 
 def _replaced(tree: Any, path: Path, value: Any) -> Any:
     """Return a copy in which ``path`` has the value, or is removed for ``_ABSENT``."""
-    key, copy = path[0], tree.copy()
+    key = path[0]
+    copy = tree.copy()
     if len(path) > 1:
         copy[key] = _replaced(tree[key], path[1:], value)
     elif value is _ABSENT:

@@ -30,13 +30,14 @@ class ScenarioQueue:
     def __init__(
         self, scenarios: Iterable[Scenario], turn: Callable[[str], int] = lambda run: 0
     ) -> None:
-        self._waiting, self._turn = list(scenarios), turn
-        self._turns: Counter[Hashable] = Counter()
-        self._dull: Counter[Hashable] = Counter()
+        self._waiting = list(scenarios)
+        self._turn = turn
+        self._run_counts: Counter[Hashable] = Counter()
+        self._runs_without_novelty: Counter[Hashable] = Counter()
         self._effects: set[tuple[str, str]] = set()
         for scenario in self._waiting:
             if scenario.mutation and turn(scenario.name) > 0:
-                self._turns.update(_counters(scenario.mutation))
+                self._run_counts.update(_counters(scenario.mutation))
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -51,7 +52,7 @@ class ScenarioQueue:
         index = min(range(len(self)), key=lambda position: self._cost(self._waiting[position]))
         scenario = self._waiting.pop(index)
         if scenario.mutation:
-            self._turns.update(_counters(scenario.mutation))
+            self._run_counts.update(_counters(scenario.mutation))
         return scenario
 
     def observe(self, scenario: Scenario, record: Record | None) -> None:
@@ -59,7 +60,9 @@ class ScenarioQueue:
         if not scenario.mutation:
             return
         changes = (
-            (m.what for m in record.moments if m.step == len(scenario.steps)) if record else ()
+            (moment.what for moment in record.moments if moment.step == len(scenario.steps))
+            if record
+            else ()
         )
         effects = {
             (change.key.resource, path)
@@ -68,17 +71,17 @@ class ScenarioQueue:
             for path, *_ in changed_fields(change)
         }
         if effects <= self._effects:
-            self._dull[scenario.mutation.path[:-1]] += 1
+            self._runs_without_novelty[scenario.mutation.path[:-1]] += 1
         self._effects |= effects
 
     def _cost(self, scenario: Scenario) -> tuple[int, float]:
         if not (mutation := scenario.mutation):
             return -1, -1
-        dull = min(self._dull[mutation.path[:-1]], 8) / 4
+        penalty = min(self._runs_without_novelty[mutation.path[:-1]], 8) / 4
         # The first scenario of each action does not wait for the other fields.
-        cost = self._turns[mutation.path] + dull if self._turns[mutation.action] else 0
-        if (family := _early_family(mutation)) and self._turns[family] < _EARLY_MAX:
-            cost = self._turns[family] / _EARLY_MAX - 1
+        cost = self._run_counts[mutation.path] + penalty if self._run_counts[mutation.action] else 0
+        if (family := _early_family(mutation)) and self._run_counts[family] < _EARLY_MAX:
+            cost = self._run_counts[family] / _EARLY_MAX - 1
         return self._turn(scenario.name), cost
 
 
@@ -120,7 +123,8 @@ class InjectionQueue:
     """
 
     def __init__(self, turn: Callable[[str], int] = lambda run: 0) -> None:
-        self.yields, self._turn = Yields(), turn
+        self.yields = Yields()
+        self._turn = turn
         self._waiting: dict[tuple[int, Hashable], list[Injection]] = {}
         self._tried: Counter[Hashable] = Counter()
         self.total = 0
@@ -146,10 +150,10 @@ class InjectionQueue:
         """
         writes: dict[int, set[Hashable]] = defaultdict(set)
         created: Counter[tuple[int, str]] = Counter()
-        for _, step, what in record.moments:
-            if isinstance(what, Traced) and is_write(what):
-                writes[step].add((what.verb, what.resource, what.code))
-                created[step, what.resource] += what.code == 201
+        for _, step, event in record.moments:
+            if isinstance(event, Traced) and is_write(event):
+                writes[step].add((event.verb, event.resource, event.code))
+                created[step, event.resource] += 1 if event.code == 201 else 0
         if scenario.mutation and scenario.mutation.action == "create":
             # With more objects of a resource, the nth request may be about another one.
             for (step, resource), count in created.items():
@@ -159,9 +163,10 @@ class InjectionQueue:
         self.yields.observe(record)
         for site in sites_of(record, list(points)):
             point = site.point
-            first = point.step - point.span * (point.fault == "time-travel")
+            first = point.step - point.span if point.fault == "time-travel" else point.step
             steps = tuple(
-                (actions[n], frozenset(writes[n])) for n in range(first, first + point.span + 1)
+                (actions[index], frozenset(writes[index]))
+                for index in range(first, first + point.span + 1)
             )
             likeness = (point.fault, point.verb, point.resource, point.nth, steps)
             if point.verb == "create" and site.name in stable_names:
@@ -169,7 +174,7 @@ class InjectionQueue:
             injection = Injection(scenario.name, point, likeness, site)
             turn = self._turn(injection.name)
             if turn > 0:
-                self._take(injection)
+                self._mark_tried(injection)
             self._waiting.setdefault((turn, likeness), []).append(injection)
             self.total += 1
 
@@ -187,9 +192,9 @@ class InjectionQueue:
         injection = self._waiting[group].pop(0)
         if not self._waiting[group]:
             del self._waiting[group]
-        self._take(injection)
+        self._mark_tried(injection)
         return injection
 
-    def _take(self, injection: Injection) -> None:
+    def _mark_tried(self, injection: Injection) -> None:
         self._tried[injection.likeness] += 1
         self.yields.take(injection.site)

@@ -64,8 +64,11 @@ class Prober:
     def __init__(
         self, test: OperatorTest, own: Record, mask: Mask, checkpoints: Checkpoints
     ) -> None:
-        self._test, self._own, self.mask, self._checkpoints = test, own, mask, checkpoints
-        self._unmet = len(unmet_goals(own, len(test.steps)))
+        self._test = test
+        self._user_run = own
+        self.mask = mask
+        self._checkpoints = checkpoints
+        self._unmet_goal_count = len(unmet_goals(own, len(test.steps)))
         self._reactions: dict[str, bool] = {}
         self._recent: deque[tuple[Sequence[Step], Record]] = deque(maxlen=_RECENT_MAX)
 
@@ -87,13 +90,15 @@ class Prober:
                 return Probe(scenario, skipped="the operator cannot satisfy")
             direct = None
         record = self._run(scenario.steps)
-        if failures(record) and failures(record := self._run(scenario.steps, longer=True)):
-            found = Diagnosis(failures(record)[0], (), record)
+        if failures(record):
+            record = self._run(scenario.steps, longer=True)
+        if failures(record):
+            diagnosis = Diagnosis(failures(record)[0], (), record)
             # Without its server it cannot finish even the example, so a deletion may wait too.
-            lacks_server = self._unmet or self._own.refusals
-            if found.invariant == "finalizers" and lacks_server and outside_calls(record):
-                return Probe(scenario, record, warning=found)
-            return Probe(scenario, record, finding=found)
+            lacks_server = self._unmet_goal_count or self._user_run.refusals
+            if diagnosis.invariant == "finalizers" and lacks_server and outside_calls(record):
+                return Probe(scenario, record, warning=diagnosis)
+            return Probe(scenario, record, finding=diagnosis)
         if direct is record:
             return Probe(scenario, record, mask=self._mask_for(scenario, record))
         if direct is None or failures(direct) or ORACLE in self._test.without:
@@ -108,31 +113,35 @@ class Prober:
         """Compare the two paths, and try the innocent explanations, the cheapest first."""
         mask = self.mask
         finding, warning = self._compare(scenario, record, direct, mask)
-        if finding and self._is_held_up(scenario, record):
-            warning, finding = _doubted(finding, "it may be waiting for its server"), None
+        if finding and self._waits_for_server(scenario, record):
+            warning = _with_doubt(finding, "it may be waiting for its server")
+            finding = None
         if finding:
             mask = self._mask_for(scenario, direct)
             finding, warning = self._compare(scenario, record, direct, mask)
         if finding:
             # A handler that is still failing may have asked for a long delay before its retry.
             failing = bool(unmet_goals(record, len(scenario.steps)))
-            slow = self._run(scenario.steps, longer=True, longest=failing)
-            if self._compare(scenario, slow, direct, mask)[0]:
+            long_run = self._run(scenario.steps, longer=True, longest=failing)
+            if self._compare(scenario, long_run, direct, mask)[0]:
                 direct = self._run(scenario.direct, longer=True)
-            finding, warning = self._compare(scenario, slow, direct, mask)
+            finding, warning = self._compare(scenario, long_run, direct, mask)
             if not finding:
                 # Runs with faults could not be compared with one that ended too early.
                 return Probe(scenario, warning=warning)
         if finding and (doubt := self._doubt(scenario, finding, direct)):
-            warning, finding = _doubted(finding, doubt), None
+            warning = _with_doubt(finding, doubt)
+            finding = None
         # A fault that hides a step from the operator is not to blame for these differences.
-        known = [
+        reported_fields = [
             difference[:2]
-            for found in (finding, warning)
-            if found
-            for difference in found.differences
+            for diagnosis in (finding, warning)
+            if diagnosis
+            for difference in diagnosis.differences
         ]
-        return Probe(scenario, record, finding=finding, warning=warning, mask=mask.hide(known))
+        return Probe(
+            scenario, record, finding=finding, warning=warning, mask=mask.hide(reported_fields)
+        )
 
     def _doubt(self, scenario: Scenario, finding: Diagnosis, direct: Record) -> str:
         """Say why a confirmed difference from direct creation may be no bug, or return ""."""
@@ -147,9 +156,9 @@ class Prober:
     @cached_property
     def _is_offline(self) -> bool:
         """True if the operator cannot finish even the example, for lack of a server."""
-        return bool(self._unmet and outside_calls(self._own))
+        return bool(self._unmet_goal_count and outside_calls(self._user_run))
 
-    def _is_held_up(self, scenario: Scenario, record: Record) -> bool:
+    def _waits_for_server(self, scenario: Scenario, record: Record) -> bool:
         """Check whether an offline operator reacts neither to an update nor to its reverse."""
         mutation = scenario.mutation
         if not (self._is_offline and mutation) or self._reacted(record, scenario.steps):
@@ -166,60 +175,65 @@ class Prober:
         """
         if not scenario.mutation:
             return False
-        others = [field for field in self._changes if field != scenario.mutation.field][
-            :_CONTROLS_MAX
-        ]
+        others = [field for field in self._steps_by_field if field != scenario.mutation.field]
+        others = others[:_CONTROLS_MAX]
         needed = min(2, (1 + len(others)) / 2)
         reacted = chain([self._reacted(record, scenario.steps)], map(self._reacts_to, others))
         return not any(count >= needed for count in accumulate(reacted))
 
     @cached_property
-    def _changes(self) -> dict[str, Sequence[Step]]:
+    def _steps_by_field(self) -> dict[str, Sequence[Step]]:
         """The steps that change each field of the example."""
         return {
             scenario.mutation.field: scenario.steps
-            for scenario in generate(self._test, self._own.end)
+            for scenario in generate(self._test, self._user_run.end)
             if scenario.mutation and scenario.mutation.action == "change"
         }
 
     def _reacts_to(self, field: str) -> bool:
         if field not in self._reactions:
-            self._reactions[field], steps = False, self._changes[field]
+            self._reactions[field] = False
+            steps = self._steps_by_field[field]
             with suppress(StepRejected):
                 self._reactions[field] = self._reacted(self._run(steps), steps)
         return self._reactions[field]
 
     def _reacted(self, record: Record, steps: Sequence[Step]) -> bool:
         """Check whether the operator changed anything but the user's objects after the creation."""
-        users = _specs(record, [obj for step in steps for obj in step.applied])
-        first = self._test.steps.index(self._test.example) + 1 if self._test.example else 0
-        moments = [moment for moment in record.moments if first < moment.step <= len(steps)]
+        user_objects = _specs(record, [obj for step in steps for obj in step.applied])
+        creation_step = self._test.steps.index(self._test.example) + 1 if self._test.example else 0
+        moments = [moment for moment in record.moments if creation_step < moment.step <= len(steps)]
         changes = (moment.what for moment in reactions(moments, self.mask))
-        return any(isinstance(change, Change) and change.key not in users for change in changes)
+        return any(
+            isinstance(change, Change) and change.key not in user_objects for change in changes
+        )
 
     def _run(
         self, steps: Sequence[Step], seed: int = 0, *, longer: bool = False, longest: bool = False
     ) -> Record:
-        test, timing = variant(self._test, steps), self._own.timing
+        test = variant(self._test, steps)
+        timing = self._user_run.timing
         assert timing is not None
-        is_plain = not (seed or longer)
-        for known, record in ((self._test.steps, self._own), *self._recent) if is_plain else ():
-            if known == steps:
-                return record
+        is_reusable = not (seed or longer)
+        if is_reusable:
+            for known_steps, record in ((self._test.steps, self._user_run), *self._recent):
+                if known_steps == steps:
+                    return record
         slowest_s = max(timing.steps_s, default=0.0)
         timing = evolve(timing, steps_s=(0.0, *[slowest_s] * len(steps)))
         if longer:
-            long = extended(test, timing)
-            timing = evolve(long, final_wait_s=(long if longest else timing).settle_s)
+            long_timing = extended(test, timing)
+            final_wait_s = long_timing.settle_s if longest else timing.settle_s
+            timing = evolve(long_timing, final_wait_s=final_wait_s)
         record = self._checkpoints.run(test, seed, mask=self.mask, timing=timing)
-        if is_plain:
+        if is_reusable:
             self._recent.append((steps, record))
         return record
 
     def _is_unsatisfiable(self, record: Record, steps: Sequence[Step]) -> bool:
-        if record is self._own or set(failures(record)) - {"quiescence"}:
+        if record is self._user_run or set(failures(record)) - {"quiescence"}:
             return False
-        return len(unmet_goals(record, len(steps))) > self._unmet
+        return len(unmet_goals(record, len(steps))) > self._unmet_goal_count
 
     def _compare(
         self, scenario: Scenario, changed: Record, direct: Record, mask: Mask
@@ -244,7 +258,7 @@ class Prober:
         return None, finding(doubtful) if doubtful else None
 
 
-def _doubted(finding: Diagnosis, doubt: str) -> Diagnosis:
+def _with_doubt(finding: Diagnosis, doubt: str) -> Diagnosis:
     record = evolve(finding.record, violations={})
     record.violate(ORACLE, f"{finding.text}; {doubt}")
     return evolve(finding, record=record)

@@ -95,7 +95,8 @@ def values_for(name: str, schema: Schema, value: Any = None, depth: int = 0) -> 
     elif depth < _DEPTH_MAX and kind == "array":
         items = list(value or ())
         for item in _items(name, schema.get("items") or {}, items, depth):
-            yield [*items, *[item] * max(1, schema.get("minItems", 1) - len(items))]
+            copies = max(1, schema.get("minItems", 1) - len(items))
+            yield items + [item] * copies
     elif depth < _DEPTH_MAX:
         yield from _objects(name, schema, value or {}, depth)
 
@@ -129,19 +130,14 @@ def _numbers(name: str, schema: Schema, value: Any) -> Iterator[Any]:
     if value is None:
         value = schema.get("default", 8080 if name.lower().endswith("port") else step)
     # A large maximum is not tried: as a count of replicas it would take all the time.
-    near = (
-        value + step,
-        value - step,
-        value * 2,
-        *([] if low is None else [low, low + step]),
-        high,
-    )
-    for number in near:
-        if (
-            number is not None
-            and (number >= 0 or value < 0)
-            and abs(number) <= 2 * abs(value) + 100
-        ):
+    candidates = [value + step, value - step, value * 2]
+    if low is not None:
+        candidates += [low, low + step]
+    if high is not None:
+        candidates.append(high)
+    for number in candidates:
+        turns_negative = number < 0 <= value
+        if not turns_negative and abs(number) <= 2 * abs(value) + 100:
             yield number
     if low is not None:
         yield from (low, low + step)
@@ -167,11 +163,15 @@ def _strings(name: str, schema: Schema, value: Any) -> Iterator[str]:
     for rule in schema.get("x-kubernetes-validations") or ():
         yield from re.findall(r"""['"]([^'"]+)['"]""", rule.get("rule", ""))
     if schema.get("x-kubernetes-int-or-string"):
-        yield from ("1", "2") if "pattern" in schema else ()
+        if "pattern" in schema:
+            yield from ("1", "2")
     else:
         length = schema.get("minLength", 0)
-        yield from (w.ljust(length, "x")[: schema.get("maxLength")] for w in ("alpha", "beta"))
-    yield from example_matches(schema["pattern"]) if "pattern" in schema else ()
+        yield from (
+            word.ljust(length, "x")[: schema.get("maxLength")] for word in ("alpha", "beta")
+        )
+    if "pattern" in schema:
+        yield from example_matches(schema["pattern"])
 
 
 def _decoded(value: str) -> str:

@@ -19,15 +19,15 @@ _FRAMING = ("content-length", "transfer-encoding", "connection")
 
 def matches(pattern: str, text: str) -> bool:
     """Match a whole string. Only ``*`` is a wildcard, as URLs and commands have ``?`` and ``[``."""
-    first, *others = pattern.split("*")
-    if not others or not text.startswith(first):
+    prefix, *parts = pattern.split("*")
+    if not parts or not text.startswith(prefix):
         return pattern == text
-    rest = text[len(first) :]
-    for part in filter(None, others[:-1]):
-        _, found, rest = rest.partition(part)
+    remainder = text[len(prefix) :]
+    for part in filter(None, parts[:-1]):
+        _, found, remainder = remainder.partition(part)
         if not found:
             return False
-    return rest.endswith(others[-1])
+    return remainder.endswith(parts[-1])
 
 
 @frozen(kw_only=True)
@@ -75,8 +75,12 @@ class HttpRule(Rule):
         is_json = not is_text or text.startswith(("{", "["))
         headers = {"content-type": "application/json" if is_json else "text/plain; charset=utf-8"}
         headers |= {name.lower(): str(value) for name, value in self.headers.items()}
-        kept = [(k.encode(), v.encode()) for k, v in headers.items() if k not in _FRAMING]
-        return kept, b"" if self.status in (204, 304) else text.encode()
+        encoded = [
+            (name.encode(), value.encode())
+            for name, value in headers.items()
+            if name not in _FRAMING
+        ]
+        return encoded, b"" if self.status in (204, 304) else text.encode()
 
 
 @frozen
@@ -125,10 +129,10 @@ def _parse(value: Any) -> Script:
         _check(f"exec[{index}]", "exitCode", code, 0 <= code < 256, "a code from 0 to 255")
     variables = {name for rule in (*script.http, *script.exec) for name in rule.set}
     for section, rules in (("http", script.http), ("exec", script.exec)):
-        for index, name in ((n, name) for n, rule in enumerate(rules) for name in rule.when):
-            _check(
-                f"{section}[{index}]", "when", name, name in variables, "a name that a rule sets"
-            )
+        for index, conditions in enumerate(rule.when for rule in rules):
+            path = f"{section}[{index}]"
+            for name in conditions:
+                _check(path, "when", name, name in variables, "a name that a rule sets")
     return script
 
 

@@ -48,7 +48,9 @@ class StandIns:
     """
 
     def __init__(self, script: Script, recorder: Recorder, *, answers_all: bool = False) -> None:
-        self._script, self._recorder, self.answers_all = script, recorder, answers_all
+        self._script = script
+        self._recorder = recorder
+        self.answers_all = answers_all
         self._variables: dict[str, str] = {}
         self._unmatched: set[str] = set()
         self.fault_at: Callable[[Traced], str] = lambda call: ""
@@ -63,10 +65,12 @@ class StandIns:
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] != "http":
             raise ConnectionAbortedError("stand-ins serve no WebSockets")
-        body, message = b"", {"more_body": True}
-        while message.get("more_body"):
-            message = part = await receive()
-            body = (body + part.get("body", b""))[:_BODY_MAX]
+        body = b""
+        while True:
+            message = await receive()
+            body = (body + message.get("body", b""))[:_BODY_MAX]
+            if not message.get("more_body"):
+                break
         rule = self._respond(scope, body.decode(errors="replace"))
         headers, content = rule.response()
         headers.append((b"content-length", b"%d" % len(content)))
@@ -74,10 +78,13 @@ class StandIns:
         await send({"type": "http.response.body", "body": content})
 
     def _respond(self, scope: Any, body: str) -> HttpRule:
-        method, path = scope["method"], scope["raw_path"].decode("latin-1")
+        method = scope["method"]
+        path = scope["raw_path"].decode("latin-1")
         host = dict(scope["headers"]).get(b"host", b"").decode("latin-1")
         target = f"{path}?{scope['query_string'].decode('latin-1')}"
-        rule = self._first(r for r in self._script.http if r.accepts(method, host, target, body))
+        rule = self._first_enabled(
+            rule for rule in self._script.http if rule.accepts(method, host, target, body)
+        )
         if rule is None:
             text = self._note_unmatched(f"{method} {host}{path}")
             unknown = HttpRule("*", status=_NOT_IMPLEMENTED, body=text)
@@ -92,7 +99,9 @@ class StandIns:
     def exec(self, pod: str, container: str, words: Sequence[str]) -> Session | None:
         """Return the scripted session of a command, if there is one. Raises RuntimeRefused."""
         command = " ".join(words)
-        rule = self._first(r for r in self._script.exec if r.accepts(pod, container, command))
+        rule = self._first_enabled(
+            rule for rule in self._script.exec if rule.accepts(pod, container, command)
+        )
         if rule is None:
             self._note_unmatched(f"{EXEC} {command}")
             return None
@@ -100,9 +109,10 @@ class StandIns:
             raise RuntimeRefused("InjectedFault", "the connection to the container was lost")
         return SimulatedSession(_stdout(rule), rule.exit_code, stderr=rule.stderr.encode())
 
-    def _first(self, rules: Iterable[_R]) -> _R | None:
+    def _first_enabled(self, rules: Iterable[_R]) -> _R | None:
         for rule in rules:
-            if all(self._variables.get(name, "") == _text(v) for name, v in rule.when.items()):
+            conditions = rule.when.items()
+            if all(self._variables.get(name, "") == _text(value) for name, value in conditions):
                 return rule
         return None
 
@@ -130,7 +140,9 @@ class StandIns:
 
 
 def _text(value: Scalar) -> str:
-    return {True: "true", False: ""}[value] if isinstance(value, bool) else str(value)
+    if isinstance(value, bool):
+        return "true" if value else ""
+    return str(value)
 
 
 async def _stdout(rule: ExecRule) -> AsyncGenerator[bytes, None]:

@@ -19,7 +19,8 @@ def skeleton(script: Script, record: Record) -> tuple[str, int]:
     calls = dict.fromkeys(
         _generalized(note.removeprefix(UNMATCHED)) for note in notes if note.startswith(UNMATCHED)
     )
-    http, commands = ([*map(CONVERTER.write, rules)] for rules in (script.http, script.exec))
+    http = [CONVERTER.write(rule) for rule in script.http]
+    commands = [CONVERTER.write(rule) for rule in script.exec]
     for verb, _, target in (call.partition(" ") for call in calls):
         if verb == EXEC:
             commands.append({"command": target, "stdout": "", "exitCode": 0})
@@ -30,4 +31,6 @@ def skeleton(script: Script, record: Record) -> tuple[str, int]:
 
 def _generalized(call: str) -> str:
     """Put wildcards for redacted secrets, and for what differs in the next run."""
-    return mask_volatile(re.sub(r"‹[^›]*›", "*", re.sub(r"\b10(\.\d+){3}\b", "10.*", call)))
+    call = re.sub(r"\b10(\.\d+){3}\b", "10.*", call)
+    call = re.sub(r"‹[^›]*›", "*", call)
+    return mask_volatile(call)

@@ -16,7 +16,7 @@ from kube_actors.lab import Effects, Node, Setup, Status, Stepper, explore, load
 from kube_actors.lab.page import StepperServer
 from kube_actors.simulation.report import html
 
-PATIENCE_MS = 120_000
+TIMEOUT_MS = 120_000
 MARKUP = "<img src=x onerror=alert(1)>"
 Serve = Callable[[Stepper], StepperServer]
 
@@ -53,12 +53,15 @@ def serve() -> Iterator[Serve]:
 
 
 @pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
-def test_the_page_in_a_browser(serve: Serve, tmp_path: Path) -> None:
-    expect.set_options(timeout=PATIENCE_MS)
+def test_stepper_page_steps_branches_saves_and_escapes_markup_in_a_browser(
+    serve: Serve, tmp_path: Path
+) -> None:
+    expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as driver:
         browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
-        page, errors = browser.new_page(viewport={"width": 375, "height": 900}), []
-        page.set_default_timeout(PATIENCE_MS)
+        page = browser.new_page(viewport={"width": 375, "height": 900})
+        errors = []
+        page.set_default_timeout(TIMEOUT_MS)
         page.on("pageerror", lambda error: errors.append(error.message))
         page.goto(serve(Stepper("raft", options={"pre_vote": False})).url)
         elect_and_branch(page)
@@ -68,16 +71,16 @@ def test_the_page_in_a_browser(serve: Serve, tmp_path: Path) -> None:
         show_a_counterexample(page, serve)
         page.goto(serve(Stepper(Markup, 1)).url)
         page.locator(".inspect").click()
-        for place in ("#messages", "#logs", ".role", "#inspector", "#diagram"):
-            expect(page.locator(place)).to_contain_text(MARKUP)
+        for selector in ("#messages", "#logs", ".role", "#inspector", "#diagram"):
+            expect(page.locator(selector)).to_contain_text(MARKUP)
         assert page.locator("img").count() == 0
         page.goto(page.url.partition("#")[0] + "#wrong")
         expect(page.locator("#error")).to_contain_text("Open the whole address")
         assert errors == []
 
 
-def click(page: Page, place: str, name: str, position: str) -> None:
-    page.locator(place).get_by_role("button", name=name).first.click()
+def click(page: Page, selector: str, name: str, position: str) -> None:
+    page.locator(selector).get_by_role("button", name=name).first.click()
     expect(page.locator("#position")).to_have_text(f"step {position}")
 
 
@@ -146,8 +149,8 @@ def save(page: Page, folder: Path) -> None:
 
 
 def show_a_counterexample(page: Page, serve: Serve) -> None:
-    found = explore("two-phase-commit/commits-on-majority").counterexample
-    page.goto(serve(Stepper.replay(found or "")).url)
+    counterexample = explore("two-phase-commit/commits-on-majority").counterexample
+    page.goto(serve(Stepper.replay(counterexample or "")).url)
     expect(page.locator("#violation")).to_contain_text("Step 7 violates consistent")
     page.keyboard.press("ArrowLeft")
     expect(page.locator("#violation")).to_be_hidden()
@@ -155,7 +158,7 @@ def show_a_counterexample(page: Page, serve: Serve) -> None:
     expect(page.locator("#branches .violated")).to_have_count(1)
 
 
-def test_only_a_request_with_the_token_sees_or_moves_the_stepper(serve: Serve) -> None:
+def test_stepper_api_requires_the_token_and_rejects_malformed_requests(serve: Serve) -> None:
     stepper = Stepper("abd")
     server = serve(stepper)
     step = {"step": "crash 1", "branch": 0, "depth": 0}

@@ -17,7 +17,7 @@ from tests.ports import free_ports
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 
-async def until_answered(client, *request):
+async def request_with_retries(client, *request):
     """Ask the nodes in turn, as a client must that does not know the leader."""
     with anyio.fail_after(120):
         while True:
@@ -32,13 +32,15 @@ async def test_a_write_is_read_back_and_a_durable_one_survives_a_restart(name, t
     diskless = name == "viewstamped"
     for restarted in [False] if diskless else [False, True]:
         async with AsyncExitStack() as stack:
-            for n in (1, 2, 3):
-                node = serve(load_protocol(name), node=n, peers=peers, data_dir=tmp_path / str(n))
+            for node_id in (1, 2, 3):
+                node = serve(
+                    load_protocol(name), node=node_id, peers=peers, data_dir=tmp_path / str(node_id)
+                )
                 await stack.enter_async_context(node)
             client = await stack.enter_async_context(connect(peers))
             if not restarted:
-                await until_answered(client, "write", 7)
-            assert await until_answered(client, "read") == 7
+                await request_with_retries(client, "write", 7)
+            assert await request_with_retries(client, "read") == 7
 
 
 class Timers(Node):
@@ -73,20 +75,23 @@ async def test_timers_are_moved_and_cancelled_and_rejections_reach_the_client(tm
             await client.request(2, "read", timeout_s=0.01)
 
 
-def test_the_commands_serve_and_ask_a_node(tmp_path):
+def test_lab_serve_answers_lab_request(tmp_path):
     group = ["--node", "1", "--peers", f"127.0.0.1:{free_ports(1)[0]}"]
     command = [sys.executable, "-m", "kube_actors", "lab", "serve", "abd", *group]
 
-    def ask(*words):
+    def send_request(*words):
         result = CliRunner().invoke(main, ["lab", "request", *words, *group])
         return result.exit_code, result.output.splitlines()[-1].lower()
 
     with subprocess.Popen([*command, "--data-dir", tmp_path], stdout=subprocess.PIPE) as node:
         try:
             assert b"node 1 of 1 listens" in node.stdout.readline()
-            assert ask("write", "7")[0] == 0
-            assert ask("read") == (0, "7")
-            assert ask("cas", "7", "8") == (1, "error: the protocol supports only read, write")
-            assert ask("write")[0] == 2
+            assert send_request("write", "7")[0] == 0
+            assert send_request("read") == (0, "7")
+            assert send_request("cas", "7", "8") == (
+                1,
+                "error: the protocol supports only read, write",
+            )
+            assert send_request("write")[0] == 2
         finally:
             node.kill()

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.lab import LabError
 from kube_actors.lab.real import StoredCall, StoredObject
-from tests.lab.real.test_replicated import alone
+from tests.lab.real.test_replicated import single_node
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
@@ -51,7 +51,7 @@ class Ledger:
 @pytest.fixture
 async def directory(tmp_path):
     """One payment is in the snapshot. One that succeeded and one that raised are in the log."""
-    async with alone(Account, tmp_path) as account:
+    async with single_node(Account, tmp_path) as account:
         await account.write(Account.deposit, Payment(1))
         await account.verify()
         with pytest.raises(TypeError, match="missing a required argument"):
@@ -65,7 +65,7 @@ async def directory(tmp_path):
 
 
 async def attributes(factory, directory, **options):
-    async with alone(factory, directory, **options) as replicated:
+    async with single_node(factory, directory, **options) as replicated:
         return await replicated.read(vars)
 
 
@@ -84,16 +84,20 @@ def redefine_payment(monkeypatch, *fields):
         (Ledger, "has payments and lacks rows"),
     ],
 )
-async def test_code_that_does_not_fit_the_data_stops_and_loses_nothing(factory, text, directory):
+async def test_incompatible_code_fails_to_start_and_leaves_the_data_intact(
+    factory, text, directory
+):
     for _ in range(2):
         with pytest.raises(LabError, match=text):
             await attributes(factory, directory)
     assert await attributes(Account, directory) == {"payments": [Payment(1), Payment(2)]}
 
 
-async def test_a_new_field_gets_its_default_and_a_renamed_one_stops(directory, monkeypatch):
+async def test_added_field_gets_its_default_and_renamed_field_is_an_error(directory, monkeypatch):
     redefine_payment(monkeypatch, "euros", ("note", str, "none"))
-    assert [p.note for p in (await attributes(Account, directory))["payments"]] == ["none"] * 2
+    assert [payment.note for payment in (await attributes(Account, directory))["payments"]] == [
+        "none"
+    ] * 2
     redefine_payment(monkeypatch, ("cents", int, 0))
     with pytest.raises(LabError, match=r"stored with the fields \['euros'\]"):
         await attributes(Account, directory)
@@ -109,12 +113,12 @@ def migrate(stored):
             stored.fields["rows"] = stored.fields.pop("payments")
 
 
-async def test_the_hook_converts_each_old_call_and_object_once(directory, monkeypatch):
+async def test_migration_hook_converts_each_old_call_and_object_once(directory, monkeypatch):
     redefine_payment(monkeypatch, "cents")
-    async with alone(Ledger, directory, version=2, migrate=migrate) as ledger:
+    async with single_node(Ledger, directory, version=2, migrate=migrate) as ledger:
         await ledger.write(Ledger.credit, Payment(-3))
-    found = await attributes(Ledger, directory, version=2, migrate=migrate)
-    assert found == {"rows": [Payment(100), Payment(200), Payment(-3)]}
+    state = await attributes(Ledger, directory, version=2, migrate=migrate)
+    assert state == {"rows": [Payment(100), Payment(200), Payment(-3)]}
     monkeypatch.undo()
     with pytest.raises(LabError, match="version 2 of Account, but this node runs version 1"):
         await attributes(Account, directory)

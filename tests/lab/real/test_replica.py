@@ -32,8 +32,11 @@ class Group:
     def __init__(self, system):
         self.system = system
         self.disks = {node: MemoryDisk(sync_s=0.004) for node in NODES}
-        self.running, self.scopes = {}, {}
-        self.acknowledged, self.versions, self.doomed = {}, {}, set()
+        self.running = {}
+        self.scopes = {}
+        self.acknowledged = {}
+        self.versions = {}
+        self.to_wipe = set()
         self.joins = False
         self.numbers = count()
 
@@ -42,27 +45,30 @@ class Group:
             recovered = await self.disks[node].open()
             with anyio.CancelScope() as self.scopes[node]:
                 async with self.system.client(f"node-{node}") as actor:
-                    disk, settings = self.disks[node], Settings(node, 3, 0.05, 4, self.joins)
+                    disk = self.disks[node]
+                    settings = Settings(node, 3, 0.05, 4, self.joins)
                     machine = Machine(Journal, self.versions.get(node, 1))
                     self.running[node] = ReplicaActor(
                         actor, settings, machine, disk, disk, recovered
                     )
                     await anyio.sleep_forever()
             await self.disks[node].close()
-            if node in self.doomed:
-                self.doomed.remove(node)
+            if node in self.to_wipe:
+                self.to_wipe.remove(node)
                 self.disks[node].wipe()
             await anyio.sleep(1)
 
     async def write(self, node):
-        running, line = self.running[node], next(self.numbers)
+        running = self.running[node]
+        line = next(self.numbers)
         machine = running.replica.machine
         command = machine.command(Journal.append, [line], {})
         _, position = machine.codec.decode(await running.call(running.replica.writes, command))
         self.acknowledged[line] = position
 
     async def read(self, node):
-        running, least = self.running[node], max(self.acknowledged.values(), default=0)
+        running = self.running[node]
+        least = max(self.acknowledged.values(), default=0)
         await running.call(running.replica.reads, b"")
         lines = list(running.replica.machine.state.lines)
         assert len(lines) >= least, "a stale read"
@@ -81,7 +87,8 @@ class Group:
     "seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 40))]
 )
 async def test_commands_apply_once_and_reads_are_never_stale(seed):
-    random, network = Random(seed), MemoryNetwork(seed)
+    random = Random(seed)
+    network = MemoryNetwork(seed)
     async with ActorSystem(network, seed=seed) as system, anyio.create_task_group() as tasks:
         group = Group(system)
         for node in NODES:
@@ -99,7 +106,8 @@ async def test_commands_apply_once_and_reads_are_never_stale(seed):
                     network.isolate(f"node-{victims[0]}")
                 else:
                     # Always the same node loses its disk, so the others remain a majority.
-                    group.doomed |= {3} & set(victims) if group.acknowledged else set()
+                    if group.acknowledged and 3 in victims:
+                        group.to_wipe.add(3)
                     for node in victims:
                         group.scopes[node].cancel()
                 await anyio.sleep(2)
@@ -131,12 +139,13 @@ async def started(*nodes, **attributes):
 
 
 async def restart(group, node, *, wiped=False):
-    group.doomed |= {node} if wiped else set()
+    if wiped:
+        group.to_wipe.add(node)
     group.scopes[node].cancel()
     await anyio.sleep(1.2)
 
 
-async def waits(operation, node):
+async def blocks(operation, node):
     with anyio.move_on_after(5) as scope:
         await operation(node)
     return scope.cancelled_caught
@@ -149,20 +158,20 @@ async def test_an_empty_disk_has_no_vote_until_it_has_caught_up():
         group.network.heal()
         group.network.isolate("node-1")
         await restart(group, 2, wiped=True)
-        assert await waits(group.read, 3)
+        assert await blocks(group.read, 3)
         group.network.heal()
         assert await group.read(2) == [0]
         group.network.isolate("node-1")
         assert await group.read(3) == [0]
 
 
-async def test_nodes_that_only_join_found_no_group():
+async def test_nodes_with_join_set_never_bootstrap_a_group():
     async with started(*NODES, joins=True) as group:
-        assert await waits(group.read, 1)
+        assert await blocks(group.read, 1)
 
 
-async def test_groups_that_were_founded_separately_stop_when_they_meet():
-    async def found_twice():
+async def test_separately_bootstrapped_groups_stop_when_they_connect():
+    async def bootstrap_twice():
         async with started(1, 2) as group:
             await group.write(1)
             group.network.isolate("node-1")
@@ -173,11 +182,11 @@ async def test_groups_that_were_founded_separately_stop_when_they_meet():
             await anyio.sleep(5)
 
     with pytest.raises((Diverged, ExceptionGroup)) as raised:
-        await found_twice()
+        await bootstrap_twice()
     assert "founded separately" in repr(raised.value)
 
 
-async def test_a_node_that_differs_from_the_majority_stops():
+async def test_node_whose_checksum_differs_from_the_majority_stops():
     async def diverge():
         async with started(*NODES) as group:
             assert await group.running[1].verify() == [1, 2, 3]
@@ -190,7 +199,7 @@ async def test_a_node_that_differs_from_the_majority_stops():
     assert "node 2 stops, because the copies differ" in repr(raised.value)
 
 
-async def test_two_nodes_that_differ_report_it(caplog):
+async def test_verify_reports_a_checksum_mismatch_between_two_nodes(caplog):
     async with started(1, 2) as group:
         group.running[2].replica.machine.state.lines.append("stray")
         with pytest.raises(Diverged, match=r"node 1 has \w+, node 2 has"):
@@ -201,7 +210,7 @@ async def test_two_nodes_that_differ_report_it(caplog):
 
 async def test_an_upgraded_node_writes_only_when_all_are_upgraded():
     async with started(*NODES, versions={1: 2, 2: 2}) as group:
-        assert await waits(group.write, 1)
+        assert await blocks(group.write, 1)
         await group.write(3)
         group.versions[3] = 2
         await restart(group, 3)

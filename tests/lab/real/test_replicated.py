@@ -55,24 +55,25 @@ def addresses(count):
     return [f"127.0.0.1:{port}" for port in free_ports(count)]
 
 
-def alone(factory, directory, **options):
+def single_node(factory, directory, **options):
     return Replicated(factory, node=1, peers=addresses(1), data_dir=directory, **options)
 
 
 async def test_three_nodes_share_results_and_exceptions_over_tls(tmp_path):
-    peers, certificates = addresses(3), Certificates(tmp_path / "pki")
+    peers = addresses(3)
+    certificates = Certificates(tmp_path / "pki")
     async with AsyncExitStack() as stack:
         one, two, three = [
             await stack.enter_async_context(
                 Replicated(
                     Bank,
-                    node=n,
+                    node=node,
                     peers=peers,
-                    data_dir=tmp_path / str(n),
-                    tls=certificates.tls(f"node-{n}"),
+                    data_dir=tmp_path / str(node),
+                    tls=certificates.tls(f"node-{node}"),
                 )
             )
-            for n in (1, 2, 3)
+            for node in (1, 2, 3)
         ]
         assert await one.write(Bank.change, "ann", by=5) == 5
         with pytest.raises(Overdrawn, match="ann"):
@@ -81,8 +82,8 @@ async def test_three_nodes_share_results_and_exceptions_over_tls(tmp_path):
         assert await three.read(lambda bank: bank.balances) == {"ann": 5}
 
 
-async def test_unusable_calls_are_errors_and_the_node_goes_on(tmp_path):
-    async with alone(Bank, tmp_path) as bank:
+async def test_invalid_calls_raise_and_the_node_keeps_serving(tmp_path):
+    async with single_node(Bank, tmp_path) as bank:
         with pytest.raises(TypeError, match=r"such as Bank\.NAME"):
             await bank.write(lambda _: None)
         with pytest.raises(TypeError, match="cannot serialize object"):
@@ -98,25 +99,25 @@ async def test_unusable_calls_are_errors_and_the_node_goes_on(tmp_path):
 
 async def test_state_that_cannot_be_serialized_needs_its_own_snapshot(tmp_path):
     with pytest.raises(LabError, match=r"defaultdict.*define snapshot"):
-        await alone(Tally, tmp_path).__aenter__()
+        await single_node(Tally, tmp_path).__aenter__()
     for expected in (40, 80):
-        async with alone(SavedTally, tmp_path, snapshot_entries=5) as tally:
+        async with single_node(SavedTally, tmp_path, snapshot_entries=5) as tally:
             for _ in range(40):
                 await tally.write(SavedTally.count, "word")
             while not list(tmp_path.glob("*.snap")):
                 await tally.read(vars)
-            assert await tally.read(lambda each: each.counts["word"]) == expected
+            assert await tally.read(lambda state: state.counts["word"]) == expected
 
 
-async def test_a_directory_serves_one_node_of_one_group(tmp_path):
-    async with alone(Bank, tmp_path) as bank:
+async def test_data_directory_rejects_a_second_user_another_node_or_another_class(tmp_path):
+    async with single_node(Bank, tmp_path) as bank:
         await bank.write(Bank.change, "ann", by=1)
         with pytest.raises(DiskInUse):
-            await alone(Bank, tmp_path).__aenter__()
+            await single_node(Bank, tmp_path).__aenter__()
     with pytest.raises(LabError, match="replica 1 of 1, not of replica 2 of 3"):
         await Replicated(Bank, node=2, peers=addresses(3), data_dir=tmp_path).__aenter__()
     with pytest.raises(LabError, match=r"calls Items\.change, which this node lacks"):
-        async with alone(member.Items, tmp_path) as items:
+        async with single_node(member.Items, tmp_path) as items:
             await items.read(vars)
 
 
@@ -130,7 +131,7 @@ async def test_a_directory_serves_one_node_of_one_group(tmp_path):
         ({"peers": ["localhost:1"], "node": 0}, "node must be 1 to 1"),
     ],
 )
-def test_an_impossible_group_is_rejected_before_anything_is_opened(options, text, tmp_path):
+def test_invalid_peers_or_node_number_is_rejected_by_the_constructor(options, text, tmp_path):
     with pytest.raises(LabError, match=text):
         Replicated(Bank, **{"node": 1, "data_dir": tmp_path, **options})
 
@@ -139,17 +140,19 @@ def write_until_killed(peers, directory):
     """Run three writing processes, kill all with SIGKILL, and return what they acknowledged."""
     command = [sys.executable, member.__file__]
     processes = [
-        subprocess.Popen([*command, str(n), directory / str(n), *peers], stdout=subprocess.PIPE)
-        for n in (1, 2, 3)
+        subprocess.Popen(
+            [*command, str(node), directory / str(node), *peers], stdout=subprocess.PIPE
+        )
+        for node in (1, 2, 3)
     ]
     try:
-        output = [each.stdout.readline() for each in processes for _ in range(40)]
+        output = [process.stdout.readline() for process in processes for _ in range(40)]
     finally:
-        for each in processes:
-            each.kill()
-    for each in processes:
-        with each:
-            output.append(each.stdout.read())
+        for process in processes:
+            process.kill()
+    for process in processes:
+        with process:
+            output.append(process.stdout.read())
     return b"".join(output).decode().split()
 
 
@@ -159,20 +162,21 @@ async def read_from_two(peers, directory):
         Replicated(member.Items, node=3, peers=peers, data_dir=directory / "3"),
     ):
         with anyio.fail_after(120):
-            return await items.read(lambda each: each.items)
+            return await items.read(lambda state: state.items)
 
 
 def test_nothing_acknowledged_is_lost_when_all_three_processes_are_killed(tmp_path):
     peers = addresses(3)
     acknowledged = write_until_killed(peers, tmp_path)
-    found = anyio.run(read_from_two, peers, tmp_path)
+    stored = anyio.run(read_from_two, peers, tmp_path)
     assert len(acknowledged) >= 120
-    assert set(acknowledged) <= set(found)
-    assert len(set(found)) == len(found)
+    assert set(acknowledged) <= set(stored)
+    assert len(set(stored)) == len(stored)
 
 
-async def test_a_group_moves_to_a_new_node_while_its_streams_follow(tmp_path):
-    peers, options = addresses(2), {"election_timeout_s": 0.2}
+async def test_replacing_the_only_node_keeps_the_data_and_publishes_changes_and_leaders(tmp_path):
+    peers = addresses(2)
+    options = {"election_timeout_s": 0.2}
     with anyio.fail_after(120):
         async with (
             Replicated(Bank, node=1, peers=peers[:1], data_dir=tmp_path / "1", **options) as one,
@@ -197,9 +201,12 @@ async def test_a_group_moves_to_a_new_node_while_its_streams_follow(tmp_path):
             assert await two.read(lambda bank: bank.balances) == {"ann": 6}
 
 
-async def test_a_stream_that_is_not_read_gets_a_gap(tmp_path, monkeypatch):
+async def test_lagging_change_stream_gets_a_gap_marker(tmp_path, monkeypatch):
     monkeypatch.setattr(streams, "BUFFER_MAX", 2)
-    async with alone(Bank, tmp_path) as bank, bank.changes() as changes:
+    async with single_node(Bank, tmp_path) as bank, bank.changes() as changes:
         for _ in range(3):
             await bank.write(Bank.change, "ann", by=1)
-    assert [(c.method, c.result) async for c in changes] == [(None, None), ("change", 3)]
+    assert [(change.method, change.result) async for change in changes] == [
+        (None, None),
+        ("change", 3),
+    ]

@@ -69,7 +69,7 @@ VALUES = st.recursive(
 
 
 @given(VALUES)
-def test_a_value_comes_back_with_the_same_types(value):
+def test_codec_round_trip_preserves_values_and_types(value):
     assert repr(CODEC.decode(CODEC.encode(value))) == repr(value)
 
 
@@ -77,14 +77,14 @@ def test_a_value_comes_back_with_the_same_types(value):
     "value",
     [{1}, frozenset({2}), Counter(a=2), OrderedDict(b=1), Entry(1, 2, b"x", EntryType.CONFIG)],
 )
-def test_collections_and_classes_of_other_modules_come_back(value):
-    back = CODEC.decode(CODEC.encode(value))
-    assert (type(back), back) == (type(value), value)
+def test_collections_and_classes_of_other_modules_round_trip(value):
+    decoded = CODEC.decode(CODEC.encode(value))
+    assert (type(decoded), decoded) == (type(value), value)
 
 
 def test_an_exception_keeps_its_class_text_and_attributes():
-    back = CODEC.decode(CODEC.encode(Overdrawn("ann", 3)))
-    assert (type(back), str(back), back.missing) == (Overdrawn, "ann lacks 3", 3)
+    decoded = CODEC.decode(CODEC.encode(Overdrawn("ann", 3)))
+    assert (type(decoded), str(decoded), decoded.missing) == (Overdrawn, "ann lacks 3", 3)
 
 
 @given(st.binary(max_size=30))
@@ -96,7 +96,7 @@ def test_any_bytes_decode_or_are_rejected(data):
     assert repr(CODEC.decode(CODEC.encode(value))) == repr(value)
 
 
-def test_unsupported_values_are_named():
+def test_encoding_an_unsupported_value_raises_with_the_reason():
     @attrs.frozen
     class Local: ...
 
@@ -115,7 +115,7 @@ def test_decoding_imports_and_calls_nothing(name, capsys):
     assert capsys.readouterr().out == ""
 
 
-def test_data_opens_after_its_file_was_renamed(tmp_path):
+def test_data_is_decoded_after_its_module_was_renamed(tmp_path):
     source = "import attrs\n@attrs.frozen\nclass Item:\n n: int\nclass Own:\n def f(self): ...\n"
     (tmp_path / "own.py").write_text(source)
     old, new = (runpy.run_path(str(tmp_path / "own.py"), run_name=name) for name in ("a", "b"))

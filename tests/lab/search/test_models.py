@@ -34,7 +34,8 @@ class Endless(Model):
 
 
 def reachable(model: Model) -> set[Any]:
-    seen, stack = {model.initial()}, [model.initial()]
+    seen = {model.initial()}
+    stack = [model.initial()]
     while stack:
         new = {state for _, state in model.steps(stack.pop())} - seen
         seen |= new
@@ -65,10 +66,12 @@ def test_colliding_hashes_keep_the_search_exact(monkeypatch: pytest.MonkeyPatch)
     assert (result.states, result.exact) == (400, True)
 
 
-def test_symmetry_leaves_one_state_of_each_class_of_renamings() -> None:
+def test_symmetry_reduction_keeps_one_state_per_equivalence_class() -> None:
     classes = {
-        frozenset((decision, *renamed) for renamed in permutations(zip(own, votes, strict=True)))
-        for own, decision, votes in reachable(MODELS["two-phase-commit"](4, {}))
+        frozenset(
+            (decision, *renamed) for renamed in permutations(zip(managers, votes, strict=True))
+        )
+        for managers, decision, votes in reachable(MODELS["two-phase-commit"](4, {}))
     }
     assert explore("two-phase-commit", 4, symmetry=True).states == len(classes)
 
@@ -85,7 +88,7 @@ def test_a_counterexample_is_shortest_and_replays(symmetry: bool) -> None:
     assert Stepper.replay(result.counterexample).violation == result.violation
 
 
-def test_only_a_complete_search_calls_a_property_unreachable() -> None:
+def test_sometimes_property_is_reported_unreachable_only_by_a_complete_search() -> None:
     def leaves_the_grid(state: Any) -> bool:
         return bool(state[0] > 0)
 
@@ -137,6 +140,8 @@ def test_an_interrupt_keeps_the_result_so_far() -> None:
         ({}, {"nodes": 0}, "nodes must be from 1"),
     ],
 )
-def test_a_faulty_model_is_explained(members: Any, arguments: Any, message: str) -> None:
+def test_invalid_model_or_argument_raises_a_descriptive_error(
+    members: Any, arguments: Any, message: str
+) -> None:
     with pytest.raises(LabError, match=message):
         explore(type("Faulty", (Grid,), members), **arguments)

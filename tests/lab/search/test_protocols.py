@@ -16,7 +16,7 @@ class Letters(Node):
     """On its timer node 1 sends a and b to node 2, which stores and counts what arrives."""
 
     def on_start(self, out: Effects, records: Sequence[Any]) -> None:
-        self.got, self.restarted = "".join(records), bool(records)
+        self.received, self.restarted = "".join(records), bool(records)
         if self.id == 1:
             out.set_timer("send", 1)
 
@@ -25,13 +25,13 @@ class Letters(Node):
         out.send(2, "b")
 
     def on_message(self, out: Effects, source: int, message: Any) -> None:
-        self.got += message
+        self.received += message
         out.write(message)
 
 
 def receives(word: str) -> Any:
     def holds(nodes: Sequence[Letters]) -> bool:
-        return nodes[1].got == word
+        return nodes[1].received == word
 
     holds.__name__ = word
     return holds
@@ -53,14 +53,16 @@ class Watched(Letters):
         ({"ordered": True, "timeouts": 2, "crashes": 1}, ["ab", "abab"]),
     ],
 )
-def test_each_bound_admits_its_runs(bounds: dict[str, Any], words: list[str]) -> None:
+def test_bounds_decide_which_delivery_orders_are_reachable(
+    bounds: dict[str, Any], words: list[str]
+) -> None:
     result = explore(Watched, 2, bounds=Bounds(requests=0, **bounds))
     assert [word for word, example in result.examples.items() if example] == words
     for word in words:
-        assert Stepper.replay(result.examples[word] or "").node(2).got == word
+        assert Stepper.replay(result.examples[word] or "").node(2).received == word
 
 
-def test_a_crash_loses_only_writes_to_a_slow_disk() -> None:
+def test_crash_loses_writes_only_with_slow_disks() -> None:
     bounds = Bounds(requests=0, crashes=1, ordered=True)
     assert explore(Watched, 2, bounds=bounds).examples["b"] is None
     assert explore(Watched, 2, bounds=bounds, slow_disks=True).examples["b"]
@@ -71,30 +73,37 @@ def test_the_search_reaches_the_same_nodes_as_brute_force(name: str, options: An
     def key(nodes: Sequence[Any]) -> Any:
         return tuple(freeze(vars(node)) for node in nodes)
 
-    expected, seen, stack = set(), set(), [(Stepper(name, 2, options), 1)]
+    expected = set()
+    seen = set()
+    stack = [(Stepper(name, 2, options), 1)]
     while stack:
         group, timeouts = stack.pop()
         nodes = key([group.node(1), group.node(2)])
-        if (state := (nodes, timeouts, *sorted(map(str, group.messages)))) in seen:
+        state = (nodes, timeouts, *sorted(map(str, group.messages)))
+        if state in seen:
             continue
         seen.add(state)
         expected.add(nodes)
         for step in group.enabled():
-            if step.startswith("deliver") or (timeouts and step.startswith("timeout")):
-                stack.append((group.branch(), timeouts - step.startswith("timeout")))
-                stack[-1][0].step(step)
-    found = set()
-    kind = load_protocol(name).node
+            is_timeout = step.startswith("timeout")
+            if step.startswith("deliver") or (timeouts and is_timeout):
+                branch = group.branch()
+                branch.step(step)
+                stack.append((branch, timeouts - 1 if is_timeout else timeouts))
+    reached = set()
+    node_class = load_protocol(name).node
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(kind, "sometimes", (lambda nodes: found.add(key(nodes)),))
+        patch.setattr(node_class, "sometimes", (lambda nodes: reached.add(key(nodes)),))
         assert explore(name, 2, options, bounds=Bounds(requests=0)).complete
     assert len(expected) > 10
-    assert found == expected
+    assert reached == expected
 
 
-def test_raft_is_complete_and_symmetry_keeps_about_a_sixth() -> None:
+def test_symmetry_reduces_rafts_state_space_about_sixfold() -> None:
     bounds = Bounds(requests=0, timeouts=1, ordered=True)
-    whole, reduced = (explore("raft", bounds=bounds, symmetry=each) for each in (False, True))
+    whole, reduced = (
+        explore("raft", bounds=bounds, symmetry=symmetry) for symmetry in (False, True)
+    )
     assert whole.complete
     assert reduced.complete
     assert whole.depth == reduced.depth
@@ -169,7 +178,7 @@ def test_symmetry_is_rejected_if_only_one_node_has_a_timer() -> None:
 def test_an_exception_is_a_finding_with_its_line() -> None:
     class Raises(Letters):
         def on_message(self, out: Effects, source: int, message: Any) -> None:
-            self.got = {"a": ""}[message]
+            self.received = {"a": ""}[message]
 
     result = explore(Raises, 2)
     assert result.counterexample_notes == ("timeout 1 send", "deliver 1 → 2 'b'")
@@ -178,21 +187,21 @@ def test_an_exception_is_a_finding_with_its_line() -> None:
     assert "test_protocols.py:" in result.violation.text
 
 
-def test_state_outside_the_node_is_reported_with_the_handler() -> None:
+def test_handler_with_external_state_is_reported_as_nondeterministic() -> None:
     counter = count()
 
     class Leaks(Letters):
         def on_message(self, out: Effects, source: int, message: Any) -> None:
-            self.got = str(next(counter))
+            self.received = str(next(counter))
 
     with pytest.raises(LabError, match=r"test_protocols.py:\d+: .*on_message is not deterministic"):
         explore(Leaks, 2)
 
 
-def test_clocks_and_coins_are_named_as_caveats() -> None:
+def test_use_of_the_clock_or_randomness_is_reported_as_a_caveat() -> None:
     class Guesses(Letters):
         def on_timer(self, out: Effects, name: str) -> None:
-            self.got = f"{out.now_s} {out.random.choice('ab')}"
+            self.received = f"{out.now_s} {out.random.choice('ab')}"
 
     clock, coin = explore(Guesses, 2).caveats
     assert "out.now_s" in clock

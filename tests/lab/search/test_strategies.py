@@ -59,7 +59,8 @@ def test_equal_replies_from_different_logs_do_not_violate_agreement() -> None:
         log: tuple[int, ...] = ()
 
         def on_request(self, out: Effects, request: Request) -> None:
-            self.log += (request.value,) if request.function == "write" else ()
+            if request.function == "write":
+                self.log += (request.value,)
             out.reply(request.id, max(self.log, default=None))
 
         def status(self) -> Status:
@@ -80,7 +81,8 @@ def test_violation_that_comes_from_a_global_variable_is_an_error(tmp_path: Path)
 
 
 def test_deepening_postpones_bounds_whose_states_explode() -> None:
-    deepening, completed = Deepening(STALE_READ, ["ordered", "clients"]), []
+    deepening = Deepening(STALE_READ, ["ordered", "clients"])
+    completed = []
     for _ in range(40):
         bounds, _ = deepening.next() or pytest.fail("no bounds are left")
         if bounds.timeouts:
@@ -91,7 +93,7 @@ def test_deepening_postpones_bounds_whose_states_explode() -> None:
     assert any(covers(bounds, evolve(STALE_READ, requests=3, crashes=1)) for bounds in completed)
 
 
-def test_function_without_any_reply_fails_the_search() -> None:
+def test_request_type_that_never_gets_a_reply_fails_the_search() -> None:
     class ReadOnly(Node):
         def on_request(self, out: Effects, request: Request) -> None:
             if request.function == "read":
@@ -102,7 +104,8 @@ def test_function_without_any_reply_fails_the_search() -> None:
 
 
 def test_walks_take_the_same_steps_as_the_search() -> None:
-    driver, random = Subject("multi-paxos", 2, slow_disks=True).load(), Random(0)
+    driver = Subject("multi-paxos", 2, slow_disks=True).load()
+    random = Random(0)
     assert isinstance(driver, Driver)
     space = Space(Transitions(driver, keeps_disks=True), Bounds(4, 2, 1, 2, 2))
     state = space.initial()
@@ -176,7 +179,7 @@ class Announcer(Node):
         self.knows = True
 
 
-def test_eventually_looks_past_the_bounds_and_needs_retransmission() -> None:
+def test_liveness_check_ignores_the_timeout_bound_and_finds_a_missing_retransmission() -> None:
     assert explore(Announcer, 2, bounds=Bounds(timeouts=0)).passed
     lossy = Bounds(losses=1)
     assert explore(Announcer, 2, bounds=lossy).counterexample_notes[-1] == "drop 1 → 2 'news'"

@@ -13,7 +13,7 @@ def terms(group: Stepper) -> list[str]:
     return ["".join(str(entry)[1] for entry in group.status(node).log) for node in range(1, 6)]
 
 
-def test_the_logs_are_those_of_the_figure() -> None:
+def test_logs_match_figure_8_of_the_raft_paper() -> None:
     a, b, c, d, e = figure_8().values()
     assert terms(a) == ["12", "12", "1", "1", "1"]
     assert terms(b) == ["12", "12", "1", "1", "13"]
@@ -25,7 +25,7 @@ def test_the_logs_are_those_of_the_figure() -> None:
     assert (d.violation, e.violation) == (None, None)
 
 
-def test_committing_by_count_loses_the_entry() -> None:
+def test_committing_an_old_terms_entry_by_replica_count_violates_agreement() -> None:
     _, _, c, d, _ = figure_8("commits older terms by count").values()
     assert c.status(1).committed == 2
     assert d.violation.invariant == "agreement"

@@ -13,12 +13,12 @@ NAMES = ("raft", "viewstamped", "multi-paxos", "abd")
 @pytest.mark.parametrize(
     ("name", "seed"),
     [
-        pytest.param(name, seed, marks=[pytest.mark.soak] * (seed > 0 or name not in NAMES[:2]))
+        pytest.param(name, seed, marks=() if seed == 0 and name in NAMES[:2] else pytest.mark.soak)
         for name in NAMES
         for seed in range(8)
     ],
 )
-def test_a_recorded_run_ends_with_the_same_statuses(name: str, seed: int) -> None:
+def test_stepper_replay_of_a_seeded_run_reaches_the_same_statuses(name: str, seed: int) -> None:
     run = replay(load_protocol(name), seed, random_schedule(seed, SETUP), SETUP)
     group = Stepper.replay(Trace(Subject(name, slow_disks=True, recorded=True), run.steps))
     for node, expected in run.outcome.statuses.items():

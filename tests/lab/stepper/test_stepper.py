@@ -40,7 +40,7 @@ def test_a_write_completes_only_with_a_majority() -> None:
     assert request not in group.replies
     group.drop(1, 3)
     group.duplicate(1, 2)
-    assert [(each.source, each.target) for each in group.messages] == [(1, 2), (1, 2)]
+    assert [(message.source, message.target) for message in group.messages] == [(1, 2), (1, 2)]
     group.stabilize(among=[1, 2], until=lambda: request in group.replies)
     read = group.read(1)
     group.stabilize()
@@ -71,14 +71,14 @@ def test_a_crash_loses_unfinished_writes_and_keeps_finished_ones() -> None:
     assert group.messages == ()
     synced = group.branch()
     synced.sync(1)
-    for each in (group, synced):
-        each.crash(1)
-        assert (each.status(1).role, each.status(1).term) == ("down", int(each is synced))
-        each.restart(1)
+    for stepper, durable_term in ((group, 0), (synced, 1)):
+        stepper.crash(1)
+        assert (stepper.status(1).role, stepper.status(1).term) == ("down", durable_term)
+        stepper.restart(1)
     assert (group.status(1).term, synced.status(1).term) == (0, 1)
 
 
-def test_a_leader_that_hears_no_quorum_steps_down() -> None:
+def test_leader_steps_down_on_the_check_quorum_timeout() -> None:
     group = led_by_node_1()
     group.timeout(1, "heartbeat")
     assert (group.status(1).role, len(group.messages)) == ("leader", 2)
@@ -88,7 +88,8 @@ def test_a_leader_that_hears_no_quorum_steps_down() -> None:
 
 @pytest.mark.parametrize("name", ["raft", "multi-paxos", "viewstamped", "abd"])
 def test_random_steps_can_be_undone_and_replayed(name: str, tmp_path: Path) -> None:
-    random, group = Random(name), Stepper(name, slow_disks=True)
+    random = Random(name)
+    group = Stepper(name, slow_disks=True)
     past = [contents(group)]
     for _ in range(120):
         steps = group.enabled()
@@ -98,9 +99,10 @@ def test_random_steps_can_be_undone_and_replayed(name: str, tmp_path: Path) -> N
     group.check()
     group.trace.write(tmp_path / "trace.json")
     assert contents(Stepper.replay(tmp_path / "trace.json")) == past[-1]
-    while past.pop() == contents(group) and past:
+    for expected in reversed(past[1:]):
+        assert contents(group) == expected
         group.back()
-    assert past == []
+    assert contents(group) == past[0]
 
 
 @pytest.mark.parametrize(
@@ -164,7 +166,9 @@ def test_a_saved_test_fails_until_the_protocol_is_corrected(
 
 
 def test_a_trace_file_runs_code_only_if_the_caller_names_it(tmp_path: Path) -> None:
-    code, ran, path = tmp_path / "mine.py", tmp_path / "ran", tmp_path / "trace.yaml"
+    code = tmp_path / "mine.py"
+    ran = tmp_path / "ran"
+    path = tmp_path / "trace.yaml"
     code.write_text(f"{PROTOCOL}\nopen({str(ran)!r}, 'w').close()")
     path.write_text(f"version: 1\nprotocol: {code}:Forgetful\nnodes: 1\nsteps: [read 1]\n")
     with pytest.raises(LabError, match="name it as the protocol"):
@@ -189,7 +193,7 @@ def test_a_bad_trace_is_reported_with_its_line(change: Any, message: str, tmp_pa
         Stepper.replay(tmp_path / "trace.json")
 
 
-def test_a_plain_model_takes_its_own_steps(tmp_path: Path) -> None:
+def test_stepper_for_a_plain_model_accepts_only_the_models_steps(tmp_path: Path) -> None:
     model = Stepper("two-phase-commit", 1)
     assert model.enabled() == ["abort", "prepare 1", "give-up 1"]
     model.step("abort")

@@ -5,8 +5,10 @@ from kube_actors.lab import Status
 from kube_actors.lab.system import first_conflict
 
 
-def test_violated_entry_precedes_committed_and_uncommitted_differences() -> None:
-    stale, one, other = Status(log="x"), Status("", 0, "abc", 3), Status("", 0, "abd", 3)
+def test_first_conflict_prefers_the_violated_entry_then_committed_ones() -> None:
+    stale = Status(log="x")
+    one = Status("", 0, "abc", 3)
+    other = Status("", 0, "abd", 3)
     violation = Violation("agreement", "node/1 committed b at index 2, where y was committed")
     assert first_conflict([one, Status(log="ab")], None) is None
     assert first_conflict([stale, one], None) == 0

@@ -13,29 +13,30 @@ from kube_actors.lab.system.values import attributes, clone, freeze, show
 
 
 class Plain:
-    def __init__(self, held: Any) -> None:
-        self.held = held
+    def __init__(self, inner: Any) -> None:
+        self.inner = inner
 
 
 class Slotted:
-    __slots__ = ("held", "other", "unset")
+    __slots__ = ("inner", "other", "unset")
 
-    def __init__(self, held: Any) -> None:
-        self.held, self.other = held, 0
+    def __init__(self, inner: Any) -> None:
+        self.inner = inner
+        self.other = 0
 
 
 @attrs.frozen
 class Frozen:
-    held: Any
+    inner: Any
 
 
 @dataclasses.dataclass(frozen=True)
 class Data:
-    held: Any
+    inner: Any
 
 
 class Named(NamedTuple):
-    held: Any
+    inner: Any
 
 
 WRAPPERS: list[Any] = [
@@ -44,12 +45,12 @@ WRAPPERS: list[Any] = [
     Frozen,
     Data,
     Named,
-    lambda held: [held],
-    lambda held: (1, held),
-    lambda held: deque([held], 5),
-    lambda held: {"a": held, "b": 2},
-    lambda held: OrderedDict(a=held),
-    lambda held: defaultdict(list, a=held),
+    lambda inner: [inner],
+    lambda inner: (1, inner),
+    lambda inner: deque([inner], 5),
+    lambda inner: {"a": inner, "b": 2},
+    lambda inner: OrderedDict(a=inner),
+    lambda inner: defaultdict(list, a=inner),
 ]
 
 
@@ -61,32 +62,33 @@ def test_a_copy_equals_its_original_until_one_of_them_changes(seed: int) -> None
         value: Any = core
         for wrap in random.choices(WRAPPERS, k=random.randint(1, 5)):
             value = wrap(value)
-        key, made = freeze(value), clone(value, {})
-        assert {freeze(made), freeze(clone(made, {}))} == {key}
-        assert show(made) == show(value)
+        key = freeze(value)
+        copied = clone(value, {})
+        assert {freeze(copied), freeze(clone(copied, {}))} == {key}
+        assert show(copied) == show(value)
         core.clear()
-        assert freeze(made) == key != freeze(value)
+        assert freeze(copied) == key != freeze(value)
 
 
 def test_a_copy_keeps_cycles_and_aliases() -> None:
     owner = Plain([])
-    owner.held += [Plain(owner), *[[]] * 2]
-    made = clone(owner, {})
-    assert made.held[0].held is made is not owner
-    assert made.held[1] is made.held[2]
-    assert freeze(made) == freeze(owner)
+    owner.inner += [Plain(owner), *[[]] * 2]
+    copied = clone(owner, {})
+    assert copied.inner[0].inner is copied is not owner
+    assert copied.inner[1] is copied.inner[2]
+    assert freeze(copied) == freeze(owner)
 
 
-def test_order_counts_in_sequences_and_not_in_dicts() -> None:
+def test_freeze_ignores_dict_order_but_not_sequence_order() -> None:
     assert freeze({1: 2, 3: 4}) == freeze({3: 4, 1: 2})
     assert freeze(OrderedDict({1: 2, 3: 4})) != freeze(OrderedDict({3: 4, 1: 2}))
-    assert len({freeze(each) for each in ([1, 2], [2, 1], (1, 2), Plain(1), Frozen(1))}) == 5
+    assert len({freeze(value) for value in ([1, 2], [2, 1], (1, 2), Plain(1), Frozen(1))}) == 5
 
 
 @pytest.mark.parametrize(
     ("value", "word"), [((n for n in ()), "generator"), ((lambda n: lambda: n)(1), "closure")]
 )
-def test_state_without_visible_contents_is_rejected(value: Any, word: str) -> None:
+def test_generators_and_closures_in_node_state_are_rejected(value: Any, word: str) -> None:
     with pytest.raises(LabError, match=f"cannot copy and compare a {word}"):
         freeze(Plain(value))
 
@@ -94,4 +96,4 @@ def test_state_without_visible_contents_is_rejected(value: Any, word: str) -> No
 def test_values_are_shown_without_defaults_and_addresses() -> None:
     assert show({"b": {2, 1}, 3: Request(7, "read")}) == ("{'b': {1, 2}, 3: #7 read k0}")
     assert show(Status(term=2)) == "Status(term=2)"
-    assert dict(attributes(Plain(Plain([Named(1)])))) == {"held.held": "[Named(held=1)]"}
+    assert dict(attributes(Plain(Plain([Named(1)])))) == {"inner.inner": "[Named(inner=1)]"}

@@ -60,7 +60,8 @@ class Database(Node):
     validates = ("r", "append")
 
     def on_start(self, out, records):
-        self.state, self.changed_s = {}, {}
+        self.state = {}
+        self.changed_s = {}
 
     def on_request(self, out, request):
         out.write(None, (request, dict(self.state), out.now_s))
@@ -113,6 +114,18 @@ class Timestamps(Workload):
         return Request(id, "generate")
 
     def check(self, history):
-        done = [call for call in history if call.outcome == "ok"]
-        pairs = ((a, b) for b in done for a in done if a.returned < b.invoked)
-        return next((f"{b} is not after {a}" for a, b in pairs if a.result >= b.result), None)
+        completed = [call for call in history if call.outcome == "ok"]
+        pairs = (
+            (earlier, later)
+            for later in completed
+            for earlier in completed
+            if earlier.returned < later.invoked
+        )
+        return next(
+            (
+                f"{later} is not after {earlier}"
+                for earlier, later in pairs
+                if earlier.result >= later.result
+            ),
+            None,
+        )

@@ -52,7 +52,7 @@ def test_replicas_must_converge_after_a_partition(workload):
     ],
     ids=lambda text: text.rpartition(":")[2],
 )
-def test_raft_passes_where_separate_copies_fail(workload, anomaly):
+def test_raft_passes_workloads_that_unreplicated_nodes_fail(workload, anomaly):
     assert verdict(Unreplicated, workload).removesuffix("-realtime") == anomaly
     assert verdict("raft", workload, PARTITION, 1.5) is None
 
@@ -68,7 +68,7 @@ def test_raft_passes_where_separate_copies_fail(workload, anomaly):
         (NoRollback, "read-committed", {"G1a"}),
     ],
 )
-def test_a_database_has_the_anomalies_of_its_design(node, level, anomalies):
+def test_list_append_finds_the_anomalies_of_each_isolation_level(node, level, anomalies):
     assert verdict(node, f"list-append/{level}", nodes=1, clients=6) in anomalies
 
 
@@ -88,7 +88,7 @@ def test_final_reads_wait_for_slow_gossip_and_ask_every_node():
     assert [(read.node, 5 < read.invoked_s < 10) for read in finals] == [(1, 1), (2, 1), (3, 1)]
 
 
-def test_a_long_run_waits_as_long_for_convergence():
+def test_convergence_timeout_grows_with_the_runs_duration():
     assert verdict(variant(Gossip, period_s=60), duration_s=40, think_s=lambda _: 4) is None
 
 
@@ -99,7 +99,7 @@ def test_convergence_is_neither_required_nor_claimed_under_a_lasting_fault():
     assert "g-set" in run(Gossip).evidence.checked
 
 
-def test_a_node_must_answer_the_final_read_unless_it_need_not_recover():
+def test_unanswered_final_read_is_a_violation_unless_recovers_is_false():
     def on_request(self, out, request):
         if self.id != 2:
             Gossip.on_request(self, out, request)
@@ -111,7 +111,8 @@ def test_a_node_must_answer_the_final_read_unless_it_need_not_recover():
 def test_a_reply_keeps_its_value_when_the_node_changes_the_object():
     def on_request(self, out, request):
         elements = self.state.setdefault(0, [])
-        elements += [request.value] if request.function == "add" else []
+        if request.function == "add":
+            elements.append(request.value)
         out.reply(request.id, elements)
 
     assert verdict(variant(Unreplicated, on_request=on_request), "g-set", nodes=1) is None
@@ -135,7 +136,7 @@ def test_a_faulty_workload_is_an_error(workload, text):
         run(Unreplicated, workload)
 
 
-def test_what_supports_only_registers_says_so():
+def test_stepper_and_register_only_protocols_reject_other_workloads():
     with pytest.raises(
         LabError, match="Gossip has the workload g-set, but the search and the step"
     ):

@@ -9,6 +9,6 @@ from tests.programs import find_program
 @pytest.fixture
 def helm(monkeypatch: pytest.MonkeyPatch) -> None:
     """Put helm on the PATH."""
-    if not (found := find_program("helm")):
+    if not (path := find_program("helm")):
         pytest.skip("no helm on this machine: run .ci/conda")
-    monkeypatch.setenv("PATH", str(Path(found).parent), prepend=os.pathsep)
+    monkeypatch.setenv("PATH", str(Path(path).parent), prepend=os.pathsep)

@@ -29,7 +29,7 @@ EXPECTED = """
 
 
 def rendered() -> dict[str, Any]:
-    return {each["kind"]: each for each in render(CHART, namespace="ops")}
+    return {obj["kind"]: obj for obj in render(CHART, namespace="ops")}
 
 
 def with_conversion() -> dict[str, Any]:
@@ -56,14 +56,14 @@ def as_process() -> Command:
 
 
 @pytest.mark.parametrize("runner", [lambda: Program(OPERATOR), as_process], ids=["virtual", "real"])
-def test_it_gets_its_pod_and_serves_admission_and_conversion(runner: Any) -> None:
+def test_operator_gets_its_pod_and_serves_admission_and_conversion_webhooks(runner: Any) -> None:
     record = run(runner(), with_conversion(), steps=[widget("v2", count=3)], expect=EXPECTED)
     assert record.violations == {}
     assert {line.user for line in record.lines} == {"system:serviceaccount:ops:widgets"}
     assert not Path("/widgets.conf").exists()
 
 
-def test_a_process_sees_a_secret_that_it_fills_and_has_no_network_but_its_own() -> None:
+def test_process_sees_updates_to_a_mounted_secret_and_has_a_private_network() -> None:
     as_process()
     objects = rendered()
     del objects["MutatingWebhookConfiguration"]
@@ -81,7 +81,7 @@ def test_a_process_sees_a_secret_that_it_fills_and_has_no_network_but_its_own() 
     )
 
 
-def test_the_user_waits_for_the_webhook_of_an_operator_that_is_down() -> None:
+def test_step_is_retried_while_the_operators_webhook_is_down() -> None:
     record = run(Program(OPERATOR), rendered(), InjectionPoint("kill:operator", 1), expect=EXPECTED)
     assert (record.violations, record.happened) == ({}, {0})
 
@@ -102,7 +102,7 @@ def test_a_verb_missing_from_the_role_is_a_finding() -> None:
     assert "is forbidden" in run(Program(OPERATOR), objects).violations["progress"].text
 
 
-def test_a_missing_config_map_is_named() -> None:
+def test_missing_config_map_of_the_pod_is_named_in_the_error() -> None:
     objects = rendered()
     del objects["ConfigMap"]
     with pytest.raises(ValueError, match='configmap "settings" not found; add it with --setup'):

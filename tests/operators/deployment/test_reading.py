@@ -17,21 +17,24 @@ from tests.programs import find_program
 
 
 def workload(name: str, *containers: str, **spec: Any) -> dict[str, Any]:
-    spec["containers"] = [{"name": each, "image": "x"} for each in containers or ("main",)]
+    spec["containers"] = [
+        {"name": container, "image": "x"} for container in containers or ("main",)
+    ]
     head = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}}
     return {**head, "spec": {"template": {"spec": spec}}}
 
 
 @pytest.mark.usefixtures("helm")
 def test_a_chart_is_rendered_with_its_values_and_gets_a_certificate(tmp_path: Path) -> None:
-    (values := tmp_path / "my values.yaml").write_text("greeting: from-file\nverbs: [get]\n")
-    found = read_deployment(CHART, namespace="ops", values=[values], settings=["verbs={list}"])
-    objects = {each["kind"]: each for each in found.objects}
+    values = tmp_path / "my values.yaml"
+    values.write_text("greeting: from-file\nverbs: [get]\n")
+    deployment = read_deployment(CHART, namespace="ops", values=[values], settings=["verbs={list}"])
+    objects = {obj["kind"]: obj for obj in deployment.objects}
     assert list(objects) == [
         *("Namespace", "CustomResourceDefinition", "ServiceAccount", "Secret", "ConfigMap", "Role"),
         *("RoleBinding", "Service", "Deployment", "MutatingWebhookConfiguration"),
     ]
-    assert (found.account, objects["Deployment"]["spec"]["replicas"]) == ("ops/widgets", 0)
+    assert (deployment.account, objects["Deployment"]["spec"]["replicas"]) == ("ops/widgets", 0)
     assert objects["ConfigMap"]["data"] == {"greeting": "from-file"}
     assert objects["Role"]["rules"][1]["verbs"] == ["list"]
     bundle = objects["MutatingWebhookConfiguration"]["webhooks"][0]["clientConfig"]["caBundle"]
@@ -48,20 +51,22 @@ def test_a_kustomization_is_rendered_for_the_setup_too(
     shutil.copy(CRD, tmp_path)
     (tmp_path / "kustomization.yaml").write_text("resources: [crd.yaml]\ncommonAnnotations: {a: b}")
     test = OperatorTest(Program(OPERATOR), setup=[tmp_path, widget(size=1)])
-    assert [each["metadata"]["annotations"] for each in test.setup.applied] == [{"a": "b"}]
+    assert [obj["metadata"]["annotations"] for obj in test.setup.applied] == [{"a": "b"}]
     assert [step.text for step in test.steps] == ["apply widget/one"]
     (tmp_path / "crd.yaml").unlink()
     with pytest.raises(InvalidTest, match=r"`kubectl kustomize` failed: .*crd\.yaml"):
         OperatorTest(Program(OPERATOR), setup=tmp_path)
 
 
-def test_a_missing_renderer_is_named(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_missing_helm_binary_is_named_in_the_error(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(ValueError, match="helm is not on the PATH: install it, or give"):
         read_deployment(CHART)
 
 
-def test_the_operator_is_the_workload_with_roles_and_not_its_proxy() -> None:
+def test_operator_is_the_workload_with_a_role_binding_without_its_rbac_proxy() -> None:
     binding = {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "RoleBinding",
@@ -70,16 +75,17 @@ def test_the_operator_is_the_workload_with_roles_and_not_its_proxy() -> None:
     }
     monitor = {"apiVersion": "monitoring.coreos.com/v1", "kind": "Probe", "metadata": {"name": "m"}}
     operator = workload("b", "kube-rbac-proxy", "main", serviceAccountName="robot")
-    found = read_deployment([workload("a"), operator, binding, monitor])
-    assert found.account == "default/robot"
-    assert found.notes == [
+    deployment = read_deployment([workload("a"), operator, binding, monitor])
+    assert deployment.account == "default/robot"
+    assert deployment.notes == [
         "not installed, as nothing here serves them: Probe m",
         "the operator is container main; not run: kube-rbac-proxy",
     ]
 
 
 def test_the_webhooks_of_another_workload_are_left_out() -> None:
-    objects, hooks = [], []
+    objects = []
+    hooks = []
     for name in ("operator", "guard"):
         objects.append(workload(name))
         objects[-1]["spec"]["template"]["metadata"] = {"labels": {"app": name}}
@@ -89,9 +95,13 @@ def test_the_webhooks_of_another_workload_are_left_out() -> None:
         hooks.append({"name": f"{name}.example.com", "clientConfig": {"service": reference}})
     kind = "ValidatingWebhookConfiguration"
     head = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind}
-    found = read_deployment([*objects, {**head, "metadata": {"name": "all"}, "webhooks": hooks}])
-    assert [each["name"] for each in found.objects[-1]["webhooks"]] == ["operator.example.com"]
-    assert found.notes == ["webhooks left out, as another pod serves them: guard.example.com"]
+    deployment = read_deployment(
+        [*objects, {**head, "metadata": {"name": "all"}, "webhooks": hooks}]
+    )
+    assert [webhook["name"] for webhook in deployment.objects[-1]["webhooks"]] == [
+        "operator.example.com"
+    ]
+    assert deployment.notes == ["webhooks left out, as another pod serves them: guard.example.com"]
 
 
 @pytest.mark.parametrize(
@@ -105,7 +115,9 @@ def test_the_webhooks_of_another_workload_are_left_out() -> None:
         ([{**workload("a"), "spec": None}], {}, "Deployment a has no container"),
     ],
 )
-def test_an_unclear_deployment_is_rejected(objects: Any, options: Any, message: str) -> None:
+def test_ambiguous_or_invalid_deployment_is_rejected(
+    objects: Any, options: Any, message: str
+) -> None:
     with pytest.raises(ValueError, match=message):
         read_deployment(objects, **options)
 
@@ -127,14 +139,16 @@ def test_an_unclear_deployment_is_rejected(objects: Any, options: Any, message: 
         ("", "", ""),
     ],
 )
-def test_arguments_are_what_follows_the_program(command: str, args: str, expected: str) -> None:
+def test_program_arguments_exclude_wrappers_interpreter_and_script(
+    command: str, args: str, expected: str
+) -> None:
     assert program_arguments(shlex.split(command), shlex.split(args)) == shlex.split(expected)
 
 
 def test_an_unknown_field_is_dropped_with_a_note() -> None:
-    found = read_deployment([workload("a", restart="always")])
-    assert "restart" not in found.objects[-1]["spec"]["template"]["spec"]
-    assert [note.rpartition(": ")[2] for note in found.notes] == ["spec.template.spec.restart"]
+    deployment = read_deployment([workload("a", restart="always")])
+    assert "restart" not in deployment.objects[-1]["spec"]["template"]["spec"]
+    assert [note.rpartition(": ")[2] for note in deployment.notes] == ["spec.template.spec.restart"]
 
 
 def test_a_shell_expands_the_containers_variables() -> None:
@@ -156,7 +170,9 @@ def test_a_sidecar_is_not_taken_for_the_operator(sidecar: dict[str, Any]) -> Non
 
 
 @pytest.mark.usefixtures("helm")
-def test_a_packed_chart_has_its_name_and_sees_the_served_kinds(tmp_path: Path) -> None:
+def test_chart_archive_is_rendered_with_its_release_name_and_served_api_versions(
+    tmp_path: Path,
+) -> None:
     chart = shutil.copytree(CHART, tmp_path / "chart")
     (chart / "templates" / "operator.yaml").write_text(
         """{apiVersion: v1, kind: ConfigMap, metadata: {name: {{ .Release.Name }} }, data: {has: "

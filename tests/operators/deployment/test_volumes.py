@@ -43,7 +43,7 @@ def test_a_file_that_a_fault_leaves_unwritten_is_a_finding(
         (b"SQLite\0a", b"SQLite\0b", True),
     ],
 )
-def test_contents_are_compared_without_times_logs_and_databases(
+def test_file_comparison_ignores_timestamps_logs_and_binary_content(
     one: bytes, other: bytes, equal: bool
 ) -> None:
     assert (summarize(one) == summarize(other)) is equal

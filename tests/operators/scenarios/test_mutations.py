@@ -38,7 +38,10 @@ def mutations(schema: dict[str, Any], **spec: Any) -> list[Mutation]:
 
 
 def described(schema: dict[str, Any], **spec: Any) -> list[str]:
-    return [f"{m.action} {m.field[5:]} {m.value_text}" for m in mutations(schema, **spec)]
+    return [
+        f"{mutation.action} {mutation.field[5:]} {mutation.value_text}"
+        for mutation in mutations(schema, **spec)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -99,7 +102,7 @@ def test_cel_rules_on_objects_and_on_transitions_are_obeyed() -> None:
     assert described(schema, **spec) == ["change low 1", "change high 3", "change high 4"]
 
 
-def test_a_schema_that_allows_anything_changes_the_fields_of_the_example() -> None:
+def test_schemaless_spec_is_mutated_from_the_examples_fields() -> None:
     schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     assert described(schema, image="db:7") == [
         'change image "db:8"',
@@ -116,7 +119,7 @@ def test_a_schema_that_allows_anything_changes_the_fields_of_the_example() -> No
 def test_examples_match_their_pattern(pattern: str) -> None:
     examples = example_matches(pattern)
     assert len(examples) > 1
-    assert all(re.search(pattern, each) for each in examples)
+    assert all(re.search(pattern, example) for example in examples)
 
 
 def random_schema(random: Random, depth: int) -> tuple[dict[str, Any], Any]:
@@ -132,7 +135,8 @@ def random_schema(random: Random, depth: int) -> tuple[dict[str, Any], Any]:
         return random.choice(leaves)
     children = {name: random_schema(random, depth - 1) for name in ("a", "b", "c")}
     present = [name for name in children if random.random() < 0.6]
-    schema = obj(present[: random.randint(0, 2)], **{n: each[0] for n, each in children.items()})
+    properties = {name: schema for name, (schema, _) in children.items()}
+    schema = obj(present[: random.randint(0, 2)], **properties)
     value = {name: children[name][1] for name in present}
     if depth < 3 and random.random() < 0.3:
         return {"type": "array", "items": schema, "maxItems": 2}, [value]
@@ -140,37 +144,39 @@ def random_schema(random: Random, depth: int) -> tuple[dict[str, Any], Any]:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_another_validator_accepts_every_mutation_of_a_random_schema(seed: int) -> None:
+def test_mutations_of_a_random_schema_pass_an_independent_validator(seed: int) -> None:
     schema, value = random_schema(Random(seed), 2)
     root = obj(x=schema)
-    found = mutations(root, x=value)
-    assert found
-    for each in found:
-        for version in (each.before, each.after):
+    generated = mutations(root, x=value)
+    assert generated
+    for mutation in generated:
+        for version in (mutation.before, mutation.after):
             jsonschema_rs.validate(root, version["spec"])
-        assert each.before != each.after
+        assert mutation.before != mutation.after
         assert dict(fields_of(widget(x=value))) in (
-            dict(fields_of(v)) for v in (each.before, each.after)
+            dict(fields_of(version)) for version in (mutation.before, mutation.after)
         )
 
 
-def test_a_value_in_base64_stays_valid() -> None:
+def test_mutated_base64_value_is_valid_base64() -> None:
     assert described(obj(["key"], key=STRING), key="c2VjcmV0")[0] == 'change key "c2VjcmV0Mg=="'
 
 
 def test_namespace_fields_get_namespaces_that_exist() -> None:
     names = {"type": "array", "items": STRING}
-    found = described(obj(matchNamespace=names, avoidNamespaces=names), matchNamespace=["team-1"])
-    assert 'change matchNamespace ["team-1","kube-public"]' in found
-    assert 'change matchNamespace[0] "kube-public"' in found
-    assert 'add avoidNamespaces ["default"]' in found
+    generated = described(
+        obj(matchNamespace=names, avoidNamespaces=names), matchNamespace=["team-1"]
+    )
+    assert 'change matchNamespace ["team-1","kube-public"]' in generated
+    assert 'change matchNamespace[0] "kube-public"' in generated
+    assert 'add avoidNamespaces ["default"]' in generated
 
 
-def test_a_group_of_pods_without_a_schema_gets_annotations_and_is_scaled_back():
+def test_schemaless_object_with_a_replica_count_gets_annotation_and_scaling_mutations():
     free = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    found = described(free, proxy={"size": 2}, net={"port": 80})
-    assert 'remove proxy.annotations {"alpha":"beta"}' in found
-    assert [text for text in found if "toggle" in text or "net.annotations" in text] == [
+    generated = described(free, proxy={"size": 2}, net={"port": 80})
+    assert 'remove proxy.annotations {"alpha":"beta"}' in generated
+    assert [text for text in generated if "toggle" in text or "net.annotations" in text] == [
         "toggle proxy.size 3",
         "toggle proxy.size 1",
     ]

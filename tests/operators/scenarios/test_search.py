@@ -26,8 +26,10 @@ def widgets(bug: str = "", **options: Any) -> OperatorTest:
 
 
 def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
-    found = list_scenarios(widgets(example=widget(size=3, colour="red"), steps=[widget(size=5)]))
-    assert [each.name for each in found] == [
+    scenarios = list_scenarios(
+        widgets(example=widget(size=3, colour="red"), steps=[widget(size=5)])
+    )
+    assert [scenario.name for scenario in scenarios] == [
         *("steps", "steps:1", "delete", "delete-mid-reconcile", "recreate", "recreate-changed"),
         *("change:spec.size=4", "toggle:spec.size=4", "change:spec.size=2", "toggle:spec.size=2"),
         "change:spec.colour=alpha",
@@ -38,14 +40,18 @@ def test_the_scenarios_cover_prefixes_deletions_and_every_field() -> None:
             "repair:spec.colour",
         ),
     ]
-    assert [step.applied for step in found[0].direct] == [[widget(size=5)]]
+    assert [step.applied for step in scenarios[0].direct] == [[widget(size=5)]]
 
 
 def test_recreating_applies_the_examples_other_objects_again() -> None:
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}}
-    found = list_scenarios(widgets(example=[secret, widget(size=3)]))
-    again = [s.steps[-1].applied[0] for s in found if s.name.startswith("recreate")]
-    assert again == [secret, secret]
+    scenarios = list_scenarios(widgets(example=[secret, widget(size=3)]))
+    reapplied = [
+        scenario.steps[-1].applied[0]
+        for scenario in scenarios
+        if scenario.name.startswith("recreate")
+    ]
+    assert reapplied == [secret, secret]
 
 
 def test_a_removed_field_that_stays_violates_path_independence() -> None:
@@ -62,7 +68,7 @@ def test_a_removed_field_that_stays_violates_path_independence() -> None:
     ("bug", "counts"),
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
 )
-def test_a_lost_update_is_a_finding_if_others_work_and_it_needs_only_the_api(
+def test_ignored_update_is_a_finding_unless_all_are_ignored_or_a_server_is_needed(
     bug: str, counts: Any
 ) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
@@ -75,13 +81,13 @@ def test_a_fault_that_hides_an_ignored_update_does_not_turn_its_warning_into_a_f
     async def create_pods() -> None:
         async with connect() as client:
             while True:
-                for each in (await client.list("widgets", "default"))["items"]:
+                for item in (await client.list("widgets", "default"))["items"]:
                     if not (await client.list("pods", "default"))["items"]:
-                        owner = {key: each[key] for key in ("apiVersion", "kind")}
-                        owner |= {key: each["metadata"][key] for key in ("name", "uid")}
+                        owner = {key: item[key] for key in ("apiVersion", "kind")}
+                        owner |= {key: item["metadata"][key] for key in ("name", "uid")}
                         pod = {"metadata": {"name": "one", "ownerReferences": [owner]}}
                         pod["spec"] = {
-                            "containers": [{"name": "c", "image": each["spec"]["colour"]}]
+                            "containers": [{"name": "c", "image": item["spec"]["colour"]}]
                         }
                         await client.create({"apiVersion": "v1", "kind": "Pod", **pod})
                 await asyncio.sleep(1.5)
@@ -93,7 +99,7 @@ def test_a_fault_that_hides_an_ignored_update_does_not_turn_its_warning_into_a_f
     verdict = search_scenarios(test, scenarios="change:spec.colour*")
     assert verdict.runs > 0
     assert verdict.findings == []
-    assert [each.invariant for each in verdict.warnings] == ["path-independence"]
+    assert [warning.invariant for warning in verdict.warnings] == ["path-independence"]
 
 
 HANDLERS = """
@@ -109,7 +115,7 @@ async def repaint(spec, **_):
 """
 
 
-def test_a_handler_that_is_retried_late_or_no_longer_needed_is_no_finding(tmp_path: Path) -> None:
+def test_kopf_handler_with_a_late_or_obsolete_retry_is_not_a_finding(tmp_path: Path) -> None:
     (tmp_path / "o.py").write_text(HANDLERS)
     example = widget(size=3, colour="red")
     program = Program(tmp_path / "o.py")
@@ -134,7 +140,7 @@ async def stop(spec, **_):
 """
 
 
-def test_a_deletion_that_awaits_a_server_which_the_example_lacks_too_is_a_warning(
+def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
     tmp_path: Path,
 ) -> None:
     (tmp_path / "o.py").write_text(NEEDS_DATABASE)
@@ -143,7 +149,7 @@ def test_a_deletion_that_awaits_a_server_which_the_example_lacks_too_is_a_warnin
     test = OperatorTest(program, setup=CRD, example=widget(size=3), schedules=1, settle_s=10)
     verdict = search_scenarios(test, scenarios="add:*", with_faults=False)
     assert verdict.findings == []
-    assert [each.invariant for each in verdict.warnings] == ["goal", "finalizers"]
+    assert [warning.invariant for warning in verdict.warnings] == ["goal", "finalizers"]
 
 
 @pytest.mark.parametrize(
@@ -152,12 +158,12 @@ def test_a_deletion_that_awaits_a_server_which_the_example_lacks_too_is_a_warnin
 def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
     verdict = search_scenarios(test, scenarios="rollback:*", with_faults=False)
-    assert [each.invariant for each in verdict.findings] == ["path-independence"] * found
+    assert [finding.invariant for finding in verdict.findings] == ["path-independence"] * found
     assert "scenarios: 1 of 1 (rollback 1)" in verdict.coverage
 
 
 @pytest.mark.soak
-def test_a_deletion_in_mid_reconcile_leaves_an_object_that_has_no_owner_yet() -> None:
+def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> None:
     verdict = search_scenarios(widgets("adopts-late"), scenarios="delete-mid-*", findings_max=1)
     (finding,) = verdict.findings
     assert finding.text == "configmaps default/one: there are 1, not 0"
@@ -166,10 +172,13 @@ def test_a_deletion_in_mid_reconcile_leaves_an_object_that_has_no_owner_yet() ->
     )
 
 
-def test_the_time_budget_ends_the_search_and_the_verdict_says_what_is_left() -> None:
-    done: list[Any] = []
+def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
+    progress_calls: list[Any] = []
     verdict = search_scenarios(
-        widgets(), time_s=2, clock=done.__len__, progress=lambda *_: done.append(None)
+        widgets(),
+        time_s=2,
+        clock=progress_calls.__len__,
+        progress=lambda *_: progress_calls.append(None),
     )
     assert not verdict.findings
     assert "scenarios: 2 of 11 (steps 1, delete 1)" in verdict.coverage
@@ -194,7 +203,7 @@ async def dial(**_):
 """
 
 
-def test_an_update_that_an_operator_without_its_server_never_reaches_is_a_warning(tmp_path):
+def test_update_blocked_by_an_unreachable_server_is_only_a_warning(tmp_path):
     (tmp_path / "o.py").write_text(OFFLINE)
     program = Program(tmp_path / "o.py")
     program.linger_s = 4

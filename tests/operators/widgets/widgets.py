@@ -29,7 +29,8 @@ class Rejected(Exception):
 
 
 def request(method: str, path: str, body: Any = None, kind: str = "json") -> Any:
-    host, port = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])
+    host = os.environ["KUBERNETES_SERVICE_HOST"]
+    port = int(os.environ["KUBERNETES_SERVICE_PORT"])
     token = (ACCOUNT / "token").read_text()
     headers = {"Authorization": f"Bearer {token}", "Content-Type": f"application/{kind}"}
     connection = HTTPSConnection(host, port, context=TRUST)
@@ -46,9 +47,15 @@ def request(method: str, path: str, body: Any = None, kind: str = "json") -> Any
 class Webhooks(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        asked = review.pop("request")
-        answer = convert(asked) if self.path.startswith("/convert") else admit(asked["object"])
-        body = json.dumps({**review, "response": {"uid": asked["uid"], **answer}}).encode()
+        review_request = review.pop("request")
+        response = (
+            convert(review_request)
+            if self.path.startswith("/convert")
+            else admit(review_request["object"])
+        )
+        body = json.dumps(
+            {**review, "response": {"uid": review_request["uid"], **response}}
+        ).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -63,17 +70,19 @@ def admit(widget: Any) -> Any:
     return {"allowed": True, "patchType": "JSONPatch", "patch": encoded}
 
 
-def convert(asked: Any) -> Any:
-    version = asked["desiredAPIVersion"]
+def convert(review_request: Any) -> Any:
+    version = review_request["desiredAPIVersion"]
     old, new = ("count", "size") if version.endswith("v1") else ("size", "count")
     objects = [
-        {**o, "apiVersion": version, "spec": {new: o["spec"][old]}} for o in asked["objects"]
+        {**obj, "apiVersion": version, "spec": {new: obj["spec"][old]}}
+        for obj in review_request["objects"]
     ]
     return {"result": {"status": "Success"}, "convertedObjects": objects}
 
 
 def reconcile(widget: Any) -> None:
-    name, spec = widget["metadata"]["name"], widget["spec"]
+    name = widget["metadata"]["name"]
+    spec = widget["spec"]
     owner = {"apiVersion": "example.com/v1", "kind": "Widget", "name": name}
     metadata = {
         "name": name,
@@ -88,7 +97,7 @@ def reconcile(widget: Any) -> None:
     SIZES[name] = spec["size"]
     if "GREETING" in os.environ:
         data["pod"] = f"{os.environ['GREETING']} {sys.argv[1:]} {Path('/widgets.conf').read_text()}"
-    wanted = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
     if BUG == "adopts-late":
         with suppress(Rejected):
             request("POST", MAPS, {"metadata": {"name": name}})
@@ -96,7 +105,7 @@ def reconcile(widget: Any) -> None:
     # With a manager for each version, no field is ever removed.
     manager = widget["metadata"]["resourceVersion"] if BUG == "keeps-fields" else "widgets"
     request(
-        "PATCH", f"{MAPS}/{name}?fieldManager=m{manager}&force=true", wanted, "apply-patch+yaml"
+        "PATCH", f"{MAPS}/{name}?fieldManager=m{manager}&force=true", config_map, "apply-patch+yaml"
     )
 
 
@@ -110,9 +119,8 @@ def main() -> None:
     done = set()
     while not threading.Event().wait(float(os.environ.get("PERIOD_S", "1.5"))):
         try:
-            for widget in request("GET", f"/apis/example.com/v1/namespaces/{NAMESPACE}/widgets")[
-                "items"
-            ]:
+            widgets = request("GET", f"/apis/example.com/v1/namespaces/{NAMESPACE}/widgets")
+            for widget in widgets["items"]:
                 metadata = widget["metadata"]
                 if not done & {metadata["resourceVersion"], metadata["uid"]}:
                     reconcile(widget)
