@@ -41,17 +41,25 @@ Spares = Callable[..., bool]
 class Operator:
     """Runs maintenance operations in the background; ``compacted`` is the newest compaction.
 
-    ``spares`` tests whether the group survives without some members.
+    ``spares`` tests whether the group survives without some members. ``on_compacted`` gets the
+    revision of each compaction that the store acknowledges.
     """
 
     def __init__(
-        self, actor: Actor, group: StoreGroup, history: History, tasks: TaskGroup, spares: Spares
+        self,
+        actor: Actor,
+        group: StoreGroup,
+        history: History,
+        tasks: TaskGroup,
+        spares: Spares,
+        on_compacted: Callable[[int], None],
     ) -> None:
         self._actor = actor
         self._group = group
         self._history = history
         self._tasks = tasks
         self._survives_without = spares
+        self._on_compacted = on_compacted
         self._membership_lock = anyio.Lock()
         self.compacted = 0
         self.saved: list[tuple[str, SavedSnapshot]] = []
@@ -102,6 +110,7 @@ class Operator:
         if revision > self.compacted:
             self.compacted = revision
             await self.client().compact(revision)
+            self._on_compacted(revision)
 
     async def make_room(self) -> None:
         """Do what etcd's manual says about a store that is full: compact, then end the alarm."""

@@ -135,7 +135,9 @@ class StoreSimulation(ActorSimulation):
             anyio.create_task_group() as background,
         ):
             self.group = StoreGroup(supervisor, self.swarm, disks, self._on_member_crash)
-            self.operator = Operator(actor, self.group, self.history, background, spares)
+            self.operator = Operator(
+                actor, self.group, self.history, background, spares, self.requests.note_compaction
+            )
             self.injector = StoreInjector(self.group, self.network, self.operator, self.schedule)
             self._injector = self.injector
             for slot_id in self.swarm.slots:

@@ -15,6 +15,7 @@ from kube_actors.simulation import (
 )
 from kube_actors.simulation.harness import STORE_COVERAGE_POINTS
 from kube_actors.simulation.store import INVARIANTS, StoreSimulation, SwarmConfig
+from kube_actors.store.state import Keyspace
 
 REACHED_BY = {
     "store": (0, 2, 6),
@@ -24,6 +25,17 @@ REACHED_BY = {
 }
 """Seeds that reach every coverage point, most of them several times, so that a change in the order
 of messages does not lose one."""
+
+
+def test_serving_a_compacted_revision_is_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
+    check_revision = Keyspace.check_revision
+
+    def ignore_compaction(keyspace: Keyspace, revision: int) -> None:
+        check_revision(keyspace, max(revision, keyspace.compact_revision))
+
+    monkeypatch.setattr(Keyspace, "check_revision", ignore_compaction)
+    runs = map(find_scenario("store-crowded").run, range(5))
+    assert any(finding.property == "compaction-honest" for run in runs for finding in run.findings)
 
 
 def test_seeds_reach_every_coverage_point_without_violations() -> None:

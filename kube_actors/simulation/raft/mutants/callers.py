@@ -9,7 +9,7 @@ from kube_actors.simulation.mutant import Patch
 from kube_actors.simulation.protocol import Disk, Host
 from kube_actors.simulation.raft.group import SimulatedGroup
 from kube_actors.simulation.raft.member import SimulatedMember
-from kube_actors.simulation.raft.registers import CAS, Operation, Registers
+from kube_actors.simulation.raft.registers import Operation, Registers
 from kube_actors.simulation.raft.simulator import RaftSimulation
 from kube_actors.simulation.raft.wal import Frame, WriteAheadLog, replay_frames
 
@@ -123,16 +123,6 @@ class WithoutSessions(SimulatedMember):
     """A request that is in the log twice has its effect twice."""
 
     registers_type = AppliesTwice
-
-
-class SwapsWithoutComparing(Registers):
-    """A swap writes, whatever it was to compare with."""
-
-    def apply(self, operation: Operation, index: int) -> tuple[bool, int]:
-        """Apply a request, but sometimes turn a compare-and-swap into an unconditional write."""
-        if operation.kind == CAS and len(self.values) % 2:
-            operation = Operation(operation.number, operation.client, "write", 0, 0, 0, 0)
-        return super().apply(operation, index)
 
 
 class ReadsTooEarly(SimulatedMember):

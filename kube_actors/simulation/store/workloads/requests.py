@@ -38,11 +38,15 @@ class RequestRecorder:
         self.write_once = write_once
         self.events: list[Event] = []
         self.full = False
-        self.let_go = 0
+        self._compacted = 0
         """The newest revision known to be compacted; all older ones are gone."""
         self._violations = violations
         self._network = network
         self._process_count = 0
+
+    def note_compaction(self, revision: int) -> None:
+        """Record an acknowledged compaction: later linearizable reads below it must fail."""
+        self._compacted = max(self._compacted, revision)
 
     async def txn(self, client: StoreClient, client_name: str, request: Txn) -> TxnDone | None:
         """Send a transaction; return None if it is rejected. Raises OutcomeUnknown."""
@@ -70,7 +74,7 @@ class RequestRecorder:
         A compaction error for a revision that is not compacted is reported as a violation.
         """
         floor = self.responses.floor
-        compacted = self.let_go
+        compacted = self._compacted
         try:
             response = await client.range(request)
         except Compacted as error:

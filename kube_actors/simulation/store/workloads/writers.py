@@ -162,7 +162,7 @@ class Writer:
         await self._requests.txn(self._client, self._client_name, Txn((), (delete,)))
 
     async def _read_old_revision(self) -> None:
-        """Read at an old revision that has not been compacted."""
+        """Read at an old revision, which may have been compacted."""
         revision = max(1, self._history.revision - self._random.choice((0, 5, 30)))
         serializable = self._random.random() < 0.3
         request = Range(*TXN_RANGE, revision=revision, serializable=serializable)
