@@ -80,7 +80,7 @@ def test_kopf_package_gets_its_options_and_the_replay_command_keeps_them(tmp_pat
     assert "it writes nothing" in result.stdout
     (replay,) = re.findall("replay: kube-actors (.*)", result.stdout)
     words = shlex.split(replay)
-    assert (words[1:6], words[-5:]) == (scenario[:5], ["--seeds", "0", *options])
+    assert (words[1:6], words[-5:]) == (scenario[:5], ["--runs", "0", *options])
 
 
 @pytest.mark.parametrize(

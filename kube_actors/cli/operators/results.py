@@ -76,7 +76,7 @@ class SearchOutput:
         return evolve(finding, replay=self._command(finding), also=tuple(also))
 
     def _command(self, run: "Diagnosis | Trigger") -> str:
-        words = run.replay.split() or ["--seeds", "0"]
+        words = run.replay.split() or ["--runs", "0"]
         if run.scenario:
             words = ["--scenario", run.scenario, *words]
         elif run.faults and self._options["operator"]:
