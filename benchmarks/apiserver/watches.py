@@ -40,7 +40,7 @@ Serve = Callable[[Any, ssl.SSLContext | None], Awaitable[None]]
 async def _only_wait(listener: Any, tls: ssl.SSLContext | None) -> None:
     async def handle(stream: AnyByteStream) -> None:
         if tls is not None:
-            secured = await listening.secure(stream, tls, timeout_s=30, trouble=print)
+            secured = await listening.secure(stream, tls, timeout_s=30, on_error=print)
             assert secured is not None
             stream = secured
         try:

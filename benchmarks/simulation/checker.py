@@ -20,8 +20,8 @@ from kube_actors.simulation.linearizability import (
     Model,
     Verdict,
     check,
-    falsified,
-    right_history,
+    linearizable_history,
+    with_altered_read,
 )
 
 
@@ -30,10 +30,10 @@ def registers(count: int) -> list[list[Event]]:
     histories = []
     for seed in range(count):
         random = Random(seed)
-        history = right_history(
+        history = linearizable_history(
             model, random, clients=5, operations=random.randint(150, 250), unknown=0.03
         )
-        histories.append(falsified(model, random, history) if seed % 2 else history)
+        histories.append(with_altered_read(model, random, history) if seed % 2 else history)
     return histories
 
 
@@ -53,11 +53,11 @@ def measure(*, smoke: bool) -> Sequence[Row]:
     count, clients, operations, keys = (5, 5, 200, 5) if smoke else (100, 50, 10_000, 100)
     small = registers(count)
     cas, key_value = CasRegister(), KeyValue()
-    right = right_history(
+    right = linearizable_history(
         key_value, Random(1), clients=clients, operations=operations, keys=keys, unknown=0.01
     )
-    wrong = falsified(key_value, Random(2), right)
-    crowded = right_history(
+    wrong = with_altered_read(key_value, Random(2), right)
+    crowded = linearizable_history(
         key_value, Random(3), clients=clients, operations=operations, keys=keys // 10 or 1
     )
     large = f"{clients} clients, {operations} operations on {keys} keys"

@@ -16,7 +16,7 @@ import anyio
 import anyio.from_thread
 
 from kube_actors._base.lazy import load_exports
-from kube_actors.actor.loop import has_room, run_aside
+from kube_actors.actor.loop import has_room, run_in_thread_or_inline
 from kube_actors.apiserver import protobuf
 
 T = TypeVar("T")
@@ -89,7 +89,7 @@ class WorkerThread:
         """
         if self._limiter is None:
             self._limiter = anyio.CapacityLimiter(1)
-        return await run_aside(partial(_uncollected, work), self._limiter)
+        return await run_in_thread_or_inline(partial(_uncollected, work), self._limiter)
 
     def ask(self, question: Callable[[], T]) -> T:
         """Call the function ``question`` on the event loop, and return its result.

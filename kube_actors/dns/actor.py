@@ -16,7 +16,7 @@ from kube_actors.actor import (
     message,
     read_help_texts,
 )
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.client import REQUEST_MEANINGS, Client, Informer
 from kube_actors.dns.records import ServiceRecord, SliceRecord, record_service, record_slice
 from kube_actors.dns.response_cache import ResponseCache
@@ -184,7 +184,7 @@ class _LazyQueryHandler:
         """Return the response to a packet; None if it is not a query."""
         if self._loaded is None:
             async with self._loading:
-                await run_aside(partial(import_module, "kube_actors.dns.resolver"))
+                await run_in_thread_or_inline(partial(import_module, "kube_actors.dns.resolver"))
                 from kube_actors.dns.resolver import QueryHandler
 
                 self._loaded = self._loaded or QueryHandler(*self._parts).answer

@@ -196,7 +196,7 @@ class GrpcServer:
                     await self._dispatch(stream, "", http1)
                     return
                 secured = await tcp_listening.secure(
-                    stream, tls, timeout_s=HANDSHAKE_TIMEOUT_S, trouble=not_secured
+                    stream, tls, timeout_s=HANDSHAKE_TIMEOUT_S, on_error=not_secured
                 )
                 if secured is None:
                     return
@@ -209,14 +209,14 @@ class GrpcServer:
             except GONE as error:
                 _log.debug("a connection ended early: %s", error)
 
-        def trouble(text: str) -> None:
+        def on_error(text: str) -> None:
             _log.warning("accepting a connection failed: %s", text)
 
         def not_secured(text: str) -> None:
             _log.debug("TLS handshake failed: %s", text)
 
         async with anyio.create_task_group() as connections:
-            await tcp_listening.serve(listener, handle, connections, trouble)
+            await tcp_listening.serve(listener, handle, connections, on_error)
 
     async def _dispatch(self, stream: ByteStream, certified: str, http1: Http1 | None) -> None:
         if http1 is None:

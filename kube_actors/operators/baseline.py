@@ -207,6 +207,10 @@ class Baseline:
 
     @cached_property
     def _direct_creation_run(self) -> Record | None:
+        """Run a variant of the test that creates each object in its final version at once.
+
+        Returns None if there is no such variant, or if its steps are rejected or its run fails.
+        """
         if (steps := direct_steps(self.test.steps)) is None:
             return None
         slowest_s = max(self._timing.steps_s, default=0.0)

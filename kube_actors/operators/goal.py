@@ -87,7 +87,7 @@ def _is_ready(status: Any) -> bool:
     )
 
 
-def wrote_lately(record: Record, steps: int) -> bool:
+def wrote_recently(record: Record, steps: int) -> bool:
     """Check whether the operator tried a write in the second half of the last of its ``steps``."""
     began_s = next((moment.at_s for moment in record.moments if moment.step == steps), 0.0)
     ended_s = next(

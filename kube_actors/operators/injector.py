@@ -65,7 +65,7 @@ class Injector:
                 return point.fault
         return ""
 
-    def hear(self, line: Traced) -> None:
+    def on_request(self, line: Traced) -> None:
         """Record a fault whose API rule has matched a request or watch event, and complete it.
 
         A crash fault kills the operator here, before it can see the response.
@@ -94,7 +94,7 @@ class Injector:
         self._step = step
         for point in self._due_points("kill:operator"):
             self._record_injection(point, step)
-            self._supervisor.away += 1
+            self._supervisor.downtime_faults += 1
             self._supervisor.kill()
             self._pending_heals.append((point.step + point.span, self._end_downtime))
         for point in self._due_points(*_RULES):
@@ -144,7 +144,7 @@ class Injector:
         return bool(due)
 
     def _end_downtime(self) -> None:
-        self._supervisor.away -= 1
+        self._supervisor.downtime_faults -= 1
 
     def _due_points(self, *kinds: str) -> list[InjectionPoint]:
         return [
@@ -155,5 +155,5 @@ class Injector:
 
     def _record_injection(self, point: InjectionPoint, hit: str) -> None:
         self.happened.add(self._faults.index(point))
-        self._supervisor.excused += _EXITS_EXCUSED_PER_FAULT
+        self._supervisor.tolerated_exits += _EXITS_EXCUSED_PER_FAULT
         self._observer.remark("fault", point.describe(hit))

@@ -52,7 +52,7 @@ class Observer:
         heal_faults: Ends the lasting faults, and returns whether there were any.
         latency_rules: The names of the API fault rules that only add delays to vary the ordering.
         changes: The number of recorded changes.
-        stirred_s: The time of the last activity, from which the quiet period is counted.
+        last_activity_s: The time of the last activity, from which the quiet period is counted.
     """
 
     def __init__(self, test: OperatorTest, record: Record) -> None:
@@ -68,7 +68,7 @@ class Observer:
         self.latency_rules: Collection[str] = ()
         self.scenario = anyio.CancelScope()
         self.heal_faults: Callable[[], bool] = lambda: False
-        self._began_s = self._window_start_s = self.stirred_s = anyio.current_time()
+        self._began_s = self._window_start_s = self.last_activity_s = anyio.current_time()
         self._clock = asyncio.get_running_loop().time  # It is also read outside of tasks.
         self._outside: dict[str, dict[str, str]] = {}
         self._request_counts: Counter[str] = Counter()
@@ -102,7 +102,7 @@ class Observer:
         """Record that the operator failed to connect to ``target``."""
         self._record.refusals.append((round(self._clock() - self._began_s, 4), target))
 
-    def hear(self, line: Traced) -> None:
+    def on_request(self, line: Traced) -> None:
         """Record a request, a watch event or an injected fault."""
         if line.rule in self.latency_rules:
             return
@@ -124,12 +124,12 @@ class Observer:
             self._request_counts[line.about] += 1
             times = self._request_counts[line.about]
             if times == (_WRITES_MAX if is_write(line) else _READS_MAX):
-                self.restless(f"`{line.about}` came {times} times within {_WINDOW_S} s")
+                self.on_not_quiescent(f"`{line.about}` came {times} times within {_WINDOW_S} s")
                 self._record.hot_loop = "quiescence" in self._record.violations
             elif failed and times >= _WRITES_MAX // 10:
                 self.heal_faults()
 
-    def restless(self, text: str) -> None:
+    def on_not_quiescent(self, text: str) -> None:
         """Handle an operator that does not stop sending requests.
 
         Retrying is correct while a fault lasts, so active faults are healed. If there are none,
@@ -202,4 +202,4 @@ class Observer:
         now_s = anyio.current_time()
         self._record.moments.append(Moment(round(now_s - self._began_s, 4), self.step, event))
         if is_activity:
-            self.stirred_s = now_s
+            self.last_activity_s = now_s

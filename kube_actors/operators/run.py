@@ -325,7 +325,11 @@ class OperatorRun(ClusterRun[Record]):
             observer.latency_rules = cluster.faults.add(*rules).names
         observer.heal_faults = partial(self._injector.release, math.inf)
         self.record.happened = self._injector.happened
-        cluster.app.faults.listeners += [observer.hear, self._supervisor.hear, self._injector.hear]
+        cluster.app.faults.listeners += [
+            observer.on_request,
+            self._supervisor.on_request,
+            self._injector.on_request,
+        ]
 
     def _servers(self, namespace: str) -> Servers | None:
         test, cluster = self._test, self.cluster
@@ -458,9 +462,9 @@ class OperatorRun(ClusterRun[Record]):
             return f"{keys[0]} is still there after the user deleted everything" if keys else ""
 
         # The objects that a function step created are unknown, and so cannot be deleted.
-        if self._user.made and not any(step.done for step in self._test.steps):
+        if self._user.applied and not any(step.done for step in self._test.steps):
             self._observer.remark("user", "delete everything")
-            await self._user.clear_away(initial_keys)
+            await self._user.delete_applied(initial_keys)
             self._waiter.awaits_polls = False  # The invariants say when all is gone.
             await self._await_invariants(
                 finalizers=self._describe_stuck_deletion, no_leak=describe_leak

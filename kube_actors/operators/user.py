@@ -43,7 +43,7 @@ _TOKEN_REQUEST = Blob(b'{"spec": {"expirationSeconds": 31536000}}')
 class User:
     """Performs a test's setup and steps through the API, as the operator's user would.
 
-    ``made`` holds the objects that the steps applied. ``deleted`` holds those whose deletion was
+    ``applied`` holds the objects that the steps applied. ``deleted`` holds those whose deletion was
     requested, which are expected to disappear.
     """
 
@@ -55,19 +55,19 @@ class User:
         self._faults = faults
         self._client = client.hurried(attempt_s=_TIMEOUT_S, patience_s=_TIMEOUT_S)
         self._defined: set[tuple[str, str]] = set()
-        self.made: dict[Key, Kind] = {}
+        self.applied: dict[Key, Kind] = {}
         self.deleted: set[Key] = set()
 
     @property
     def changed(self) -> set[str]:
         """The resources that the steps have changed so far."""
-        return {key.resource for key in (*self.made, *self.deleted)}
+        return {key.resource for key in (*self.applied, *self.deleted)}
 
     async def prepare(self) -> tuple[str, str]:
         """Apply the setup; return the operator's namespace and token. Raises InvalidTest."""
         test = self._test
         await self.take(test.setup)
-        self.made.clear()
+        self.applied.clear()
         if not test.account:
             await self._client.apply("---" + _CLUSTER_ADMIN_ACCOUNT)
         namespace, name = (test.account or "default/operator").split("/")
@@ -100,10 +100,10 @@ class User:
         except (StatusError, UnknownKind) as error:
             raise StepRejected(f"{step.text}: {error}") from None
 
-    async def clear_away(self, there_before: set[Key]) -> None:
+    async def delete_applied(self, initial_keys: set[Key]) -> None:
         """Delete the objects that the steps created."""
-        for key, kind in reversed(self.made.items()):
-            if key not in there_before:
+        for key, kind in reversed(self.applied.items()):
+            if key not in initial_keys:
                 with suppress(StatusError):
                     await self._delete(kind, key)
 
@@ -153,7 +153,7 @@ class User:
         (stored,) = await self._retrying(apply)
         kind = await self._client.kind_of(obj)
         key = _key(kind, stored["metadata"]["name"], stored["metadata"].get("namespace"))
-        self.made[key] = kind
+        self.applied[key] = kind
         self._observer.supplied.add(key)
         if kind.plural == "customresourcedefinitions":
             await self._client.wait_for(f"crd/{key.name}", "Established", timeout_s=_TIMEOUT_S)

@@ -89,27 +89,29 @@ class Waiter:
         settle_s = self._timing.settle_s * pace
         await self.sleep(at_least_s)
         changed = self._user.changed if self.awaits_polls else ()
-        observer.stirred_s = began_s = settle_start_s = anyio.current_time()
-        while (now_s := anyio.current_time()) < observer.stirred_s + quiet_s:
+        observer.last_activity_s = began_s = settle_start_s = anyio.current_time()
+        while (now_s := anyio.current_time()) < observer.last_activity_s + quiet_s:
             poll_s = quiet_s / 4
             await anyio.sleep(poll_s)
             slept_s = anyio.current_time() - now_s
             awaits_lease = self._update_pending().awaits_lease(observer.elapsed_s)
             if awaits_lease or self._pending.awaits_poll(observer.elapsed_s, changed):
-                observer.stirred_s = anyio.current_time()
+                observer.last_activity_s = anyio.current_time()
                 began_s = began_s + slept_s
                 settle_start_s = settle_start_s + slept_s
             # On an overloaded machine, it may be the cluster that has had no CPU time.
-            elif supervisor.at_work or slept_s > 2 * poll_s:
-                observer.stirred_s = anyio.current_time()
+            elif supervisor.is_busy or slept_s > 2 * poll_s:
+                observer.last_activity_s = anyio.current_time()
                 settle_start_s += slept_s
-            if now_s > began_s + START_S * pace + settle_s and not supervisor.heard:
+            if now_s > began_s + START_S * pace + settle_s and not supervisor.has_reached_api:
                 observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
                 break
             if now_s > min(settle_start_s, began_s + START_S * pace) + settle_s:
                 last_write = [line.about for line in self._record.lines if is_write(line)][-1:]
                 if not self._may_keep_retrying():
-                    observer.restless(f"there is no end of changes; its last write: {last_write}")
+                    observer.on_not_quiescent(
+                        f"there is no end of changes; its last write: {last_write}"
+                    )
                 break
 
     def _may_keep_retrying(self) -> bool:

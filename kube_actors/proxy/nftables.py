@@ -2,7 +2,7 @@
 
 from itertools import chain
 
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.api import stacked
 from kube_actors.network import NodeNetwork, NoNetwork, family_of
 from kube_actors.proxy import rules
@@ -35,7 +35,7 @@ class Nftables:
             return list(map("\n".join, chain(first, changes)))
 
         if frontends or self._routes is None:
-            await self._network.nft(await run_aside(script))
+            await self._network.nft(await run_in_thread_or_inline(script))
         self._routes = routes
         # UDP flows never close, so a client would not move to the new route by itself.
         for each in frontends:

@@ -80,7 +80,7 @@ _HANDLERS: Final[dict[type, Callable[[RaftState, Any], None]]] = {
 class Raft:
     """One member of a Raft group. Not thread-safe; methods never block or invoke callbacks."""
 
-    __slots__ = ("_number", "_state")
+    __slots__ = ("_ready_number", "_state")
 
     def __init__(
         self,
@@ -124,7 +124,7 @@ class Raft:
             self._state.given_hard = stored_state
             self._state.durable_term = stored_state.term
             self._state.durable_vote = stored_state.vote
-        self._number = 0
+        self._ready_number = 0
         if log.entries:
             membership.follow_entries(self._state, log.entries)
         become_follower(self._state, current_state.term, 0)
@@ -299,8 +299,8 @@ class Raft:
 
     def ready(self) -> Ready:
         """Return all pending work. Earlier Readys need not have been acknowledged yet."""
-        self._number += 1
-        return take_ready(self._state, self._number)
+        self._ready_number += 1
+        return take_ready(self._state, self._ready_number)
 
     def advance(self, ready: Ready) -> None:
         """Acknowledge that ``ready`` and all earlier Readys are durable, sent and applied."""

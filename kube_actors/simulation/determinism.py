@@ -68,7 +68,7 @@ class Environment(Protocol):
     def install(self, backend: str) -> AbstractContextManager[object]:
         """Begin, inside the event loop. The result is exited when the loop has closed."""
 
-    def turned(self) -> None:
+    def before_iteration(self) -> None:
         """Do what is due before an iteration of the loop."""
 
 
@@ -84,9 +84,9 @@ class _IterationCounter:
         self._now_s = -1.0
         self._count = 0
 
-    def turned(self, now_s: float) -> None:
+    def before_iteration(self, now_s: float) -> None:
         if self.environment:
-            self.environment.turned()
+            self.environment.before_iteration()
         self._until_collection -= 1
         if not self._until_collection:
             self._until_collection = self._collect_turns
@@ -108,7 +108,7 @@ class _TrioIterations(trio.abc.Instrument):
         self._turns = turns
 
     def before_io_wait(self, timeout: float) -> None:
-        self._turns.turned(trio.current_time())
+        self._turns.before_iteration(trio.current_time())
 
 
 class OrderedSet(dict[Any, None]):
@@ -158,7 +158,7 @@ class ShuffledLoop(VirtualTimeLoop):
     _stopping: bool
     _timer_cancelled_count: int
 
-    def threads_at_work(self) -> bool:
+    def has_busy_threads(self) -> bool:
         """Return False, because no thread of a deterministic run works while its loop does."""
         return False
 
@@ -198,7 +198,7 @@ class ShuffledLoop(VirtualTimeLoop):
 
     def _run_once(self) -> None:
         """Run the ready callbacks, or advance the clock if there are none."""
-        self._turns.turned(self._virtual_s)
+        self._turns.before_iteration(self._virtual_s)
         ready = self._ready
         if len(ready) > 1:
             self._shuffle()

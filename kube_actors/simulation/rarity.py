@@ -39,7 +39,7 @@ class Rarity:
         self.seen.update(reached)
         self.by_scenario.setdefault(run.scenario, Counter()).update(reached)
 
-    def worth(self, scenario: str) -> float:
+    def score(self, scenario: str) -> float:
         """Score a scenario: the points that its runs reach, weighted by their rarity."""
         runs = self.runs[scenario]
         reached = self.by_scenario.get(scenario, Counter())
@@ -55,5 +55,5 @@ class Rarity:
         ]
         if not self.seen:
             return [names[index % len(names)] for index in range(runs)]
-        weights = [self.worth(name) or 1e-9 for name in names]
+        weights = [self.score(name) or 1e-9 for name in names]
         return equal_share + self.random.choices(names, weights, k=runs - len(equal_share))

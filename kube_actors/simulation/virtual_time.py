@@ -38,7 +38,7 @@ class _Selector:
             return ready
         if timeout is None:
             return self._real.select(None)
-        if self._loop.threads_at_work():
+        if self._loop.has_busy_threads():
             return self._real.select(THREAD_WAIT_S)
         self._loop.jump(timeout)
         return []
@@ -67,7 +67,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         else:
             self._virtual_s += seconds
 
-    def threads_at_work(self) -> bool:
+    def has_busy_threads(self) -> bool:
         """Return True if a worker thread has unfinished work."""
         if self._executor_jobs:
             return True

@@ -16,7 +16,7 @@ _was_enabled = False
 
 
 @contextmanager
-def without_collecting() -> Iterator[None]:
+def gc_disabled() -> Iterator[None]:
     """Disable the garbage collector for a block; the last holder to leave restores it."""
     global _holders, _was_enabled  # noqa: PLW0603
     with _lock:

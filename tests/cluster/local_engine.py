@@ -27,7 +27,7 @@ from kube_actors.store import (
 )
 from kube_actors.store.messages import Command
 from kube_actors.store.state import State, read_range
-from kube_actors.store.watch.watches import Interest
+from kube_actors.store.watch.watches import WatchFilter
 
 
 class LocalEngine:
@@ -97,12 +97,12 @@ class LocalEngine:
             await events.aclose()
 
     async def _events(self, request: Watch) -> AsyncGenerator[Watched, None]:
-        keyspace, interest = self._state.keyspace, Interest.of(request)
+        keyspace, watch_filter = self._state.keyspace, WatchFilter.of(request)
         seen = request.start_revision - 1 if request.start_revision else keyspace.revision
         yield Watched(seen)
         while True:
             changed = self._changed
             while seen < keyspace.revision:
                 seen += 1
-                yield Watched(seen, tuple(interest.choose(keyspace.changes(seen))))
+                yield Watched(seen, tuple(watch_filter.choose(keyspace.changes(seen))))
             await changed.wait()

@@ -71,7 +71,7 @@ class Plane:
 async def plane(seed: int = 1) -> AsyncIterator[Plane]:
     """Run a store and an API server; yields once requests are served."""
     network, violations = LoggedNetwork(seed), Violations(INVARIANTS)
-    network.listeners.append(WithinRights(violations).hear)
+    network.listeners.append(WithinRights(violations).on_envelope)
     clock = Clock(EPOCH_S)
     disk = MemoryDisk()
 

@@ -245,7 +245,7 @@ def test_a_secret_that_json_has_escaped_is_redacted() -> None:
 
 
 @pytest.mark.parametrize(("later_code", "optional"), [(201, 1), (403, 0)])
-def test_a_write_that_is_denied_only_at_the_start_is_optional(later_code, optional):
+def test_forbidden_at_start_omits_writes_that_are_denied_again_later(later_code, optional):
     lines = (
         Traced(at_s=0, verb="create", resource="pods", code=code) for code in (403, later_code)
     )

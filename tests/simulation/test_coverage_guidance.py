@@ -24,8 +24,8 @@ def rarity_of(*runs: Run) -> Rarity:
 
 def test_scenario_that_reaches_rare_coverage_points_scores_higher() -> None:
     rarity = rarity_of(*[run("plain", "elected")] * 8, *[run("odd", "elected", "torn")] * 2)
-    assert rarity.worth("plain") == pytest.approx(0.1)
-    assert rarity.worth("odd") == pytest.approx(0.1 + 0.5)
+    assert rarity.score("plain") == pytest.approx(0.1)
+    assert rarity.score("odd") == pytest.approx(0.1 + 0.5)
 
 
 def test_half_of_the_runs_are_split_evenly_and_half_by_rarity_score() -> None:

@@ -99,7 +99,10 @@ class _Collector:
         self._awaits_full_collection = True
 
     def on_collection(self, phase: str, info: dict[str, int]) -> None:
-        """Handle a ``gc.callbacks`` notification of a collection starting or stopping."""
+        """Freeze the survivors of a collection; this is a ``gc.callbacks`` hook.
+
+        Once the heap has doubled, unfreeze everything until a full collection has run.
+        """
         if phase != "stop" or (self._awaits_full_collection and info["generation"] < 2):
             return
         gc.freeze()

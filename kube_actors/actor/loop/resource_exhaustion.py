@@ -90,7 +90,9 @@ def has_room() -> bool:
     return True
 
 
-async def run_aside(work: Callable[[], T], limiter: CapacityLimiter | None = None) -> T:
+async def run_in_thread_or_inline(
+    work: Callable[[], T], limiter: CapacityLimiter | None = None
+) -> T:
     """Run ``work`` in a thread, or inline if no thread can be started; propagates its errors.
 
     A cancelled caller still waits for it to finish.

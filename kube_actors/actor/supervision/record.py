@@ -74,7 +74,7 @@ class ChildRecord:
         self.error = None
         self.started_s = self.runtime.timers.now()
 
-    async def live(self) -> None:
+    async def run(self) -> None:
         """Run the child until it exits, and record any ``Exception`` instead of raising it."""
         assert self.port is not None
         try:

@@ -295,7 +295,7 @@ class Supervisor:
             self._runtime.on_launch(record.child.address)
 
     async def _run_child(self, record: ChildRecord) -> None:
-        await record.live()
+        await record.run()
         # Not reached when the supervisor itself is being cancelled.
         self._queue_exit(record)
 

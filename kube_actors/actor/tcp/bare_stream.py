@@ -49,12 +49,12 @@ class BareStream(ByteStream):
             raise anyio.EndOfStream
         return data
 
-    def put_off(self, callback: Callable[[], None] | None) -> None:
+    def when_readable(self, callback: Callable[[], None] | None) -> None:
         """Wait for input without a task: call ``callback`` once, when there may be data to read.
 
         Passing None removes the callback.
         """
-        self._read_waiter.put_off(callback)
+        self._read_waiter.when_readable(callback)
 
     async def send(self, item: bytes) -> None:
         """Send bytes, and return once all are in the kernel's buffer. Raises
@@ -164,12 +164,12 @@ class SecureStream(BareStream):
                 size += self._decrypt(parts, max_bytes - size)
         return b"".join(parts)
 
-    def put_off(self, callback: Callable[[], None] | None) -> None:
+    def when_readable(self, callback: Callable[[], None] | None) -> None:
         """Call ``callback`` once there may be data to read, in the socket or in TLS buffers."""
         if callback is not None and self._has_buffered_input():
             callback()
         else:
-            super().put_off(callback)
+            super().when_readable(callback)
 
     def _has_buffered_input(self) -> bool:
         return bool(self._incoming.pending or self._tls.pending())

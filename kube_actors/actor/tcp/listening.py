@@ -61,12 +61,12 @@ async def listening(endpoint: Endpoint) -> socket.socket:
 
 
 async def accept(
-    listener: socket.socket, trouble: Callable[[str], None], *, spare: int = 0
+    listener: socket.socket, on_error: Callable[[str], None], *, spare: int = 0
 ) -> tuple[socket.socket, str]:
     """Return the next connection on the non-blocking ``listener``, and its peer's host.
 
     If accepting fails, or no more than ``spare`` file descriptors are left, the reason is passed to
-    ``trouble`` and the accept is retried. Raises OSError if ``listener`` is no longer listening.
+    ``on_error`` and the accept is retried. Raises OSError if ``listener`` is no longer listening.
     """
     while True:
         await anyio.wait_readable(listener)
@@ -80,7 +80,7 @@ async def accept(
             if error.errno in _LISTENER_CLOSED:
                 raise
             # Out of file descriptors, or the peer left between SYN and accept.
-            trouble(error.strerror or str(error))
+            on_error(error.strerror or str(error))
             await anyio.sleep(SHORTAGE_S)
         else:
             # A Unix socket's peer has no address.
@@ -99,10 +99,10 @@ def _check_spare_descriptors(listener: socket.socket, spare: int) -> None:
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
 
-async def accept_stream(listener: socket.socket, trouble: Callable[[str], None]) -> ByteStream:
+async def accept_stream(listener: socket.socket, on_error: Callable[[str], None]) -> ByteStream:
     """Accept a client connection like ``accept``, and return it as a byte stream."""
     while True:
-        sock, _ = await accept(listener, trouble, spare=SPARE)
+        sock, _ = await accept(listener, on_error, spare=SPARE)
         stream = _open_stream(sock)
         if stream is not None:
             return stream
@@ -131,15 +131,15 @@ async def serve(
     listener: Listener[Any],
     handle: Callable[[ByteStream], Coroutine[Any, Any, None]],
     connections: TaskGroup,
-    trouble: Callable[[str], None],
+    on_error: Callable[[str], None],
 ) -> None:
     """Accept connections until cancelled, and run ``handle`` in a new task for each.
 
-    The tasks run in the task group ``connections``, and ``trouble`` receives accept errors.
+    The tasks run in the task group ``connections``, and ``on_error`` receives accept errors.
     ``listener`` is an anyio TCP or Unix listener, or one without sockets, whose own ``serve`` is
     then used. It is closed at the end.
     """
-    report_error = rate_limited(trouble)
+    report_error = rate_limited(on_error)
 
     async def accept_loop(listening_socket: socket.socket) -> None:
         while True:
@@ -165,11 +165,11 @@ async def secure(
     context: ssl.SSLContext,
     *,
     timeout_s: float,
-    trouble: Callable[[str], None],
+    on_error: Callable[[str], None],
 ) -> ByteStream | None:
     """Do the server side of a TLS handshake; return None on failure or timeout.
 
-    ``raw`` is closed in that case and on cancellation; ``trouble`` receives the error. The stream
+    ``raw`` is closed in that case and on cancellation; ``on_error`` receives the error. The stream
     does not require close_notify, because HTTP and gRPC delimit their own messages.
     """
     stream: ByteStream | None = None
@@ -190,7 +190,7 @@ async def secure(
         # anyio lets a bare ssl.SSLError escape here; it is an OSError.
         OSError,
     ) as error:
-        trouble(str(error))
+        on_error(str(error))
     finally:
         # Also when cancelled: nobody else knows of the socket.
         if stream is None:

@@ -17,7 +17,7 @@ import attrs
 from attrs.validators import ge
 
 from kube_actors._base.frozen import frozen
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.serialization import make_private_directory, private_opener
 
 _STAMP = "%Y-%m-%dT%H-%M-%S"
@@ -51,7 +51,7 @@ class LogFile:
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
         """Append audit log lines to the file, in a worker thread; raises OSError."""
-        await run_aside(partial(self.write_now, lines, now_s))
+        await run_in_thread_or_inline(partial(self.write_now, lines, now_s))
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
         """Append audit log lines in this thread, rotating the file if full; raises OSError."""

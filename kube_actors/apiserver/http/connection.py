@@ -20,7 +20,7 @@ import attrs
 from anyio.abc import AnyByteStream, ByteReceiveStream, ByteStream
 
 from kube_actors._base.frozen import frozen
-from kube_actors.actor.loop import loop_time, run_aside
+from kube_actors.actor.loop import loop_time, run_in_thread_or_inline
 from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.http.exchange import ClientGone, Exchange, Message
 from kube_actors.apiserver.http.limits import Limits
@@ -45,7 +45,7 @@ PEER_FAULTS = (
     ssl.SSLError,
 )
 PUT_OFF = "kube_actors.put_off"
-"""Our scope key for ``BareStream.put_off``, for code that only waits for a disconnect."""
+"""Our scope key for ``BareStream.when_readable``, for code that only waits for a disconnect."""
 ASGI = {"version": "3.0", "spec_version": "2.4"}
 _UPGRADED_READS = 8
 """Read size multiplier for upgraded connections, whose clients may be copying files."""
@@ -186,7 +186,7 @@ class _Connection:
                 return await self._part(exchange)
             exchange, scope = Exchange(self, request), self._endpoint.scope(request)
             if request.complete and isinstance(self._stream, BareStream):
-                scope[PUT_OFF] = self._stream.put_off
+                scope[PUT_OFF] = self._stream.when_readable
             await self._app(scope, exchange.receive, exchange.send)
         except (BadRequest, ClientGone):
             raise
@@ -390,4 +390,4 @@ async def _websocket_class() -> "type[WebSocket]":
 
     # The name is missing while another thread is still importing the module.
     loaded = sys.modules.get("kube_actors.apiserver.http.websocket")
-    return load() if hasattr(loaded, "WebSocket") else await run_aside(load)
+    return load() if hasattr(loaded, "WebSocket") else await run_in_thread_or_inline(load)

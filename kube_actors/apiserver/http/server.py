@@ -21,7 +21,7 @@ from anyio.abc import AnyByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
 from kube_actors._base.frozen import define, frozen
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.actor.tcp import listening as tcp_listening
 from kube_actors.apiserver.http.connection import (
     PEER_FAULTS,
@@ -183,7 +183,7 @@ async def _handle(
         if has_room and tls is not None:
             with greeting.scope:
                 stream = await tcp_listening.secure(
-                    raw, tls, timeout_s=limits.handshake_timeout_s, trouble=_not_secured
+                    raw, tls, timeout_s=limits.handshake_timeout_s, on_error=_not_secured
                 )
         if stream is None or not has_room:
             return
@@ -217,7 +217,7 @@ async def _negotiated(
     if stream.extra(TLSAttribute.alpn_protocol, None) != "h2":
         return serve_connection
     # HTTP/2 is an optional extra, and too slow to import on the event loop.
-    await run_aside(partial(import_module, f"{__package__}.multiplexed"))
+    await run_in_thread_or_inline(partial(import_module, f"{__package__}.multiplexed"))
     from kube_actors.apiserver.http import multiplexed
 
     return partial(multiplexed.serve_connection, room=streams)

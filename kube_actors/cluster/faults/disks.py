@@ -10,7 +10,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.cluster.faults.handle import FaultHandle
 from kube_actors.faults import BitRot, DiskFailure, DiskLoss, DiskSlow, Fault, TornWrite
 from kube_actors.faults import DiskFull as FullFault
@@ -18,15 +18,15 @@ from kube_actors.raft import Entry, HardState
 from kube_actors.store import CorruptLog, Disk, DiskFailed, FileDisk, ForeignDisk, MemoryDisk
 from kube_actors.store.disk import (
     DiskFull,
-    ForgetfulKeeper,
+    HasIdentityStore,
     Identity,
-    IdentityKeeper,
-    KeepsIdentity,
+    IdentityStore,
     Recovered,
     SavesAtOnce,
     SignsFiles,
     StateSnapshot,
     TimesSyncs,
+    VolatileIdentityStore,
 )
 
 ERASING = (BitRot, DiskLoss)
@@ -43,7 +43,7 @@ class DiskState:
     def __init__(self, master: int, seed: int) -> None:
         self.master = master
         self.names = (f"master/{master}", f"store/{master}")
-        self.keeper: IdentityKeeper | None = None
+        self.keeper: IdentityStore | None = None
         self.handles: list[FaultHandle] = []
         self.pending: list[FaultHandle] = []
         self.needs_rebuild = self.erasable = self.readable = False
@@ -102,7 +102,9 @@ class FaultyDisk:
     def __init__(self, inner: Disk, state: DiskState) -> None:
         self._inner = inner
         self._state = state
-        self.identity = inner.identity if isinstance(inner, KeepsIdentity) else ForgetfulKeeper()
+        self.identity = (
+            inner.identity if isinstance(inner, HasIdentityStore) else VolatileIdentityStore()
+        )
         # The member detects optional abilities by the presence of these attributes.
         if isinstance(inner, SignsFiles):
             self.sign = inner.sign
@@ -147,7 +149,7 @@ class FaultyDisk:
                 disk.identity.keep(Identity(member))
 
         if isinstance(disk, FileDisk):
-            await run_aside(damage)
+            await run_in_thread_or_inline(damage)
         else:
             damage()
 
@@ -200,7 +202,7 @@ class Disks:
         """Wrap the disk of a starting store member, so that faults can be injected into it."""
         state = self.states.get(master) or DiskState(master, self._seed)
         self.states[master] = state
-        state.keeper = disk.identity if isinstance(disk, KeepsIdentity) else None
+        state.keeper = disk.identity if isinstance(disk, HasIdentityStore) else None
         state.erasable = isinstance(disk, FileDisk | MemoryDisk)
         wrapped = FaultyDisk(disk, state)
         if state.needs_rebuild and not state.having(ERASING):

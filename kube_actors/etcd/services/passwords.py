@@ -8,7 +8,7 @@ import anyio
 from anyio import to_thread
 
 from kube_actors.actor import Overloaded
-from kube_actors.store.auth import SALT_BYTES, hash_password, is_password
+from kube_actors.store.auth import SALT_BYTES, hash_password, password_matches
 
 Entropy = Callable[[int], bytes]
 """Returns the given number of cryptographically random bytes, like ``os.urandom``."""
@@ -31,7 +31,7 @@ class Passwords:
 
     async def matches(self, password: str, kept: bytes) -> bool:
         """Check a password against the stored hash ``kept``."""
-        return await self._aside(partial(is_password, password, kept))
+        return await self._aside(partial(password_matches, password, kept))
 
     async def _aside(self, work: Callable[[], T]) -> T:
         if self._limiter is None:

@@ -17,7 +17,7 @@ from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
 from kube_actors.lab.real.values import BadValue, ValueCodec, field_names
-from kube_actors.store.state import Steps, without_collecting
+from kube_actors.store.state import Steps, gc_disabled
 
 _DEFINE, _OPEN, _CLOSE, _FLAT, _REFERENCE = range(5)
 """Declare a kind; start and end an object; a whole object of plain values; a known object."""
@@ -71,7 +71,7 @@ class GraphEncoder:
         self._stack.append(iter([value]))
         while self._stack:
             # Tokens that survived collections would soon cause a full one, which takes long.
-            with without_collecting():
+            with gc_disabled():
                 self.chunks.append(self._codec.encode(self._next_tokens()))
             if self._stack:
                 yield

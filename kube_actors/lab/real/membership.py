@@ -16,7 +16,7 @@ from kube_actors.lab.real.peers import node_of
 from kube_actors.raft import ChangeType, ConfigChange, ConfigState, MemberChange, Status
 from kube_actors.store.group import check_caught_up, check_majority
 from kube_actors.store.messages import LearnerNotReady, MemberInfo, MembershipRefused
-from kube_actors.store.state import Roster, RosterChange, belonging, encode_change
+from kube_actors.store.state import Roster, RosterChange, all_members, encode_change
 
 _LAG_MAX: Final = 100
 
@@ -43,7 +43,7 @@ class ChangeNode:
 
 def nodes_of(config: ConfigState) -> tuple[int, ...]:
     """Return the numbers of a configuration's nodes."""
-    return tuple(sorted(set(map(node_of, belonging(config)))))
+    return tuple(sorted(set(map(node_of, all_members(config)))))
 
 
 def addresses_of(roster: Roster) -> dict[int, str]:
@@ -58,7 +58,7 @@ def requested_change(
 
     ``running`` has the member ID of each node that responds.
     """
-    if request.members != belonging(config):
+    if request.members != all_members(config):
         return None
     if request.address:
         return _add_learner(request.node, request.address)
@@ -76,7 +76,7 @@ def due_changes(
         if not (member := running.get(node)):
             continue
         removals = _removals(config, node, keep=member)
-        if member not in belonging(config):
+        if member not in all_members(config):
             yield _add_learner(member, addresses_of(roster).get(node, ""))
         elif member in config.learners:
             other_voters = [voter for voter in config.voters if node_of(voter) != node]
@@ -95,5 +95,5 @@ def _add_learner(member: int, address: str) -> ConfigChange:
 
 
 def _removals(config: ConfigState, node: int, keep: int = 0) -> tuple[MemberChange, ...]:
-    members = (member for member in belonging(config) if node_of(member) == node)
+    members = (member for member in all_members(config) if node_of(member) == node)
     return tuple(MemberChange(ChangeType.REMOVE, member) for member in members if member != keep)

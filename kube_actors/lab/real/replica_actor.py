@@ -29,13 +29,13 @@ from kube_actors.raft import (
 from kube_actors.store.disk import (
     Disk,
     Identity,
-    IdentityKeeper,
+    IdentityStore,
     Recovered,
     SavesAtOnce,
     StateSnapshot,
 )
 from kube_actors.store.messages import KeyValue, MembershipRefused
-from kube_actors.store.state import FrozenKeyspace, FrozenState, belonging, run, run_cooperatively
+from kube_actors.store.state import FrozenKeyspace, FrozenState, all_members, run, run_cooperatively
 
 logger = logging.getLogger(__name__)
 
@@ -58,14 +58,14 @@ class ReplicaActor:
         settings: Settings,
         machine: Machine,
         disk: Disk,
-        keeper: IdentityKeeper,
+        identity_store: IdentityStore,
         recovered: Recovered,
     ) -> None:
         self._actor = actor
         self._settings = settings
         self._machine = machine
         self._disk = disk
-        self._identity_store = keeper
+        self._identity_store = identity_store
         snapshot = _from_disk(recovered.snapshot) if recovered.snapshot else None
         identity = self._load_identity(recovered)
         self.raft = self._create_raft(
@@ -153,7 +153,7 @@ class ReplicaActor:
             if node == self._settings.node and self._coordinator.is_removed:
                 return
             self._check_running()
-            request = ChangeNode(node, address, belonging(self._machine.roster.config))
+            request = ChangeNode(node, address, all_members(self._machine.roster.config))
             target = node_name(self.leader or self._settings.node)
             try:
                 await self._actor.call(

@@ -68,12 +68,13 @@ class RaftTimers(Node):
         out.set_timer("check-quorum", 0 if is_leader and state.config.check_quorum else None)
         if self.keeps_ticks:
             return
+        # Reset the counters, so that the search merges states that differ only in them.
         out.set_timer("tick", None)
         state.ticks = state.heartbeat_elapsed = state.lease.promise_tick = 0
         state.election_elapsed = state.timeout_ticks = state.config.election_ticks
         state.heard = dict.fromkeys(state.quorum.members, 0)
         if not self._writes_pending:
-            self.raft._number = 0
+            self.raft._ready_number = 0
 
 
 @lru_cache(maxsize=16)

@@ -20,7 +20,7 @@ from kube_actors.operators.deployment.arguments import program_arguments
 from kube_actors.operators.deployment.deployment import Deployment
 from kube_actors.operators.deployment.volumes import read_volumes, writable_mounts
 from kube_actors.operators.deployment.webhooks import selects
-from kube_actors.operators.runners import Command, Life, Operator, Resumable, Stage
+from kube_actors.operators.runners import Command, Operator, OperatorInstance, Resumable, Stage
 
 _LOOPBACK = "127.0.0.1"
 _SYNC_S, _SYNC_VIRTUAL_S = 0.5, 10.0
@@ -40,7 +40,7 @@ class Pod:
         self._pod = deployment.pod if deployment else None
         self.writable = writable_mounts(self._pod) if self._pod else []
         self._is_process = isinstance(operator, Command)
-        self._instance: Life | None = None
+        self._instance: OperatorInstance | None = None
         self._instance_count = 0
         private = not deployment.host_network if deployment else stage.servers is not None
         self._stage = evolve(stage, private_network=private)
@@ -108,7 +108,7 @@ class Pod:
             files = read_volumes(self._stage.directory / "mounts", self.writable)
             report({path: content for path, content in files.items() if is_compared(path)})
 
-    def life(self) -> Life:
+    def life(self) -> OperatorInstance:
         """Return a new instance of the operator, in this pod."""
         self._instance = self._operator.life(self._stage)
         self._instance_count = self._instance_count + 1

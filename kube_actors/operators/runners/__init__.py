@@ -7,8 +7,8 @@ $KUBECONFIG, connect over HTTP, and are killed without a graceful shutdown.
 from kube_actors.operators.runners.command import Command
 from kube_actors.operators.runners.program import Program
 from kube_actors.operators.runners.protocol import (
-    Life,
     Operator,
+    OperatorInstance,
     Output,
     Ports,
     Resumable,
@@ -19,8 +19,8 @@ from kube_actors.operators.runners.servers import Servers
 
 __all__ = [
     "Command",
-    "Life",
     "Operator",
+    "OperatorInstance",
     "Output",
     "Ports",
     "Program",

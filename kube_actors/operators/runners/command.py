@@ -17,7 +17,7 @@ from kube_actors.host import runs_processes
 from kube_actors.machine.skipping import ProcessTree, SkippingLoop, traced
 from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
 from kube_actors.operators.runners.namespaces import Namespaces
-from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
+from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.operators.runners.refusals import watch_refusals
 from kube_actors.operators.runners.skipping import Choice, choose_time
 
@@ -72,7 +72,7 @@ class Command:
         """Return no options: a cluster with real sockets must not derive its keys from a seed."""
         return {}
 
-    def life(self, stage: Stage) -> Life:
+    def life(self, stage: Stage) -> OperatorInstance:
         """Return a new instance of the operator: a process group that cannot outlive ours."""
         # Clients prefer the cluster that they run in, and a test must never reach that one.
         inherited = {

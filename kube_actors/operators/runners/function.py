@@ -18,7 +18,7 @@ from kube_actors.simulation.harness import describe_exception
 Main = Callable[[], Awaitable[object]]
 
 
-class FunctionLife:
+class FunctionInstance:
     """One instance of an operator that is the async function ``main``.
 
     The function can neither make blocking calls nor listen on a port.
@@ -45,9 +45,9 @@ class FunctionLife:
             try:
                 await self._ended.wait()
             finally:
-                self._stage.output.deaf = True
+                self._stage.output.muted = True
                 await self._loop.end()
-                self._stage.output.deaf = False
+                self._stage.output.muted = False
         return self._exit_reason
 
     async def _run_main(self) -> None:

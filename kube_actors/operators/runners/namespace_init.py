@@ -141,7 +141,10 @@ def _bind(source: str, target: str) -> None:
 
 
 def _fork_socket_server(control: socket.socket) -> None:
-    """Leave a process behind that is not the operator's child, but is killed with its group."""
+    """Fork a server that sends a new socket of this namespace for each byte on ``control``.
+
+    It forks twice, so that the server is not the operator's child but is killed with its group.
+    """
     if child := os.fork():
         os.waitpid(child, 0)
         return

@@ -25,9 +25,9 @@ from kube_actors.machine.guest import (
     Unsupported,
     parse_invocation,
 )
-from kube_actors.operators.runners.function import FunctionLife, Main
+from kube_actors.operators.runners.function import FunctionInstance, Main
 from kube_actors.operators.runners.network import API_HOST, HOSTNAME, OperatorNetwork
-from kube_actors.operators.runners.protocol import Life, Stage, given_arguments
+from kube_actors.operators.runners.protocol import OperatorInstance, Stage, given_arguments
 from kube_actors.simulation import determinism
 from kube_actors.simulation.guest import epoch_of, host_guests
 
@@ -129,11 +129,11 @@ class Program:
         """Return the options of a cluster without sockets, on the seed's clock."""
         return {"listen": None, "seed": seed, "clock": Clock(epoch_of(seed))}
 
-    def life(self, stage: Stage) -> Life:
+    def life(self, stage: Stage) -> OperatorInstance:
         """Return a new instance of the operator."""
         if not isinstance(self._source, Invocation):
             network = _network(stage, random.random(), stage.cluster.app)
-            return FunctionLife(self._source, self._env, stage, network)
+            return FunctionInstance(self._source, self._env, stage, network)
 
         on_line = self._lines.add if _coverage() else None
         hooks = Hooks(stage.output.write, stage.note, on_line, stage.refused)

@@ -26,11 +26,11 @@ _ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount"
 class Output(io.BytesIO):
     """The operator's stdout and stderr across all restarts, up to about ``OUTPUT_MAX`` bytes."""
 
-    deaf = False
+    muted = False
 
     def write(self, data: Any) -> int:
-        """Append ``data``; discard it if the buffer is full or ``deaf`` is set."""
-        return len(data) if self.deaf or self.tell() > OUTPUT_MAX else super().write(data)
+        """Append ``data``; discard it if the buffer is full or ``muted`` is set."""
+        return len(data) if self.muted or self.tell() > OUTPUT_MAX else super().write(data)
 
     def close(self) -> None:
         """Do nothing, so that the operator can write here again after a restart."""
@@ -155,7 +155,7 @@ def given_arguments(
     }
 
 
-class Life(Protocol):
+class OperatorInstance(Protocol):
     """One instance of the operator, from its start until it exits or is killed."""
 
     async def run(self) -> str:
@@ -169,8 +169,8 @@ class Life(Protocol):
 
 
 @runtime_checkable
-class Resumable(Life, Protocol):
-    """A ``Life`` that can be ended before a run is forked, and rebuilt in each copy of the run."""
+class Resumable(OperatorInstance, Protocol):
+    """An instance that can be ended before a run is forked, and rebuilt in each copy of the run."""
 
     def suspend(self) -> bool:
         """End its process unnoticed by the cluster; return whether ``resume`` can follow."""
@@ -200,7 +200,7 @@ class Operator(Protocol):
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """Return the keyword arguments for ``Cluster`` that this operator needs."""
 
-    def life(self, stage: Stage) -> Life:
+    def life(self, stage: Stage) -> OperatorInstance:
         """Return a new instance of the operator, with no state from earlier ones."""
 
     def lines_missed(self) -> str:

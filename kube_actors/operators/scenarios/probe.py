@@ -13,7 +13,7 @@ from kube_actors.operators.checkpoints import Checkpoints
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import OperatorTest, Step, StepRejected, variant
 from kube_actors.operators.fields import Difference
-from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_lately
+from kube_actors.operators.goal import FAILING, outside_calls, unmet_goals, wrote_recently
 from kube_actors.operators.paths import ORACLE, compare_paths, has_consumed
 from kube_actors.operators.record import WARNINGS, Change, Record, is_custom
 from kube_actors.operators.scenarios.generation import OWN, Scenario, generate
@@ -147,7 +147,7 @@ class Prober:
         """Say why a confirmed difference from direct creation may be no bug, or return ""."""
         if calls := outside_calls(finding.record) - outside_calls(direct):
             return f"the update may need a real server: {', '.join(sorted(calls))}"
-        if FAILING in finding.text and not wrote_lately(finding.record, len(scenario.steps)):
+        if FAILING in finding.text and not wrote_recently(finding.record, len(scenario.steps)):
             return "it is not retried, so this may be only kopf's record of an undone change"
         if not self._is_offline and self._ignores_updates(scenario, finding.record):
             return "it ignores most updates, which may be intended"

@@ -30,7 +30,7 @@ class Recorder(Protocol):
     def elapsed_s(self) -> float:
         """The time since the run began."""
 
-    def hear(self, line: Traced) -> None:
+    def on_request(self, line: Traced) -> None:
         """Record a call."""
 
     def note(self, text: str) -> None:
@@ -123,9 +123,9 @@ class StandIns:
         call = Traced(at_s=at_s, verb=verb, resource=STAND_IN, name=pattern)
         effect, error = _EFFECTS.get(self.fault_at(call), ("", 0))
         if effect:
-            self._recorder.hear(evolve(call, fault=effect))
+            self._recorder.on_request(evolve(call, fault=effect))
         if effect != "lose-request":
-            self._recorder.hear(evolve(call, code=error if effect == "status" else code))
+            self._recorder.on_request(evolve(call, code=error if effect == "status" else code))
         if effect in ("", "lose-answer"):
             values = self._variables | {name: _text(value) for name, value in rule.set.items()}
             self._variables = {name: value for name, value in values.items() if value}

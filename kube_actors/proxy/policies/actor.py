@@ -7,7 +7,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import Actor, Address
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_in_thread_or_inline
 from kube_actors.api import Object
 from kube_actors.client import Client, Informer
 from kube_actors.network import NodeNetwork
@@ -53,9 +53,9 @@ async def run_network_policies(
             peers = [each for each in (*pods.values(), *others) if each.address]
             now = Policies(policies.values(), peers, dict(namespaces.values()))
             for node in nodes:
-                if (rules := await run_aside(partial(now.rules, *node.pod_cidrs))) != given.get(
-                    node
-                ):
+                if (
+                    rules := await run_in_thread_or_inline(partial(now.rules, *node.pod_cidrs))
+                ) != given.get(node):
                     await node.nft(rules)
                     given[node] = rules
             await news.wait()

@@ -133,7 +133,7 @@ class Ambient:
             patches.callback(self._stop)
             return patches.pop_all()
 
-    def turned(self) -> None:
+    def before_iteration(self) -> None:
         """Run the threads and timers that are due. It is called before each loop iteration."""
         run = self.state
         run.clock_reads = 0

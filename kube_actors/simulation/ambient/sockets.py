@@ -36,7 +36,7 @@ from kube_actors.simulation.determinism import Nondeterminism
 
 _INTERNET: Final = (socket.AF_INET, socket.AF_INET6)
 _PROTOCOLS: Final = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
-_REAL_IO: Final = ("accept", "connect", "recv", "send")
+_IO_METHOD_PREFIXES: Final = ("accept", "connect", "recv", "send")
 _WAKE_UP_CALLS: Final = ("_write_to_self", "_read_from_self")
 _simulated: Final["dict[int, SimulatedSocket]"] = {}
 """By the ``id`` of the standard socket."""
@@ -290,7 +290,11 @@ def _guard_real_io(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
 
 
 def _dispatching_method(name: str, real: Function) -> Function:
-    if name.startswith(_REAL_IO):
+    """Wrap the socket method ``name``, so that a simulated socket uses its simulated version.
+
+    Other sockets use ``real``, but their I/O is rejected inside a run.
+    """
+    if name.startswith(_IO_METHOD_PREFIXES):
         real = dispatcher(_guard_real_io, SIMULATOR, real)
 
     def dispatch(sock: socket.socket, *args: Any, **kwargs: Any) -> Any:

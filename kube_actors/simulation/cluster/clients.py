@@ -183,7 +183,7 @@ def register(name: str, value: int) -> Object:
     }
 
 
-async def watch_for_ever(client: Client, kind: str, checker: WatchChecker) -> None:
+async def watch_forever(client: Client, kind: str, checker: WatchChecker) -> None:
     """List and watch one resource until cancelled, going on where the last watch ended."""
     revision = ""
     while True:
@@ -207,5 +207,5 @@ def _record_watch_event(type: str, data: bytes, checker: WatchChecker) -> int:
     meta = orjson.loads(data)["metadata"]
     revision = int(meta["resourceVersion"])
     key = f"/registry/{checker.resource}/{meta.get('namespace') or '-'}/{meta.get('name')}"
-    checker.saw(revision, "" if type == "BOOKMARK" else key)
+    checker.on_event(revision, "" if type == "BOOKMARK" else key)
     return revision

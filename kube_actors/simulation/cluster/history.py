@@ -76,7 +76,7 @@ class History:
         """Note that a member restarts from its saved state, and applies later revisions again."""
         self.applied[member] = revision
 
-    def forgot(self, member: int, compacted: int) -> None:
+    def on_compacted(self, member: int, compacted: int) -> None:
         """Note that a member has compacted its history, and reports only what follows."""
         self.applied[member] = max(self.applied.get(member, FIRST_REVISION), compacted - 1)
 

@@ -32,17 +32,17 @@ QUIET_POLLS = 6
 class RecoveryState:
     """What ``recover`` needs in order to check that a cluster converges after its faults.
 
-    ``dead`` names the machines that stay down, and ``living`` has the numbers of the other masters.
-    ``settle`` runs the checks that waited for the store's history; all of them if its argument is
-    true. Each of ``expectations`` raises AssertionError until it is met, which may take
-    ``timeout_s``.
+    ``dead`` names the machines that stay down, and ``surviving_masters`` has the numbers of the
+    other masters. ``settle`` runs the checks that waited for the store's history; all of them if
+    its argument is true. Each of ``expectations`` raises AssertionError until it is met, which may
+    take ``timeout_s``.
     """
 
     history: History
     violations: Violations
     watches: Sequence[WatchChecker]
     dead: tuple[str, ...]
-    living: tuple[int, ...]
+    surviving_masters: tuple[int, ...]
     settle: Callable[[bool], None]
     expectations: tuple[Callable[[], Awaitable[None]], ...]
     timeout_s: float
@@ -83,7 +83,7 @@ def _convergence_problems(state: RecoveryState, target_revision: int) -> list[tu
     """Describe what has not converged, ignoring changes after revision ``target_revision``."""
     dead_nodes = tuple(name.removeprefix("node/") for name in state.dead)
     problems = unfinished(state.history, dead_nodes)
-    for member in state.living:
+    for member in state.surviving_masters:
         applied = state.history.applied.get(member, 0)
         if applied < target_revision:
             text = f"store/{member} is at revision {applied} of {target_revision}"
@@ -111,7 +111,7 @@ async def _unmet_expectations(state: RecoveryState) -> list[tuple[str, str]]:
 
 async def _check_steps(state: RecoveryState, actor: Actor) -> None:
     """Check ``steps-bounded``, using each member's own maximum since its start."""
-    for member in state.living:
+    for member in state.surviving_masters:
         try:
             status: MemberStatus = await actor.call(f"store/{member}", GetStatus(), timeout_s=5)
         except ActorError:
@@ -127,7 +127,7 @@ async def _compare_members(state: RecoveryState, actor: Actor) -> None:
     for _ in range(HASH_POLLS):
         # A member may be one sync or one compaction behind.
         await anyio.sleep(POLL_S)
-        responses = await hashes(actor, state.living, revision)
+        responses = await hashes(actor, state.surviving_masters, revision)
         digests = {
             member: f"{response.hash:x}" if isinstance(response, Hashed) else response
             for member, response in responses.items()

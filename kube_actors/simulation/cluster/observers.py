@@ -54,7 +54,7 @@ def observing(history: History, must_be_silent: Callable[[int], bool]) -> Iterat
 def _record(history: History, master: int, keyspace: Any) -> None:
     """Record the revisions applied since the last call, as far as the keyspace has them."""
     if history.applied[master] + 1 < keyspace.first_change:
-        history.forgot(master, keyspace.first_change)
+        history.on_compacted(master, keyspace.first_change)
     first, last = history.applied[master] + 1, keyspace.revision
     events = [
         event

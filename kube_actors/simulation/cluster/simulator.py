@@ -32,7 +32,7 @@ from kube_actors.simulation.cluster.clients import (
     Registers,
     open_client,
     register,
-    watch_for_ever,
+    watch_forever,
 )
 from kube_actors.simulation.cluster.coverage_points import COVERAGE_POINTS
 from kube_actors.simulation.cluster.faults import (
@@ -140,7 +140,10 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         self.clocks = ClockHistory()
         self.history = History(self.violations)
         gc_checker = OwnersKeep(self.history, self.violations)
-        self.network.listeners += [gc_checker.hear, WithinRights(self.violations).hear]
+        self.network.listeners += [
+            gc_checker.on_envelope,
+            WithinRights(self.violations).on_envelope,
+        ]
         self.history.listeners += [
             *history_checkers(self.history, self.violations),
             LeaseExclusive(self.violations, self.plan.timings.renew_deadline_s, self.clocks.true_s),
@@ -160,7 +163,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
         return self.network.digest
 
     @property
-    def living(self) -> tuple[int, ...]:
+    def surviving_masters(self) -> tuple[int, ...]:
         """The masters that are not dead for good."""
         masters = range(1, self.plan.shape.masters + 1)
         return tuple(number for number in masters if f"master/{number}" not in self.dead)
@@ -284,7 +287,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             self.violations,
             self.watches,
             self.dead,
-            self.living,
+            self.surviving_masters,
             lambda final: self.settle(final=final),
             tuple(partial(expectation, self) for expectation in self.plan.expectations),
             self.plan.settle_s,
@@ -308,7 +311,7 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
                         self._run_client,
                         name,
                         number,
-                        partial(watch_for_ever, kind=kind, checker=checker),
+                        partial(watch_forever, kind=kind, checker=checker),
                     )
                 if self.plan.registers:
                     client_name = f"client/register-{number}"

@@ -136,7 +136,7 @@ class LoggedNetwork(MemoryNetwork):
         assert self.recording is not None
         assert self._role_tracker is not None
         source, target = lane_of(envelope.source), lane_of(envelope.target)
-        kind = self._role_tracker.hear(envelope, source, step, sent_s)
+        kind = self._role_tracker.on_envelope(envelope, source, step, sent_s)
         if source != target:
             self.recording.message(step, sent_s, source, target, received_s, kind, fate=fate)
 

@@ -29,7 +29,7 @@ class RoleTracker:
         self._roles: dict[str, tuple[int, str]] = {}
         self._commits: dict[str, int] = {}
 
-    def hear(self, envelope: Envelope, lane: str, step: int, now_s: float) -> str:
+    def on_envelope(self, envelope: Envelope, lane: str, step: int, now_s: float) -> str:
         """Update the sender's role from one envelope, and return the envelope's label."""
         kind = KINDS[envelope.kind]
         if not envelope.frame.header:

@@ -64,7 +64,7 @@ STORE_COVERAGE_POINTS: Final[CoveragePoints] = {
     ),
     "store: watch overtaken": CoveragePoint(
         "a compaction overtakes a watch",
-        "store.watch.feeds:Feeds.overtaken",
+        "store.watch.feeds:Feeds.is_compacted",
         answered=_returned_truthy,
     ),
     "store: lease granted": CoveragePoint(

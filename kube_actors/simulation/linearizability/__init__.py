@@ -14,7 +14,7 @@ from kube_actors.simulation.linearizability.checker import (
 )
 from kube_actors.simulation.linearizability.edn import EdnError, read_value
 from kube_actors.simulation.linearizability.explanation import explain
-from kube_actors.simulation.linearizability.generated import falsified, right_history
+from kube_actors.simulation.linearizability.generated import linearizable_history, with_altered_read
 from kube_actors.simulation.linearizability.growing import AppendList, GrowingSet
 from kube_actors.simulation.linearizability.history import (
     Event,
@@ -30,6 +30,8 @@ from kube_actors.simulation.linearizability.serializable import Replay, Revision
 from kube_actors.simulation.linearizability.shrink import BadPart
 
 __all__ = [
+    "MODELS",
+    "REFUSED",
     "AppendList",
     "BadPart",
     "CasRegister",
@@ -41,10 +43,8 @@ __all__ = [
     "Judgement",
     "KeyValue",
     "Lock",
-    "MODELS",
     "Model",
     "Operation",
-    "REFUSED",
     "Register",
     "Replay",
     "RevisionRead",
@@ -54,11 +54,11 @@ __all__ = [
     "check",
     "check_operations",
     "explain",
-    "falsified",
+    "linearizable_history",
     "operations",
     "read_history",
     "read_value",
-    "right_history",
+    "with_altered_read",
 ]
 
 MODELS: dict[str, Model] = {

@@ -13,7 +13,7 @@ from attrs import define, evolve, field
 from kube_actors.simulation.linearizability.history import Event, Operation
 from kube_actors.simulation.linearizability.models import REFUSED, Model
 
-__all__ = ["falsified", "right_history"]
+__all__ = ["linearizable_history", "with_altered_read"]
 
 Draw = Callable[[Random, int], tuple[str, Any]]
 
@@ -139,7 +139,7 @@ class _Generator:
         )
 
 
-def right_history(
+def linearizable_history(
     model: Model,
     random: Random,
     *,
@@ -165,7 +165,7 @@ def right_history(
     return generator.events
 
 
-def falsified(model: Model, random: Random, events: list[Event]) -> list[Event]:
+def with_altered_read(model: Model, random: Random, events: list[Event]) -> list[Event]:
     """Give one completed read the result of another; it may still be correct by chance."""
     if model.name == "lock":  # It has no reads, so a failed operation succeeds instead.
         failed = [event for event in events if event.type == "fail"]

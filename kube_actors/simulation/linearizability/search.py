@@ -277,7 +277,11 @@ class Search:
         return list(needed.values())
 
     def _is_new(self, state: int) -> bool:
-        """Remember the configuration unless one with no more unknown operations used is known."""
+        """Record the current configuration; return False if a visited one subsumes it.
+
+        One subsumes another if they differ only in the operations of unknown outcome that they have
+        linearized, and its set of those is a subset of the other's. The sets are bit masks.
+        """
         key = (self._prefix_length, self._linearized_bits, state)
         used = self._unknown_bits
         seen_masks = self._seen.get(key)

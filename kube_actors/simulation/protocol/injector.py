@@ -98,7 +98,7 @@ class Injector(ABC):
             simulator.disk_s = lambda random, _: random.uniform(0, delay_s)
         if not active.links:
             for node in active.nodes:
-                self.strike(active, simulator.hosts[node])
+                self.apply_to_host(active, simulator.hosts[node])
         if stays_active:
             self._update(active)
             if restarts:
@@ -106,7 +106,7 @@ class Injector(ABC):
             elif entry.for_s is not None:
                 simulator.after(entry.end_s - simulator.now_s, self._heal, active)
 
-    def strike(self, active: ActiveFault, host: Host) -> None:
+    def apply_to_host(self, active: ActiveFault, host: Host) -> None:
         """Do to one host what happens once, when a fault begins."""
         simulator = self.simulator
         disk = host.disk

@@ -44,7 +44,7 @@ class History:
             self._report_mismatch(slot, f"is at revision {revision} but reported only {applied}")
         self.applied[slot] = max(applied, revision)
 
-    def forgot(self, slot: int, compacted: int) -> None:
+    def on_compacted(self, slot: int, compacted: int) -> None:
         """Note that a member has compacted its history, and reports only what follows."""
         self.applied[slot] = max(self.applied.get(slot, FIRST_REVISION), compacted - 1)
 
@@ -71,7 +71,8 @@ class History:
         ]:
             self._report_mismatch(
                 slot,
-                f"has {described(events)} at revision {revision}, another {described(recorded)}",
+                f"has {describe_events(events)} at revision {revision},"
+                f" another {describe_events(recorded)}",
             )
 
     def _add_version(self, event: Event) -> None:
@@ -122,6 +123,6 @@ def covers(key: bytes, end: bytes, candidate: bytes) -> bool:
     return candidate >= key and (end == b"\0" or candidate < end)
 
 
-def described(events: Sequence[Event]) -> str:
+def describe_events(events: Sequence[Event]) -> str:
     """Describe the changes of a revision for a report."""
     return ", ".join(f"{event.type} {event.kv.key.decode()}" for event in events) or "nothing"

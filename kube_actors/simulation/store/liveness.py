@@ -71,7 +71,7 @@ async def _probe_member(state: RecoveryState, slot: MemberSlot) -> str:
             write = await client.txn(Txn((), (Put(key, Blob(value)),)))
             read = await client.range(Range(key))
     except NoSpace as error:
-        await state.operator.make_room()
+        await state.operator.recover_from_nospace()
         return str(error) or "no space"
     except (ActorError, TimeoutError) as error:
         return f"a fresh write or read failed: {type(error).__name__} {error} {slot.error_text}"

@@ -112,7 +112,7 @@ class Operator:
             await self.client().compact(revision)
             self._on_compacted(revision)
 
-    async def make_room(self) -> None:
+    async def recover_from_nospace(self) -> None:
         """Do what etcd's manual says about a store that is full: compact, then end the alarm."""
         await self._run_ignoring_errors(lambda: self.compact(0))
         await self._run_ignoring_errors(self._disarm)

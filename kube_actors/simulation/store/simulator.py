@@ -41,7 +41,7 @@ from kube_actors.simulation.store.workloads import (
     Holder,
     RequestRecorder,
     Writer,
-    watch_for_ever,
+    watch_forever,
     watch_in_a_session,
 )
 from kube_actors.store import Compacted, StoreClient, Watch, WholeRevisions, member_address
@@ -170,7 +170,7 @@ class StoreSimulation(ActorSimulation):
             key_range = RANGES[number % len(RANGES)]
             checker = WatchChecker(client_name, *key_range, self.history, self.violations)
             self.watches.append(checker)
-            watch = watch_in_a_session if number % 2 else watch_for_ever
+            watch = watch_in_a_session if number % 2 else watch_forever
 
             async def run_watcher(
                 client_name: str,
@@ -224,7 +224,7 @@ class StoreSimulation(ActorSimulation):
                 try:
                     await self._watch_member(actor, slot)
                 except Compacted as error:
-                    self.history.forgot(slot.at, error.compact_revision)
+                    self.history.on_compacted(slot.at, error.compact_revision)
                     continue
                 except ActorError:
                     pass
@@ -261,7 +261,7 @@ class StoreSimulation(ActorSimulation):
                 self.violations.report("damage-refused", text, object=slot.address)
         if self.requests.full:
             self.requests.full = False
-            self.operator.start(self.operator.make_room)
+            self.operator.start(self.operator.recover_from_nospace)
 
     def _check_files(self) -> None:
         for slot in self.group.slots.values():

@@ -7,7 +7,7 @@ stored. Callers supply clocks, randomness and threads.
 
 from kube_actors.store.auth.accounts import Accounts, without_token_key
 from kube_actors.store.auth.authorization import Authorizer, check_command
-from kube_actors.store.auth.passwords import SALT_BYTES, UNUSABLE, hash_password, is_password
+from kube_actors.store.auth.passwords import SALT_BYTES, UNUSABLE, hash_password, password_matches
 from kube_actors.store.auth.queries import AuthQuery, respond_to_query
 from kube_actors.store.auth.ranges import PermittedRanges
 from kube_actors.store.auth.tokens import TTL_S, Tokens
@@ -23,7 +23,7 @@ __all__ = [
     "Tokens",
     "check_command",
     "hash_password",
-    "is_password",
+    "password_matches",
     "respond_to_query",
     "without_token_key",
 ]

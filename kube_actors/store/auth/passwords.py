@@ -21,7 +21,7 @@ def hash_password(password: str, salt: bytes) -> bytes:
     return _COST.pack(_LOG_N, _R, _P) + salt + _derive_key(password, salt, _LOG_N, _R, _P)
 
 
-def is_password(password: str, stored_hash: bytes) -> bool:
+def password_matches(password: str, stored_hash: bytes) -> bool:
     """Check a password against a stored hash. An empty or unusable hash matches nothing."""
     if len(stored_hash) <= _COST.size + SALT_BYTES:
         return False

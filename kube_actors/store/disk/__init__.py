@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from kube_actors._base.lazy import lazy_exports
 from kube_actors.store.disk.identity import (
-    ForgetfulKeeper,
+    HasIdentityStore,
     Identity,
     IdentityFile,
-    IdentityKeeper,
-    KeepsIdentity,
+    IdentityStore,
     SignsFiles,
+    VolatileIdentityStore,
 )
 from kube_actors.store.disk.memory_disk import MemoryDisk
 from kube_actors.store.disk.protocol import (
@@ -45,9 +45,6 @@ else:
     __getattr__ = lazy_exports(__name__)
 
 __all__ = [
-    "NewerFormat",
-    "reject_newer_files",
-    "unreadable",
     "BadFrame",
     "CorruptLog",
     "Disk",
@@ -58,21 +55,24 @@ __all__ = [
     "DiskShort",
     "FileDisk",
     "ForeignDisk",
-    "ForgetfulKeeper",
+    "HasIdentityStore",
     "Identity",
     "IdentityFile",
-    "IdentityKeeper",
-    "KeepsIdentity",
+    "IdentityStore",
     "LostLog",
     "MemoryDisk",
+    "NewerFormat",
     "Recovered",
     "SavesAtOnce",
     "SignsFiles",
     "StateSnapshot",
     "TimesSyncs",
     "TornTail",
+    "VolatileIdentityStore",
     "lock_directory",
     "pack_frame",
     "read_frames",
+    "reject_newer_files",
     "unlock_directory",
+    "unreadable",
 ]

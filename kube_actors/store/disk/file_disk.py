@@ -15,11 +15,11 @@ import anyio
 import attrs
 
 from kube_actors.actor import Histogram
-from kube_actors.actor.loop import run_aside, running_library, shortage
+from kube_actors.actor.loop import run_in_thread_or_inline, running_library, shortage
 from kube_actors.raft import Entry, HardState, SnapshotMetadata
 from kube_actors.store.disk.damage import flip_bit, wipe
 from kube_actors.store.disk.identity import Identity, IdentityFile
-from kube_actors.store.disk.owners import foreign, owner_of_log
+from kube_actors.store.disk.owners import foreign_disk_error, owner_of_log
 from kube_actors.store.disk.protocol import (
     CorruptLog,
     DiskFailed,
@@ -32,7 +32,7 @@ from kube_actors.store.disk.recovery import LogContents, entries_after_snapshot
 from kube_actors.store.disk.snapshot_files import read_newest_snapshot, write_snapshot
 from kube_actors.store.disk.sync_policy import SyncPolicy
 from kube_actors.store.disk.wal import WriteAheadLog, failure
-from kube_actors.store.gc_pause import without_collecting
+from kube_actors.store.gc_pause import gc_disabled
 
 T = TypeVar("T")
 
@@ -184,10 +184,12 @@ class FileDisk:
         try:
             identity = self.identity.load()
             log.owner = owner_of_log(self._path, identity)
-            with without_collecting():
+            with gc_disabled():
                 contents = log.recover()
             if contents is not None and identity.signed and log.owner is None:
-                raise foreign(contents.segments[-1].path, "does not record its owner", identity)
+                raise foreign_disk_error(
+                    contents.segments[-1].path, "does not record its owner", identity
+                )
             snapshot = read_newest_snapshot(self._path, log.log_id)
             _check_snapshot(self._path, contents, snapshot.metadata if snapshot else None)
             entries = list(contents.entries) if contents else []
@@ -213,7 +215,7 @@ class FileDisk:
 
     async def _run_in_thread(self, work: Callable[[], T]) -> T:
         try:
-            return await run_aside(work)
+            return await run_in_thread_or_inline(work)
         except DiskFailed as error:
             self._record_failure(error)
             raise

@@ -64,7 +64,7 @@ class Identity:
     signed: bool = False
 
 
-class IdentityKeeper(Protocol):
+class IdentityStore(Protocol):
     """Persistent storage for a member's ``Identity``, next to its log."""
 
     def load(self) -> Identity:
@@ -85,11 +85,11 @@ class IdentityKeeper(Protocol):
 
 
 @runtime_checkable
-class KeepsIdentity(Protocol):
+class HasIdentityStore(Protocol):
     """A disk that stores a member identity."""
 
     @property
-    def identity(self) -> IdentityKeeper:
+    def identity(self) -> IdentityStore:
         """The storage for this disk's member identity."""
 
 
@@ -104,7 +104,7 @@ class SignsFiles(Protocol):
         """Record the owner in the files and return the updated identity."""
 
 
-class ForgetfulKeeper:
+class VolatileIdentityStore:
     """Holds a member's identity in memory, for a disk that cannot store one.
 
     If such a disk is empty, it gets a new random ID (incarnation) at every start.

@@ -31,13 +31,13 @@ def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
         if is_segment or SNAPSHOT_NAME.fullmatch(path.name):
             owner = _read_owner(path, is_segment=is_segment)
             if owner not in (None, expected_owner):
-                raise foreign(path, f"was written by {owner}", identity)
+                raise foreign_disk_error(path, f"was written by {owner}", identity)
             if is_segment:
                 log_owner = owner or log_owner
     return log_owner
 
 
-def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
+def foreign_disk_error(path: Path, fact: str, identity: Identity) -> ForeignDisk:
     """Build the error for a file that does not belong to the member in whose directory it is.
 
     ``fact`` is the part of the message that says what is wrong with the file.

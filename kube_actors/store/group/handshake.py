@@ -150,7 +150,7 @@ class PeerHandshakes:
             self._fail(ForeignDisk(text))
         else:
             self._verified_peers[source] = reply.member
-            incarnation.agreed(reply.member, reply.incarnation)
+            incarnation.record_confirmation(reply.member, reply.incarnation)
             if incarnation.begun:
                 self.release()
 

@@ -24,7 +24,7 @@ from kube_actors.store.disk import (
     Disk,
     ForeignDisk,
     Identity,
-    IdentityKeeper,
+    IdentityStore,
     LostLog,
     Recovered,
     SignsFiles,
@@ -65,7 +65,7 @@ def is_restored(own_run_id: int, known_run_id: int) -> bool:
 
 
 def resume(
-    actor: Actor, config: MemberConfig, identity_store: IdentityKeeper, recovered: Recovered
+    actor: Actor, config: MemberConfig, identity_store: IdentityStore, recovered: Recovered
 ) -> Identity:
     """Load a disk's identity at startup, fill in what is missing, store it and return it.
 
@@ -111,7 +111,7 @@ class Incarnation:
     """
 
     def __init__(
-        self, config: MemberConfig, identity_store: IdentityKeeper, identity: Identity, run_id: int
+        self, config: MemberConfig, identity_store: IdentityStore, identity: Identity, run_id: int
     ) -> None:
         self._identity_store = identity_store
         self._identity = identity
@@ -165,7 +165,7 @@ class Incarnation:
         is_bootstrapping = bool(self.founders) and not self.begun
         return known not in (0, self.number) and (known > 0 or is_bootstrapping)
 
-    def agreed(self, founder: int, incarnation: int) -> None:
+    def record_confirmation(self, founder: int, incarnation: int) -> None:
         """Record that another initial member has confirmed that this member may bootstrap.
 
         It confirms if it knows of no earlier disk of this member. ``founder`` and ``incarnation``

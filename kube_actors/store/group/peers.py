@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from kube_actors.actor import message
 from kube_actors.raft import MAJORITY, ConfigState, QuorumSystem, quorum_of
-from kube_actors.store.state import belonging
+from kube_actors.store.state import all_members
 
 
 @message("store.greeting")
@@ -80,7 +80,7 @@ class Peers:
         """Track the members of a new Raft configuration from now on."""
         self._quorum = quorum_of(config, self._system)
         self._quorum_until_tick = -1
-        others = [member for member in belonging(config) if member != self._member]
+        others = [member for member in all_members(config) if member != self._member]
         # A new peer counts as reachable until it has had time to reply once.
         self._last_heard_tick = {
             member: self._last_heard_tick.get(member, self.ticks) for member in others

@@ -12,11 +12,11 @@ import attrs
 from kube_actors.actor import Actor, ActorError
 from kube_actors.store.client import StoreClient
 from kube_actors.store.config import MemberConfig
-from kube_actors.store.disk import DiskError, Identity, IdentityKeeper
+from kube_actors.store.disk import DiskError, Identity, IdentityStore
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.replica import Replica
 from kube_actors.store.messages import MemberInfo, MemberNotFound
-from kube_actors.store.state import belonging
+from kube_actors.store.state import all_members
 
 logger = logging.getLogger(__name__)
 
@@ -29,7 +29,7 @@ class CannotRebuild(DiskError):
 
 
 async def resolve_member_id(
-    actor: Actor, config: MemberConfig, identity_store: IdentityKeeper
+    actor: Actor, config: MemberConfig, identity_store: IdentityStore
 ) -> MemberConfig:
     """Return the configuration with the member ID replaced by the one stored on disk, if any.
 
@@ -103,14 +103,14 @@ async def _try_replace(actor: Actor, config: MemberConfig, client: StoreClient, 
 
 
 async def seek_promotion(
-    replica: Replica, addresses: AddressBook, identity_store: IdentityKeeper
+    replica: Replica, addresses: AddressBook, identity_store: IdentityStore
 ) -> None:
     """Request promotion to voter until it succeeds, then record that the rebuild is complete."""
     member_id, raft = replica.number, replica.raft
     while member_id not in replica.roster.config.voters:
         config = replica.roster.config
         await anyio.sleep(RETRY_S)
-        others = [member for member in belonging(config) if member != member_id]
+        others = [member for member in all_members(config) if member != member_id]
         if others and replica.applied.index and raft.leader:
             others.sort(key=lambda member: member != raft.leader)  # The leader first.
             peer_addresses = [addresses.address(member) for member in others]

@@ -21,7 +21,7 @@ from kube_actors.raft import Entry, EntryType
 from kube_actors.store.auth import AuthQuery, respond_to_query
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import StateSnapshot
-from kube_actors.store.gc_pause import without_collecting
+from kube_actors.store.gc_pause import gc_disabled
 from kube_actors.store.member.leases import Lessor
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.messages import (
@@ -166,7 +166,7 @@ class Applier:
         if len(self._queue) < MANY_ENTRIES:
             has_more = run_step(steps)
         else:
-            with without_collecting():
+            with gc_disabled():
                 has_more = run_step(steps)
         if not has_more:
             self._apply_steps = None

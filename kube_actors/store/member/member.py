@@ -20,7 +20,13 @@ from kube_actors.actor import Actor, Delivery, ReadMetrics, log_event
 from kube_actors.actor.loop import unwrap_single
 from kube_actors.raft import ConfigState, InstallSnapshot, Raft, RaftConfig
 from kube_actors.store.config import MemberConfig
-from kube_actors.store.disk import Disk, DiskError, ForgetfulKeeper, KeepsIdentity, Recovered
+from kube_actors.store.disk import (
+    Disk,
+    DiskError,
+    HasIdentityStore,
+    Recovered,
+    VolatileIdentityStore,
+)
 from kube_actors.store.group import (
     AddressBook,
     Change,
@@ -98,7 +104,9 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
         DiskError: The disk cannot be trusted.
         RaftError: A Raft invariant was violated.
     """
-    identity_store = disk.identity if isinstance(disk, KeepsIdentity) else ForgetfulKeeper()
+    identity_store = (
+        disk.identity if isinstance(disk, HasIdentityStore) else VolatileIdentityStore()
+    )
     config = await resolve_member_id(actor, config, identity_store)
     # Shielded: if the open were cancelled halfway, the disk would never be closed.
     with anyio.CancelScope(shield=True):

@@ -158,7 +158,7 @@ class Proposals:
             self.failed += 1
             yield pending, pending.sent_tick >= 0
 
-    def give_up(self, cutoff_tick: int, answering: int, members: int) -> None:
+    def fail_expired(self, cutoff_tick: int, answering: int, members: int) -> None:
         """Fail the proposals that were accepted at or before the tick ``cutoff_tick``.
 
         A proposal that was already sent fails with OutcomeUnknown, any other with NoQuorum.

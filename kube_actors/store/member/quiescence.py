@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from kube_actors.actor import Address, message
 from kube_actors.store.group import AddressBook, PeerHandshakes, Peers, Replica
-from kube_actors.store.state import belonging
+from kube_actors.store.state import all_members
 
 SETTLE_TIMEOUTS = 2
 """Election timeouts that a member stays awake after it started or woke."""
@@ -113,7 +113,7 @@ class Quiescence:
         if not (replica.config.quiesce and self._is_idle()):
             return False
         peer_ids = [
-            member for member in belonging(replica.raft.config_state) if member != replica.number
+            member for member in all_members(replica.raft.config_state) if member != replica.number
         ]
         self._peer_addresses = [self._addresses.address(peer_id) for peer_id in peer_ids]
         self.active = (
@@ -135,7 +135,7 @@ class Quiescence:
         # The leader also tracks removed members until they know of their removal.
         return (
             not status.transferee
-            and {peer.id for peer in status.peers} == set(belonging(status.config))
+            and {peer.id for peer in status.peers} == set(all_members(status.config))
             and all(peer.match_index == status.last_index for peer in status.peers)
         )
 

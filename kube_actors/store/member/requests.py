@@ -218,5 +218,5 @@ class Requests:
 
     def _fail_pending(self, cutoff_tick: int) -> None:
         reachable, voters = self._peers.answering, self._peers.voters
-        self._proposals.give_up(cutoff_tick, reachable, voters)
+        self._proposals.fail_expired(cutoff_tick, reachable, voters)
         self._reads.fail(cutoff_tick, NoQuorum(reachable, voters))

@@ -24,16 +24,16 @@ class Retention:
     """
 
     def __init__(self, config: MemberConfig) -> None:
-        self._half_bytes = config.history_bytes_max // 2
+        self._half_limit_bytes = config.history_bytes_max // 2
         self._keep_revisions = config.retention_revisions
         self._config = config
-        self._marked_revision = self._marked_bytes = 0
+        self._midpoint_revision = self._midpoint_bytes = 0
         """The revision at which the half to keep starts, and the history's size at that time."""
         self._proposed_revision = 0
 
     def due(self, keyspace: Keyspace, tick: int) -> int:
         """Return the revision to compact at now, or 0 if none is due. Called at every heartbeat."""
-        revision = self._due_by_size(keyspace) if self._half_bytes else 0
+        revision = self._due_by_size(keyspace) if self._half_limit_bytes else 0
         keep_revisions = self._keep_revisions
         if keep_revisions and self._config.comes_round(self._config.progress_ticks, tick):
             newest = keyspace.revision
@@ -42,17 +42,23 @@ class Retention:
         return revision
 
     def _due_by_size(self, keyspace: Keyspace) -> int:
-        """Return the revision at which the history's size calls for a compaction, or 0."""
+        """Return the revision at which the history's size calls for a compaction, or 0.
+
+        When the history reaches half of its limit, the current revision is saved as the midpoint.
+        Once the history has grown by another half, a compaction at the midpoint is due.
+        """
         if keyspace.untrimmed:
             # Compacted history that is not yet freed would inflate the size.
             return 0
         size = history_bytes(keyspace)
-        if self._marked_revision <= keyspace.compact_revision:
-            if size >= self._half_bytes:
-                self._marked_revision = keyspace.revision
-                self._marked_bytes = size
+        if self._midpoint_revision <= keyspace.compact_revision:
+            if size >= self._half_limit_bytes:
+                self._midpoint_revision = keyspace.revision
+                self._midpoint_bytes = size
             return 0
-        return self._marked_revision if size - self._marked_bytes >= self._half_bytes else 0
+        return (
+            self._midpoint_revision if size - self._midpoint_bytes >= self._half_limit_bytes else 0
+        )
 
     def mark_proposed(self, revision: int) -> bool:
         """Record a compaction proposal at a revision; return False if it was already proposed."""

@@ -16,7 +16,7 @@ from typing import Protocol
 import anyio
 
 from kube_actors import raft
-from kube_actors.actor.loop import run_aside, running_library
+from kube_actors.actor.loop import run_in_thread_or_inline, running_library
 from kube_actors.raft import Entry, HardState, Message, Ready
 from kube_actors.store.allocator import trim_heap
 from kube_actors.store.disk import Disk, DiskError, Recovered, SavesAtOnce, StateSnapshot
@@ -265,7 +265,7 @@ class Writer:
                 raft.Snapshot(metadata), keep_entries=self._entries_to_keep(metadata.index)
             )
         if old_bytes > GARBAGE_BYTES_MAX:
-            await run_aside(trim_heap)
+            await run_in_thread_or_inline(trim_heap)
 
     async def _persist_snapshot(self, snapshot: StateSnapshot) -> None:
         async with self._snapshot_lock:

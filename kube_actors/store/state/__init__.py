@@ -5,7 +5,7 @@ clock, disk or Raft node: the leader handles time, and ``encoding`` serializes s
 operations run in steps, so that other tasks can run in between.
 """
 
-from kube_actors.store.gc_pause import without_collecting
+from kube_actors.store.gc_pause import gc_disabled
 from kube_actors.store.state.alarms import grows
 from kube_actors.store.state.encoding import (
     BadSnapshot,
@@ -30,7 +30,7 @@ from kube_actors.store.state.roster import (
     FrozenRoster,
     Roster,
     RosterChange,
-    belonging,
+    all_members,
     change_of,
     encode_change,
 )
@@ -49,7 +49,7 @@ __all__ = [
     "RosterChange",
     "State",
     "Steps",
-    "belonging",
+    "all_members",
     "change_of",
     "check_grant",
     "check_range",
@@ -60,6 +60,7 @@ __all__ = [
     "decoding",
     "encode_change",
     "encode_state",
+    "gc_disabled",
     "grows",
     "merge_pages",
     "next_page_request",
@@ -68,5 +69,4 @@ __all__ = [
     "run",
     "run_cooperatively",
     "run_step",
-    "without_collecting",
 ]

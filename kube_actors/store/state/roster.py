@@ -49,7 +49,7 @@ class FrozenRoster:
     infos: tuple[MemberInfo, ...] = field(default=(), repr=False)
 
 
-def belonging(config: ConfigState) -> tuple[int, ...]:
+def all_members(config: ConfigState) -> tuple[int, ...]:
     """Return all members of a configuration, in order, whether they vote or not."""
     groups = (config.voters, config.voters_outgoing, config.learners, config.learners_next)
     return tuple(sorted({member for group in groups for member in group}))
@@ -97,10 +97,10 @@ class Roster:
     @property
     def highest(self) -> int:
         """The highest member ID ever assigned."""
-        return max((self._highest, *belonging(self.config)))
+        return max((self._highest, *all_members(self.config)))
 
     def __contains__(self, member: int) -> bool:
-        return member in belonging(self.config)
+        return member in all_members(self.config)
 
     def was_removed(self, member: int) -> bool:
         """Check whether this ID belonged to a member that has been removed."""
@@ -136,7 +136,7 @@ class Roster:
 
     def members(self) -> Members:
         """Return all members, sorted by ID."""
-        return Members(tuple(self.info(member) for member in belonging(self.config)))
+        return Members(tuple(self.info(member) for member in all_members(self.config)))
 
     def apply(self, entry: Entry) -> None:
         """Apply a committed configuration entry."""
@@ -146,7 +146,7 @@ class Roster:
             self._highest = max(highest, change.highest)
             if change.info is not None:
                 self._infos[change.info.id] = change.info
-        members = belonging(self.config)
+        members = all_members(self.config)
         self._infos = {member: info for member, info in self._infos.items() if member in members}
         self.started = {
             member: incarnation for member, incarnation in self.started.items() if member in members

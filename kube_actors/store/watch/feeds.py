@@ -27,7 +27,7 @@ STEP_WORK = 256
 
 
 @frozen
-class Interest:
+class WatchFilter:
     """A watch's key range and event filters."""
 
     key: bytes
@@ -37,7 +37,7 @@ class Interest:
     no_delete: bool
 
     @classmethod
-    def of(cls, watch: Watch) -> "Interest":
+    def of(cls, watch: Watch) -> "WatchFilter":
         """Return the range and filters of a watch request, without its start revision."""
         return cls(watch.key, watch.range_end, watch.prev_kv, watch.no_put, watch.no_delete)
 
@@ -95,7 +95,7 @@ class Watcher(Protocol):
 class Feed:
     """All watchers with the same range and filters."""
 
-    interest: Interest
+    watch_filter: WatchFilter
     watchers: dict[Watcher, None]
 
 
@@ -116,7 +116,7 @@ class Feeds:
         """The revision up to which all synced watchers were notified."""
         self.count = 0
         self._chunk_bytes = chunk_bytes
-        self._feeds: dict[Interest, Feed] = {}
+        self._feeds: dict[WatchFilter, Feed] = {}
         self._future_watchers: list[Watcher] = []
         """Watchers that start at a future revision."""
         self._pending_sends: list[Callable[[], None]] = []
@@ -124,14 +124,14 @@ class Feeds:
         self._notifying: Steps[None] | None = None
         self._reporting: Steps[None] | None = None
 
-    def feed_for(self, interest: Interest) -> Feed:
+    def feed_for(self, watch_filter: WatchFilter) -> Feed:
         """Return the group of watchers with this key range and filters, creating it if needed.
 
         The group is removed when its last watcher leaves.
         """
-        feed = self._feeds.get(interest)
+        feed = self._feeds.get(watch_filter)
         if feed is None:
-            feed = self._feeds[interest] = Feed(interest, {})
+            feed = self._feeds[watch_filter] = Feed(watch_filter, {})
         return feed
 
     def join(self, watcher: Watcher) -> None:
@@ -147,8 +147,8 @@ class Feeds:
             self.count -= 1
             if watcher in self._future_watchers:
                 self._future_watchers.remove(watcher)
-            if not feed.watchers and self._feeds.get(feed.interest) is feed:
-                del self._feeds[feed.interest]
+            if not feed.watchers and self._feeds.get(feed.watch_filter) is feed:
+                del self._feeds[feed.watch_filter]
 
     # -- synced watchers
 
@@ -186,7 +186,7 @@ class Feeds:
                     work = 0
                     yield
                 work += 1 + len(events) // 8
-                matching = feed.interest.choose(events)
+                matching = feed.watch_filter.choose(events)
                 watched = Watched(last_revision, tuple(matching))
                 recipients = list(feed.watchers) if matching or is_large else ()
                 for watcher in recipients:
@@ -213,7 +213,7 @@ class Feeds:
         events: list[Event] = []
         if not self._feeds:
             return first_revision, last_revision, events
-        needs_prev_kv = any(interest.prev_kv for interest in self._feeds)
+        needs_prev_kv = any(watch_filter.prev_kv for watch_filter in self._feeds)
         for revision in range(first_revision, last_revision + 1):
             if self.is_large(revision):
                 # A large revision is a batch of its own; watchers fetch its events in parts.
@@ -337,7 +337,7 @@ class Feeds:
 
     # -- unsynced watchers
 
-    def overtaken(self, watcher: Watcher) -> bool:
+    def is_compacted(self, watcher: Watcher) -> bool:
         """Check whether a lagging watcher's next revision has been compacted."""
         return watcher.next_revision < self.keyspace.compact_revision
 
@@ -348,7 +348,7 @@ class Feeds:
         large revision is returned alone; use the method ``parts`` to get it in pieces instead.
         """
         keyspace = self.keyspace
-        interest = watcher.feed.interest
+        watch_filter = watcher.feed.watch_filter
         events: list[Event] = []
         size = examined_changes = 0
         revision = watcher.next_revision - 1
@@ -361,8 +361,10 @@ class Feeds:
         ):
             revision += 1
             examined_changes += max(1, keyspace.changes_at(revision))
-            matching = interest.choose(
-                keyspace.changes(revision, interest.key, interest.range_end, interest.prev_kv)
+            matching = watch_filter.choose(
+                keyspace.changes(
+                    revision, watch_filter.key, watch_filter.range_end, watch_filter.prev_kv
+                )
             )
             if matching:
                 events += matching
@@ -376,22 +378,22 @@ class Feeds:
         An empty part is not to be sent; it only lets other tasks run. Ends early if the revision is
         compacted meanwhile.
         """
-        interest = watcher.feed.interest
+        watch_filter = watcher.feed.watch_filter
         revision = watcher.next_revision
         start = 0
         any_matched = False
         # A snapshot that is installed meanwhile holds the same changes of it, in the same order.
-        while not self.overtaken(watcher) and start < self.keyspace.changes_at(revision):
+        while not self.is_compacted(watcher) and start < self.keyspace.changes_at(revision):
             part = slice(start, start + STEP_EVENTS)
-            matching = interest.choose(
+            matching = watch_filter.choose(
                 self.keyspace.changes(
-                    revision, interest.key, interest.range_end, interest.prev_kv, part
+                    revision, watch_filter.key, watch_filter.range_end, watch_filter.prev_kv, part
                 )
             )
             yield WatchedPart(tuple(matching))
             start += STEP_EVENTS
             any_matched = any_matched or bool(matching)
-        if self.overtaken(watcher):
+        if self.is_compacted(watcher):
             return
         watcher.next_revision = revision + 1
         if any_matched:

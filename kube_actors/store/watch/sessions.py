@@ -32,7 +32,7 @@ from kube_actors.store.messages import (
     WatchSession,
 )
 from kube_actors.store.state import check_watch
-from kube_actors.store.watch.feeds import Feed, Feeds, Interest
+from kube_actors.store.watch.feeds import Feed, Feeds, WatchFilter
 from kube_actors.store.watch.fragments import items_of, split
 
 SessionRequest = WatchSession | SessionOpen | SessionCancel | SessionProgress
@@ -107,7 +107,7 @@ class Session:
         feeds = self._feeds
         watch = request.watch
         revision = feeds.keyspace.revision
-        feed = feeds.feed_for(Interest.of(watch))
+        feed = feeds.feed_for(WatchFilter.of(watch))
         start = watch.start_revision or revision + 1
         watcher = SessionWatcher(self, watch_id, feed, watch.progress_notify, start)
         self.watchers[watch_id] = watcher
@@ -128,7 +128,7 @@ class Session:
         self.controls.append(SessionItem(watch_id, SessionKind.CANCELED, revision))
         self._start_sender()
 
-    def ask_progress(self) -> None:
+    def request_progress(self) -> None:
         """Schedule a progress notification, sent once all of the stream's watches have caught
         up.
         """
@@ -224,7 +224,7 @@ class Session:
                 feeds.settle(watcher)
                 synced_count += 1
                 continue
-            if feeds.overtaken(watcher):
+            if feeds.is_compacted(watcher):
                 return [self._cancel_compacted(watcher)]
             group = [watcher, *self._pop_same_position(watcher)]
             if feeds.is_large(watcher.next_revision):
@@ -372,7 +372,7 @@ class WatchSessions:
         self, session: Session, request: SessionOpen | SessionCancel | SessionProgress
     ) -> int:
         if isinstance(request, SessionProgress):
-            session.ask_progress()
+            session.request_progress()
             return SESSION_WATCH
         # A client that opens and cancels without reading must not fill the memory.
         if len(session.controls) >= self._watchers_max:

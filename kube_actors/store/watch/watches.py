@@ -14,7 +14,7 @@ from kube_actors._base.frozen import define
 from kube_actors.actor import Delivery, Overloaded, StreamWriter
 from kube_actors.store.messages import Compacted, Watch, Watched
 from kube_actors.store.state import Keyspace
-from kube_actors.store.watch.feeds import Feed, Feeds, Interest
+from kube_actors.store.watch.feeds import Feed, Feeds, WatchFilter
 from kube_actors.store.watch.sessions import WatchSessions
 
 
@@ -81,7 +81,7 @@ class Watches:
         if feeds.count >= self._watchers_max:
             delivery.fail(Overloaded("too many watches"))
             return
-        feed = feeds.feed_for(Interest.of(request))
+        feed = feeds.feed_for(WatchFilter.of(request))
         writer = delivery.open()
         watcher = StreamWatcher(delivery, writer, feed, request.progress_notify, start, True, self)
         feeds.join(watcher)
@@ -122,7 +122,7 @@ class Watches:
         feeds = self._feeds
         try:
             while not feeds.caught_up(watcher):
-                if feeds.overtaken(watcher):
+                if feeds.is_compacted(watcher):
                     watcher.writer.close(Compacted(feeds.keyspace.compact_revision))
                     feeds.leave(watcher)
                     return

@@ -84,7 +84,9 @@ async def test_non_tls_client_affects_only_its_own_connection() -> None:
             stream = await SocketStream.from_socket(local)
             # A silent client times out without an error report.
             timeout_s = 30.0 if payload else 0.01
-            assert await secure(stream, context, timeout_s=timeout_s, trouble=errors.append) is None
+            assert (
+                await secure(stream, context, timeout_s=timeout_s, on_error=errors.append) is None
+            )
             assert len(errors) == error_count
             remote.settimeout(30)
             with suppress(ConnectionResetError):

@@ -103,7 +103,7 @@ def test_request_type_that_never_gets_a_reply_fails_the_search() -> None:
     assert (result.unanswered, result.passed) == (("write",), False)
 
 
-def test_walks_take_the_same_steps_as_the_search() -> None:
+def test_random_walks_and_exhaustive_search_compute_the_same_successors() -> None:
     driver = Subject("multi-paxos", 2, slow_disks=True).load()
     random = Random(0)
     assert isinstance(driver, Driver)

@@ -98,7 +98,7 @@ def test_first_chunk_probes_the_receive_window() -> None:
     assert [chunk.offset for chunk in sender.chunks()] == [100, 200]
 
 
-def test_bytes_in_flight_respect_both_windows() -> None:
+def test_bytes_in_flight_respect_the_sender_and_receiver_windows() -> None:
     sender = make_sender(window_bytes=400)
     sender.chunks()
     sender.on_reply(SnapshotChunkReply(2, 1, 3, 1, 100, 10_000))

@@ -9,7 +9,7 @@ from kube_actors.invariants import Violations
 from kube_actors.simulation import Fault, FaultSchedule
 from kube_actors.simulation.cluster import INVARIANTS, Change
 from kube_actors.simulation.cluster.checkers import ServiceAddresses
-from kube_actors.simulation.cluster.checkers.limits import RecentValues, most_pods, requests
+from kube_actors.simulation.cluster.checkers.limits import RecentValues, max_pods, requests
 from kube_actors.simulation.cluster.faults import Shape
 from kube_actors.simulation.cluster.scenarios import GENERAL, ClusterScenario
 
@@ -27,15 +27,15 @@ from kube_actors.simulation.cluster.scenarios import GENERAL, ClusterScenario
 def test_deployment_pod_limit_is_replicas_plus_max_surge(
     replicas: int, strategy: dict[str, Any], most: int
 ) -> None:
-    assert most_pods({"spec": {"replicas": replicas, "strategy": strategy}}) == most
+    assert max_pods({"spec": {"replicas": replicas, "strategy": strategy}}) == most
 
 
 def test_recent_maximum_ignores_values_older_than_the_staleness_window() -> None:
     recent = RecentValues()
     for revision, number in ((10, 7), (50, 2), (300, 3)):
-        recent.note("a", revision, number)
+        recent.record("a", revision, number)
     assert [recent.most("a", revision) for revision in (300, 600)] == [3, 3]
-    recent.note("a", 610, 1)
+    recent.record("a", 610, 1)
     assert recent.most("a", 620) == 3
     assert recent.most("b", 620) == 0
 

@@ -12,7 +12,7 @@ def events_from(*messages: tuple[int, object]) -> list[tuple[str, str, str, dict
     roles = RoleTracker(recording)
     for step, (member, message) in enumerate(messages):
         envelope = Envelope(TELL, f"store/{member}", "store/9", 0, encode(message))
-        assert roles.hear(envelope, f"store/{member}", step, 0.0) == type(message).__name__
+        assert roles.on_envelope(envelope, f"store/{member}", step, 0.0) == type(message).__name__
     return [(event.lane, event.kind, event.text, dict(event.data)) for event in recording.events]
 
 
@@ -39,8 +39,8 @@ def test_message_from_a_stale_term_does_not_change_the_role() -> None:
 
 def test_label_falls_back_to_the_envelope_kind_without_a_valid_message() -> None:
     roles = RoleTracker(Recording())
-    assert roles.hear(Envelope(CANCEL, "a", "b"), "a", 0, 0.0) == "cancel"
+    assert roles.on_envelope(Envelope(CANCEL, "a", "b"), "a", 0, 0.0) == "cancel"
     broken = Envelope(CALL, "a", "b", 1, Frame(b"\xc1", ()))
-    assert roles.hear(broken, "a", 0, 0.0) == "call"
+    assert roles.on_envelope(broken, "a", 0, 0.0) == "call"
     request = Envelope(CALL, "a", "b", 1, encode(raft.TimeoutNow(1, 2, 3)))
-    assert roles.hear(request, "a", 0, 0.0) == "call TimeoutNow"
+    assert roles.on_envelope(request, "a", 0, 0.0) == "call TimeoutNow"

@@ -25,10 +25,10 @@ from kube_actors.simulation.linearizability import (
     check,
     check_operations,
     explain,
-    falsified,
+    linearizable_history,
     operations,
     read_history,
-    right_history,
+    with_altered_read,
 )
 from kube_actors.simulation.linearizability.search import Search
 from kube_actors.simulation.linearizability.shrink import _Shrinker
@@ -77,9 +77,9 @@ def test_linearizability_verdict_matches_brute_force(
 ) -> None:
     model = STRICT if name == "strict" else MODELS[name]
     random = Random(seed)
-    events = right_history(model, random, clients=clients, operations=count, unknown=unknown)
+    events = linearizable_history(model, random, clients=clients, operations=count, unknown=unknown)
     if wrong:
-        events = falsified(model, random, events)
+        events = with_altered_read(model, random, events)
     history = operations(events, model)
     expected = is_linearizable_by_brute_force(history, model)
     assert expected or wrong
@@ -97,7 +97,10 @@ def test_linearizability_verdict_matches_brute_force(
 def test_both_verdicts_are_common_among_falsified_histories() -> None:
     verdicts = [
         check(
-            falsified(model, random, right_history(model, random, clients=3, operations=6)), model
+            with_altered_read(
+                model, random, linearizable_history(model, random, clients=3, operations=6)
+            ),
+            model,
         )
         for model in MODELS.values()
         for random in map(Random, range(40))
@@ -110,7 +113,7 @@ def test_both_verdicts_are_common_among_falsified_histories() -> None:
 def test_generated_linearizable_histories_are_accepted(name: str) -> None:
     model = MODELS[name]
     for seed in range(20):
-        events = right_history(model, Random(seed), clients=5, operations=150, unknown=0.05)
+        events = linearizable_history(model, Random(seed), clients=5, operations=150, unknown=0.05)
         assert check(events, model, steps_max=200_000).verdict is Verdict.LINEARIZABLE, seed
 
 
@@ -119,7 +122,7 @@ def test_relaxing_operations_preserves_linearizability(name: str) -> None:
     model = MODELS[name]
     for seed in range(100):
         random = Random(seed)
-        events = right_history(model, random, clients=4, operations=12, unknown=0.2)
+        events = linearizable_history(model, random, clients=4, operations=12, unknown=0.2)
         part = operations(events, model)
         shrinker = _Shrinker(model, lambda: False)
         for _ in range(4):
@@ -134,8 +137,8 @@ def test_shrunk_counterexample_is_minimal(name: str) -> None:
     minimal_count = 0
     for seed in range(30):
         random = Random(seed)
-        events = right_history(model, random, clients=4, operations=40, unknown=0.05)
-        bad = check(falsified(model, random, events), model).bad
+        events = linearizable_history(model, random, clients=4, operations=40, unknown=0.05)
+        bad = check(with_altered_read(model, random, events), model).bad
         if bad is None:
             continue
         if not bad.smallest:
@@ -181,7 +184,7 @@ def test_the_explanation_shows_the_stale_read_and_what_made_it_stale() -> None:
 
 def test_search_cache_keys_stay_small_for_a_long_history() -> None:
     """A cached configuration has bits for the open operations, not for the whole history."""
-    events = right_history(MODELS["register"], Random(1), clients=5, operations=20_000)
+    events = linearizable_history(MODELS["register"], Random(1), clients=5, operations=20_000)
     search = Search(MODELS["register"], operations(events, MODELS["register"]))
     assert search.advance(1_000_000) is True
     assert max(above.bit_length() for _, above, _ in search._seen) < 100

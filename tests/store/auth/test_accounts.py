@@ -11,7 +11,7 @@ from kube_actors.store.auth import (
     PermittedRanges,
     Tokens,
     hash_password,
-    is_password,
+    password_matches,
     without_token_key,
 )
 from kube_actors.store.disk import StateSnapshot
@@ -228,10 +228,10 @@ def test_recreated_user_does_not_inherit_tokens() -> None:
 def test_a_password_is_kept_as_a_salted_hash(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kube_actors.store.auth.passwords._LOG_N", 2)
     stored_hash = hash_password("päss", b"s" * 16)
-    assert is_password("päss", stored_hash)
-    assert not is_password("pass", stored_hash)
+    assert password_matches("päss", stored_hash)
+    assert not password_matches("pass", stored_hash)
     monkeypatch.setattr("kube_actors.store.auth.passwords._LOG_N", 3)
-    assert is_password("päss", stored_hash), "its cost lies beside it"
+    assert password_matches("päss", stored_hash), "its cost lies beside it"
     assert stored_hash != hash_password("päss", b"t" * 16)
-    assert not is_password("", b"")
-    assert not is_password("!", b"!")
+    assert not password_matches("", b"")
+    assert not password_matches("!", b"!")

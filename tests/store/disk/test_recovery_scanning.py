@@ -7,7 +7,7 @@ import pytest
 from kube_actors.actor import Blob, MalformedMessage
 from kube_actors.store import Put, Txn
 from kube_actors.store.disk.frames import written_bytes
-from kube_actors.store.gc_pause import without_collecting
+from kube_actors.store.gc_pause import gc_disabled
 from kube_actors.store.messages import Batch, Command, encode_batch, flat_parts, parts_within
 
 BLOCK = 1 << 16
@@ -36,14 +36,14 @@ def test_entry_payload_is_parsed_strictly_within_its_bounds() -> None:
 
 def test_nested_gc_pauses_restore_the_collector() -> None:
     assert gc.isenabled()
-    with without_collecting():
-        with pytest.raises(KeyError), without_collecting():
+    with gc_disabled():
+        with pytest.raises(KeyError), gc_disabled():
             raise KeyError
         assert not gc.isenabled()
     assert gc.isenabled()
     gc.disable()
     try:
-        with without_collecting():
+        with gc_disabled():
             pass
         assert not gc.isenabled()
     finally:

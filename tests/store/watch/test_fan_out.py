@@ -20,7 +20,7 @@ from kube_actors.store.watch.feeds import (
     STEP_WORK,
     Feed,
     Feeds,
-    Interest,
+    WatchFilter,
 )
 from kube_actors.store.watch.watches import StreamWatcher, Watches
 
@@ -79,7 +79,7 @@ class Group:
         self.state.apply(Command(1, 1, self._sequence, self._sequence, txn))
 
     def join(self, key: bytes = b"k", start: int = 0) -> Reader:
-        feed = self.feeds.feed_for(Interest.of(Watch(key)))
+        feed = self.feeds.feed_for(WatchFilter.of(Watch(key)))
         reader = Reader(self.feeds, feed, start or self.state.keyspace.revision + 1)
         self.feeds.join(reader)
         self.readers.append(reader)
@@ -207,7 +207,7 @@ def test_compaction_during_fan_out_drops_no_event_silently() -> None:
     for reader in group.readers:
         assert reader.seen == [2]
         assert reader.behind
-        assert group.feeds.overtaken(reader)
+        assert group.feeds.is_compacted(reader)
 
 
 def test_history_is_scanned_in_bounded_batches(
@@ -252,7 +252,7 @@ async def test_catching_up_watcher_yields_to_other_tasks() -> None:
             sent.append(iterations)
 
     watches = Watches(state.keyspace, lambda *_: None, 10)
-    feed = watches._feeds.feed_for(Interest.of(Watch(b"k")))
+    feed = watches._feeds.feed_for(WatchFilter.of(Watch(b"k")))
     stream: Any = UnboundedStream()
     delivery: Any = None
     watcher = StreamWatcher(delivery, stream, feed, False, 2, True, watches)

@@ -36,7 +36,7 @@ class ReadWaiter:
             except BlockingIOError:
                 continue
 
-    def put_off(self, callback: Callable[[], None] | None) -> None:
+    def when_readable(self, callback: Callable[[], None] | None) -> None:
         """Wait for input without a task: call ``callback`` once, when there may be data to read.
 
         The callback may start a task that reads. On trio it is called immediately. Passing None
@@ -84,7 +84,7 @@ class _AsyncioReadWaiter(ReadWaiter):
             result, self._result = result[:max_bytes], result[max_bytes:]
         return result
 
-    def put_off(self, callback: Callable[[], None] | None) -> None:
+    def when_readable(self, callback: Callable[[], None] | None) -> None:
         if callback is not None and self._result is not None:
             callback()
             return

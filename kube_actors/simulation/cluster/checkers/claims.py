@@ -59,7 +59,7 @@ def users(history: History, claim: Object) -> list[str]:
     ]
 
 
-def tokenless(history: History) -> list[str]:
+def unreconciled_token_secrets(history: History) -> list[str]:
     """Name every Secret that waits for its token, or that outlived its account."""
     accounts = history.of("core/serviceaccounts").values()
     uids = {account["metadata"]["uid"] for account in accounts}

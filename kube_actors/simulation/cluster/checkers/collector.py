@@ -19,7 +19,7 @@ FOREGROUND = "foregroundDeletion"
 class OwnersKeep:
     """Checks ``dependents-stay``: the garbage collector deletes no object whose owner lives.
 
-    Pass every network message to ``hear``, and call the instance with each change of the store.
+    Pass every network message to ``on_envelope``, and call the instance with each store change.
     """
 
     def __init__(self, history: History, violations: Violations) -> None:
@@ -28,7 +28,7 @@ class OwnersKeep:
         self._deleters_by_uid: dict[str, str] = {}
         self.checked = 0
 
-    def hear(self, envelope: Envelope) -> None:
+    def on_envelope(self, envelope: Envelope) -> None:
         """Record a garbage collector's delete request."""
         if envelope.kind != CALL or not envelope.source.startswith(COLLECTOR):
             return

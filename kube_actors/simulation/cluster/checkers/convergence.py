@@ -5,10 +5,10 @@ dead node cannot terminate, so it and whatever waits for it are exempt. So are p
 node, and their owners.
 """
 
-from kube_actors.simulation.cluster.checkers.claims import CLAIMS, tokenless, users
+from kube_actors.simulation.cluster.checkers.claims import CLAIMS, unreconciled_token_secrets, users
 from kube_actors.simulation.cluster.checkers.invariants import orphans
 from kube_actors.simulation.cluster.checkers.limits import load, requests
-from kube_actors.simulation.cluster.checkers.quotas import miscounted
+from kube_actors.simulation.cluster.checkers.quotas import miscounted_quotas
 from kube_actors.simulation.cluster.history import History, Object
 
 
@@ -27,8 +27,8 @@ def unfinished(history: History, dead_nodes: tuple[str, ...]) -> list[tuple[str,
         *_endpoint_problems(history, dead_nodes),
         *_still_terminating(history, dead_nodes),
         *_outlived_namespace(history),
-        *miscounted(history),
-        *tokenless(history),
+        *miscounted_quotas(history),
+        *unreconciled_token_secrets(history),
     ]
     return problems + [("controllers-converge", text) for text in unconverged]
 

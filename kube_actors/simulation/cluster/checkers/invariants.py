@@ -12,7 +12,7 @@ from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
 
 PODS = "core/pods"
-SETS = "apps/replicasets"
+REPLICA_SETS = "apps/replicasets"
 DEPLOYMENTS = "apps/deployments"
 DESIRED = "deployment.kubernetes.io/desired-replicas"
 STALE_REVISIONS = 200
@@ -56,7 +56,7 @@ class RolloutAvailability:
     def __call__(self, change: Change) -> None:
         if change.resource == DEPLOYMENTS and change.object is not None:
             self._record_sample(self._recent_min_available, change, _min_available(change.object))
-        elif change.resource == SETS and change.object is not None:
+        elif change.resource == REPLICA_SETS and change.object is not None:
             if change.before is not None and change.before["metadata"]["uid"] == _uid(change):
                 self._check(change, change.before, change.object)
             available = int((change.object.get("status") or {}).get("availableReplicas") or 0)
@@ -123,7 +123,7 @@ class RolloutAvailability:
         uid = deployment["metadata"]["uid"]
         return [
             obj
-            for obj in self._history.of(SETS).values()
+            for obj in self._history.of(REPLICA_SETS).values()
             if any(owner["uid"] == uid for owner in obj["metadata"].get("ownerReferences") or ())
         ]
 

@@ -13,7 +13,7 @@ from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.checkers.invariants import (
     DEPLOYMENTS,
     PODS,
-    SETS,
+    REPLICA_SETS,
     STALE_REVISIONS,
 )
 from kube_actors.simulation.cluster.history import Change, History, Object
@@ -30,7 +30,7 @@ class RecentValues:
     def __init__(self) -> None:
         self._samples: dict[str, deque[tuple[int, int]]] = {}
 
-    def note(self, uid: str, revision: int, number: int) -> None:
+    def record(self, uid: str, revision: int, number: int) -> None:
         """Record a value at a revision, in order, and drop values that no view can still show."""
         samples = self._samples.setdefault(uid, deque())
         samples.append((revision, number))
@@ -58,14 +58,15 @@ class RolloutSurge:
         self._recent_limits = RecentValues()
 
     def __call__(self, change: Change) -> None:
+        """Record a Deployment's pod limit, or check it if one of its ReplicaSets has grown."""
         obj = change.object
         if obj is None:
             return
         if change.resource == DEPLOYMENTS:
-            self._recent_limits.note(_uid(obj), change.revision, most_pods(obj))
-        elif change.resource == SETS:
+            self._recent_limits.record(_uid(obj), change.revision, max_pods(obj))
+        elif change.resource == REPLICA_SETS:
             before = change.before if change.before and _uid(change.before) == _uid(obj) else None
-            self._recent_limits.note(_uid(obj), change.revision, _replicas(obj))
+            self._recent_limits.record(_uid(obj), change.revision, _replicas(obj))
             if _replicas(obj) > (0 if before is None else _replicas(before)):
                 self._check_replica_set(change, obj)
 
@@ -79,7 +80,7 @@ class RolloutSurge:
             return
         total = sum(
             _replicas(other)
-            for other in self._history.of(SETS).values()
+            for other in self._history.of(REPLICA_SETS).values()
             if _controller(other).get("uid") == owner["uid"]
         )
         limit = self._recent_limits.most(owner["uid"], change.revision)
@@ -106,7 +107,7 @@ class JobParallelism:
             return
         if change.resource == JOBS:
             parallelism = int((obj.get("spec") or {}).get("parallelism", 1))
-            self._recent_limits.note(_uid(obj), change.revision, parallelism)
+            self._recent_limits.record(_uid(obj), change.revision, parallelism)
         elif change.resource == PODS and change.before is None:
             self._check(change, obj)
 
@@ -182,7 +183,9 @@ def load(history: History, node: Object) -> dict[str, tuple[float, float]]:
     """Return a node's requested and allocatable resources; CPU is in cores."""
     allocatable = (node.get("status") or {}).get("allocatable") or {}
     name = node["metadata"]["name"]
-    pods = [pod for pod in history.of(PODS).values() if node_of(pod) == name and not is_over(pod)]
+    pods = [
+        pod for pod in history.of(PODS).values() if node_of(pod) == name and not is_terminal(pod)
+    ]
     requested: dict[str, float] = {"pods": len(pods)}
     for pod in pods:
         for resource, amount in requests(pod).items():
@@ -203,7 +206,7 @@ def requests(pod: Object) -> dict[str, float]:
     return requested
 
 
-def most_pods(deployment: Object) -> int:
+def max_pods(deployment: Object) -> int:
     """Return a Deployment's pod limit: replicas plus maxSurge rounded up; 0 without replicas."""
     spec = deployment.get("spec") or {}
     replicas = int(spec.get("replicas", 1))
@@ -228,11 +231,11 @@ def _active_pods(history: History, uid: str) -> list[Object]:
         for pod in history.of(PODS).values()
         if _controller(pod).get("uid") == uid
         and not pod["metadata"].get("deletionTimestamp")
-        and not is_over(pod)
+        and not is_terminal(pod)
     ]
 
 
-def is_over(pod: Object) -> bool:
+def is_terminal(pod: Object) -> bool:
     """Return True if a pod is in a terminal phase."""
     return (pod.get("status") or {}).get("phase") in _TERMINAL_PHASES
 

@@ -6,7 +6,7 @@ which the history does not show.
 
 from kube_actors.api import parse_quantity
 from kube_actors.invariants import Violations
-from kube_actors.simulation.cluster.checkers.limits import is_over, requests
+from kube_actors.simulation.cluster.checkers.limits import is_terminal, requests
 from kube_actors.simulation.cluster.history import Change, History, Object
 
 QUOTAS = "core/resourcequotas"
@@ -53,7 +53,7 @@ class QuotaKept:
                 self._violations.report("quota-kept", text)
 
 
-def miscounted(history: History) -> list[str]:
+def miscounted_quotas(history: History) -> list[str]:
     """List the quotas whose status has wrong limits or wrong usage."""
     problems = []
     for key, quota in history.of(QUOTAS).items():
@@ -95,7 +95,7 @@ def _actual_usage(history: History, quota: Object, limit: str) -> float:
     ]
     if limit != _CPU_REQUESTS:
         return float(len(objects))
-    active_pods = [pod for pod in objects if not is_over(pod) and not _is_terminating(pod)]
+    active_pods = [pod for pod in objects if not is_terminal(pod) and not _is_terminating(pod)]
     return round(sum(requests(pod).get("cpu", 0.0) for pod in active_pods), 6)
 
 

@@ -26,13 +26,13 @@ _NON_RBAC_DENIALS: Final = (
 class WithinRights:
     """Checks ``components-within-rights``: RBAC denies no request of a cluster component.
 
-    Pass every network message to ``hear``.
+    Pass every network message to ``on_envelope``.
     """
 
     def __init__(self, violations: Violations) -> None:
         self._violations = violations
 
-    def hear(self, envelope: Envelope) -> None:
+    def on_envelope(self, envelope: Envelope) -> None:
         """Check one response of an apiserver."""
         if not envelope.source.startswith("apiserver/"):
             return

@@ -10,7 +10,7 @@ from typing import Any
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.checkers.invariants import PODS
-from kube_actors.simulation.cluster.checkers.limits import NODES, is_over, node_of
+from kube_actors.simulation.cluster.checkers.limits import NODES, is_terminal, node_of
 from kube_actors.simulation.cluster.history import Change, History, Object
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
@@ -48,7 +48,7 @@ class RequiredRules:
             if (
                 not other_node_name
                 or other["metadata"]["uid"] == pod["metadata"]["uid"]
-                or is_over(other)
+                or is_terminal(other)
             ):
                 continue
             peer = other["metadata"]["name"]

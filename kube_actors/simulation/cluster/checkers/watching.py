@@ -29,7 +29,7 @@ class WatchChecker:
         self.revision = revision
         self._list_revision = revision
 
-    def saw(self, revision: int, key: str) -> None:
+    def on_event(self, revision: int, key: str) -> None:
         """Queue a watch event that the client received; an empty ``key`` means a bookmark."""
         if revision < self.revision:
             self._report(f"{key or 'a bookmark'} at revision {revision} after {self.revision}")

@@ -13,7 +13,7 @@ LONER = {"loner": "yes"}
 GAP_S = 0.4
 
 
-def loner(name: str) -> Object:
+def anti_affinity_pod(name: str) -> Object:
     """Return a pod with required anti-affinity to its own label."""
     term = {"labelSelector": {"matchLabels": LONER}, "topologyKey": "kubernetes.io/hostname"}
     required = {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
@@ -31,7 +31,7 @@ async def run_anti_affinity_pods(simulation: ClusterSimulation) -> None:
                 for name in names:
                     try:
                         if verb == "create":
-                            await client.create(loner(name))
+                            await client.create(anti_affinity_pod(name))
                         else:
                             await client.delete("pods", name, NAMESPACE, grace_period_s=0)
                     except (StatusError, ActorError):

@@ -97,7 +97,7 @@ class RaftInjector(Injector):
         else:
             super().begin(active)
 
-    def strike(self, active: ActiveFault, host: Host) -> None:
+    def apply_to_host(self, active: ActiveFault, host: Host) -> None:
         """Carry out the operations that only Raft has."""
         group = self.group
         administrator = self.group.administrator
@@ -114,7 +114,7 @@ class RaftInjector(Injector):
                 self.erase(host)
                 group.retire(host)
             case _:
-                super().strike(active, host)
+                super().apply_to_host(active, host)
 
     def change_membership(self, change: str, node: int) -> None:
         """Request a change through the administrator, which starts a spare member for it."""

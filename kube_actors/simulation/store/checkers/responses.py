@@ -11,7 +11,7 @@ from operator import eq, gt, lt, ne
 from attrs import frozen
 
 from kube_actors.invariants import Violations
-from kube_actors.simulation.store.history import History, described
+from kube_actors.simulation.store.history import History, describe_events
 from kube_actors.store import (
     Compare,
     CompareResult,
@@ -157,7 +157,7 @@ class ResponseChecker:
         if stored != written:
             keys = b", ".join(written).decode()
             text = f"{call.client} got {keys} at revision {call.revision}"
-            text += f", which changed {described(events)}"
+            text += f", which changed {describe_events(events)}"
             self._violations.report("write-kept", text, object=call.client)
 
     def _evaluate_compare(self, compare: Compare, revision: int) -> bool:

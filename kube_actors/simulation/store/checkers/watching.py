@@ -6,7 +6,7 @@ Pure. A watch may run ahead of the history, so items wait here until it has caug
 from collections import deque
 
 from kube_actors.invariants import Violations
-from kube_actors.simulation.store.history import History, covers, described
+from kube_actors.simulation.store.history import History, covers, describe_events
 from kube_actors.store import Event
 
 
@@ -31,7 +31,7 @@ class WatchChecker:
         """Note that the client has listed again, and resumes after that revision."""
         self.revision = max(self.revision, revision)
 
-    def saw(self, revision: int, events: tuple[Event, ...]) -> None:
+    def on_event(self, revision: int, events: tuple[Event, ...]) -> None:
         """Queue a watch item, which claims that all events up to ``revision`` were delivered."""
         if revision < self.revision and not events:
             # A progress notice from another member, which lags behind.
@@ -47,8 +47,8 @@ class WatchChecker:
             if [(event.type, event.kv) for event in events] != [
                 (event.type, event.kv) for event in expected
             ]:
-                text = f"{self.name} was shown {described(events)} after revision {after}, up to"
-                text += f" {revision}: there was {described(expected)}"
+                text = f"{self.name} was shown {describe_events(events)} after revision {after},"
+                text += f" up to {revision}: there was {describe_events(expected)}"
                 self._violations.report("watch-complete", text, object=self.name)
 
     def missing(self, revision: int) -> bool:

@@ -39,14 +39,14 @@ def bootstraps_after_timeout(patch: Patch) -> None:
 def bootstraps_after_one_reply(patch: Patch) -> None:
     """An initial member starts as soon as one other member reports no earlier incarnation."""
 
-    def agreed(self: Any, founder: int, number: int) -> None:
+    def record_confirmation(self: Any, founder: int, number: int) -> None:
         if not self.begun:
             hashes = {founder: number, self._member: self.number}
             founders = tuple(hashes.get(member_id, 0) for member_id in self.founders)
             self._identity = attrs.evolve(self._identity, begun=True, founders=founders)
             self._identity_store.keep(self._identity)
 
-    patch.setattr(incarnation.Incarnation, "agreed", agreed)
+    patch.setattr(incarnation.Incarnation, "record_confirmation", record_confirmation)
 
 
 def forgets_peer_incarnations(patch: Patch) -> None:

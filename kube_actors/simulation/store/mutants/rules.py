@@ -74,11 +74,11 @@ def unsynced_watch_skips_events(patch: Patch) -> None:
 def watches_past_a_compaction(patch: Patch) -> None:
     """A watch that a compaction has overtaken gets no error, and continues after it."""
 
-    def overtaken(self: Any, watcher: Any) -> bool:
+    def is_compacted(self: Any, watcher: Any) -> bool:
         watcher.next_revision = max(watcher.next_revision, self.keyspace.compact_revision)
         return False
 
-    patch.setattr(feeds.Feeds, "overtaken", overtaken)
+    patch.setattr(feeds.Feeds, "is_compacted", is_compacted)
 
 
 def reads_compacted_revision(patch: Patch) -> None:

@@ -6,7 +6,7 @@ checkers.
 
 from kube_actors.simulation.store.workloads.holders import Holder
 from kube_actors.simulation.store.workloads.requests import RequestRecorder
-from kube_actors.simulation.store.workloads.watchers import watch_for_ever, watch_in_a_session
+from kube_actors.simulation.store.workloads.watchers import watch_forever, watch_in_a_session
 from kube_actors.simulation.store.workloads.writers import Writer
 
-__all__ = ["Holder", "RequestRecorder", "Writer", "watch_for_ever", "watch_in_a_session"]
+__all__ = ["Holder", "RequestRecorder", "Writer", "watch_forever", "watch_in_a_session"]

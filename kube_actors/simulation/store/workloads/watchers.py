@@ -12,7 +12,7 @@ from kube_actors.store import Compacted, Event, SessionKind, StoreClient, Watch
 RETRY_S = 0.1
 
 
-async def watch_for_ever(
+async def watch_forever(
     client: StoreClient, checker: WatchChecker, random: Random, violations: Violations
 ) -> None:
     """Watch until cancelled, disconnecting and resuming now and then."""
@@ -24,7 +24,7 @@ async def watch_for_ever(
                 async with client.watch(request) as items:
                     await anext(items)
                     async for item in items:
-                        checker.saw(item.revision, item.events)
+                        checker.on_event(item.revision, item.events)
         except Compacted as error:
             _resume_after_compaction(checker, start, error.compact_revision, violations)
         except ActorError:
@@ -51,7 +51,7 @@ async def watch_in_a_session(
                         if item.kind is SessionKind.EVENTS:
                             events += item.events
                             if not item.fragment:
-                                checker.saw(item.revision, events)
+                                checker.on_event(item.revision, events)
                                 events = ()
                         elif item.kind is SessionKind.CANCELED:
                             _resume_after_compaction(
