@@ -65,13 +65,22 @@ def field_text(field: FieldSpec) -> str:
     return f"`{field.name}{default}` {field.meaning}"
 
 
+def targets_text(spec: FaultSpec) -> str:
+    if not any(target.endswith("-sim") for target in spec.targets):
+        return ", ".join(spec.targets)
+    # For these faults, the catalogue names simulations in place of kinds of target.
+    if not any(field.name == "targets" for field in spec.fields):
+        return "none"
+    return "[the simulation's](simulation.md#replay-with-catalogue-faults)"
+
+
 def row(spec: FaultSpec, supported: Mapping[str, Collection[str]]) -> str:
     fields = (each for each in spec.fields if each.meaning and each.name != "targets")
     cells = (
         f"`{spec.name}`",
         spec.meaning + " Momentary." * (not spec.lasting),
         "<br>".join(map(field_text, fields)),
-        ", ".join(spec.targets),
+        targets_text(spec),
         ", ".join(name for name, faults in supported.items() if spec.name in faults),
     )
     return f"| {' | '.join(cell.replace('|', '&#124;') for cell in cells)} |"

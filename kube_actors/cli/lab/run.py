@@ -136,7 +136,8 @@ def _print_summary(summary: "Summary", clients: int | None) -> str | None:
         problem = f"{summary.seeds} seeds, but no {' or '.join(summary.unanswered)} got a reply"
         echo(problem)
         return problem
-    echo(f"{summary.seeds} seeds, {summary.completed:,} completed requests, no violation")
+    noun = "seed" if summary.seeds == 1 else "seeds"
+    echo(f"{summary.seeds} {noun}, {summary.completed:,} completed requests, no violation")
     if stalled := summary.stalled:
         listed = ", ".join(map(str, stalled[:10])) + ", …" * (len(stalled) > 10)
         echo(f"warning: no request completed after the faults had ended in these seeds: {listed}")
