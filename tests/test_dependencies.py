@@ -72,10 +72,10 @@ def moved(tmp_path):
     (tmp_path / "sitecustomize.py").write_text(
         "import trio.testing, anyio._backends._asyncio as backend\n"
         "del trio.testing.MockClock._autojump\n"
-        "hidden = backend._threadpool_workers\n"
-        "del backend._threadpool_workers\n"
+        "hidden = backend._threadpool\n"
+        "del backend._threadpool\n"
         "import builtins\n"
-        "builtins._threadpool_workers = hidden  # anyio itself still finds it\n"
+        "builtins._threadpool = hidden  # anyio itself still finds it\n"
     )
     return tmp_path
 

@@ -26,15 +26,21 @@ HOOKS: Final = {
         "trio.testing:MockClock._autojump",
     ),
     "asyncio": (
-        "anyio._backends._asyncio:_threadpool_workers",
-        "anyio._backends._asyncio:_threadpool_idle_workers",
+        "anyio._backends._asyncio:WorkerThreadPool.submit",
+        "anyio._backends._asyncio:_threadpool.workers",
         "anyio._backends._asyncio:CancelScope._deliver_cancellation",
     ),
 }
 """By backend. ``Deadlines`` and ``CancelScope`` stand for the ``id`` and ``set`` that they call,
 which ``determinism`` replaces in their modules."""
 
-TESTED: Final = {"trio": "0.35", "anyio": "4.16"}
+_BEFORE_ANYIO_4_17: Final = {
+    "anyio._backends._asyncio:WorkerThreadPool.submit": "_threadpool_idle_workers",
+    "anyio._backends._asyncio:_threadpool.workers": "_threadpool_workers",
+}
+"""The names in the same module that serve in place of these hooks."""
+
+TESTED: Final = {"trio": "0.35", "anyio": "4.17"}
 """The newest releases that are known to have the hooks."""
 
 
@@ -46,13 +52,21 @@ def check_hooks(backend: str) -> None:
         DependencyError: The installed trio or anyio lacks a hook.
     """
     for hook in HOOKS.get(backend, ()):
-        try:
-            resolve_name(hook)
-        except (ImportError, AttributeError):
+        module, _, name = hook.partition(":")
+        earlier_hook = f"{module}:{_BEFORE_ANYIO_4_17.get(hook, name)}"
+        if not (_exists(hook) or _exists(earlier_hook)):
             library = hook.partition(".")[0]
             raise DependencyError(
                 f"virtual time does not work with {library} {version(library)}, which has no "
                 f"{hook.replace(':', '.')}: pip install '{library}~={TESTED[library]}.0'. "
                 "Clusters on real time are not affected",
                 name=library,
-            ) from None
+            )
+
+
+def _exists(hook: str) -> bool:
+    try:
+        resolve_name(hook)
+    except (ImportError, AttributeError):
+        return False
+    return True

@@ -13,6 +13,7 @@ from typing import Any
 import trio
 import trio.testing
 
+from kube_actors._base.worker_threads import OwnWorkersLoop
 from kube_actors.simulation.private_hooks import check_hooks
 
 THREAD_POLL_S = 0.0002
@@ -44,7 +45,7 @@ class _Selector:
         return []
 
 
-class VirtualTimeLoop(asyncio.SelectorEventLoop):
+class VirtualTimeLoop(OwnWorkersLoop):
     """An asyncio loop that never sleeps while only timers are pending."""
 
     _selector: Any
@@ -69,16 +70,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
 
     def has_busy_threads(self) -> bool:
         """Return True if a worker thread has unfinished work."""
-        if self._executor_jobs:
-            return True
-        from anyio._backends import _asyncio
-
-        try:
-            workers = _asyncio._threadpool_workers.get()
-            idle = _asyncio._threadpool_idle_workers.get()
-        except LookupError:
-            return False
-        return len(workers) > len(idle)
+        return self._executor_jobs > 0 or self.has_busy_workers()
 
     def run_in_executor(  # type: ignore[override]
         self, executor: Any, func: Any, *args: Any

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from tests.examples.manual import ROOT, TUTORIALS, Block, Terminal, read_blocks
+from tests.examples.manual import TUTORIALS, Block, Terminal, read_blocks
 
 
 class InstalledTerminal(Terminal):
@@ -29,8 +29,7 @@ class InstalledTerminal(Terminal):
     def run(self, command: str, shown: list[str], code: int = 0) -> None:
         if command.startswith("pip install "):
             pip = [sys.executable, "-m", "pip", "--python", self._python, "install", "--no-compile"]
-            pins = ["--constraint", str(ROOT / ".ci" / "constraints.txt")]
-            command = command.replace("pip install", shlex.join([*pip, *pins]))
+            command = command.replace("pip install", shlex.join(pip))
         elif command.startswith("kube-actors up "):
             command += " --listen 127.0.0.1:0"  # The default port may be taken.
         super().run(command, shown, code)

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Final
 
+from kube_actors._base.worker_threads import OwnWorkersLoop
 from kube_actors.machine.skipping import procfs
 from kube_actors.machine.skipping.tree import ProcessTree
 
@@ -98,7 +99,7 @@ class _Selector(selectors.DefaultSelector):
         return False
 
 
-class SkippingLoop(asyncio.SelectorEventLoop):
+class SkippingLoop(OwnWorkersLoop):
     """Runs in real time until a Go program in ``with loop.following(tree)`` first waits."""
 
     def __init__(self) -> None:

@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Generic, Self, TypeVar
 
+from kube_actors._base.worker_threads import idle_shared_workers
 from kube_actors.simulation.runner.cluster_run import ClusterRun
 from kube_actors.simulation.runner.fork_server import ForkServer, ask
 
@@ -112,7 +113,7 @@ def can_fork() -> bool:
 
 def _has_threads() -> bool:
     try:
-        return len(os.listdir("/proc/self/task")) > 1 + _xdist_threads()
+        return len(os.listdir("/proc/self/task")) > 1 + _xdist_threads() + idle_shared_workers()
     except OSError:
         return True
 

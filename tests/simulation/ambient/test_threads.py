@@ -57,6 +57,16 @@ def test_timeouts_are_virtual_and_threads_end_with_the_run(run: Any) -> None:
     assert {*threading.enumerate()} <= before
 
 
+def test_an_idle_anyio_worker_from_before_the_run_is_not_reused() -> None:
+    async def main() -> threading.Thread:
+        return await run_sync(threading.current_thread)
+
+    real_worker = anyio.run(main)
+    simulated_worker = kube_actors.run(main, virtual_time=True)
+    assert simulated_worker is not real_worker
+    assert anyio.run(main) is not simulated_worker
+
+
 def test_an_executor_works_before_during_and_after_a_run() -> None:
     async def main() -> list[float]:
         await asyncio.to_thread(time.sleep, 5)
