@@ -291,6 +291,7 @@ class MemoryNetwork:
         value: bool,
         both: bool,
     ) -> None:
+        """Turn a cut or a hold on or off from ``a`` to ``b``, and also back if ``both`` is set."""
         left, right = prefixes(a), prefixes(b)
         rules.put(left, right, value)
         if both:
@@ -340,6 +341,7 @@ class MemoryNetwork:
         self._has_fast_path = not has_rules and not self._in_flight_count
 
     def _apply_rules(self, endpoints: tuple[Address, Address], link: _Link) -> None:
+        """Recompute a link's cached fault state from the rules and the policy."""
         link.cut = self._cuts.verdict(*endpoints)
         link.held = self._holds.verdict(*endpoints)
         link.fault = self._faults.verdict(*endpoints)
@@ -359,6 +361,7 @@ class MemoryNetwork:
         return link
 
     def _route(self, envelope: Envelope) -> None:
+        """Send on the slow path: deliver at once, apply the link's faults, or queue if held."""
         link = self._link(envelope.source, envelope.target)
         if link.is_healthy and not link.in_flight and envelope.target in self._ports:
             self._arrive(envelope)
@@ -421,6 +424,7 @@ class MemoryNetwork:
         link.in_flight[envelope_id] = now_s + delay_s, timer, envelope
 
     def _arrive_late(self, link: _Link, envelope_id: int) -> None:
+        """Deliver a delayed envelope, unless its link has since been cut (drop) or held (queue)."""
         self._in_flight_count -= 1
         _, _, envelope = link.in_flight.pop(envelope_id)
         if link.cut:
@@ -432,6 +436,7 @@ class MemoryNetwork:
         self._update_fast_path()
 
     def _arrive(self, envelope: Envelope) -> None:
+        """Hand an envelope to its target, or bounce it if no actor has that address."""
         port = self._ports.get(envelope.target)
         if port is not None:
             port[0](envelope)

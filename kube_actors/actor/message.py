@@ -36,6 +36,7 @@ def message(tag: str) -> Callable[[type[T]], type[T]]:
         raise TypeError('@message needs a tag: write @message("my.name")')
 
     def define(cls: type[T]) -> type[T]:
+        """Make the class a frozen attrs class, and register it under the tag."""
         if not vars(cls).keys().isdisjoint(("__attrs_attrs__", "__dataclass_fields__")):
             raise TypeError(
                 f"@message makes {cls.__name__} an attrs class: remove its other decorator"

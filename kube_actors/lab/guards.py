@@ -45,6 +45,7 @@ def handler_watchdog(node: type[Node]) -> Iterator[None]:
     samples: deque[FrameType | None] = deque(maxlen=_SAMPLES)
 
     def sample(number: int, frame: FrameType | None) -> None:
+        """Interrupt the protocol if the last ``_SAMPLES`` timer signals all hit the same call."""
         codes = {
             getattr(function, "__code__", None) for function in (*_methods(node), *node.invariants)
         }

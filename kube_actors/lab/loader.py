@@ -103,6 +103,7 @@ def load_protocol(source: str | type[Node], options: Mapping[str, Any] | None = 
 
 
 def _find(source: str) -> type[Node]:
+    """Import a built-in protocol, or run the file of ``file.py:Class``. Raises LabError."""
     path, _, name = SHIPPED.get(source, source).rpartition(":")
     if source in SHIPPED:
         node_class = getattr(import_module(f"kube_actors.lab.protocols.{path}"), name)

@@ -67,6 +67,10 @@ class Baseline:
         )
 
     def _establish(self, test: OperatorTest, jobs: int) -> None:
+        """Make the fault-free runs, relaxing the checks that fail until the runs pass, if possible.
+
+        It sets ``test``, ``usable`` and ``verdict``, whose notes say what was relaxed.
+        """
         self.test = test
         self.jobs = jobs
         self._failed_runs: list[Record] = []
@@ -183,10 +187,11 @@ class Baseline:
         return self._long_run is not None and not self.differences(record, self._long_run)
 
     def path_dependence(self, record: Record) -> tuple[Diagnosis | None, Diagnosis | None]:
-        """Blame the fault-free run for the fields in which ``record`` ends as direct creation does.
+        """Detect fields in which the fault-free run is wrong, rather than the run ``record``.
 
-        A fault can hide a step from the operator, which must then reach the same state without it.
-        Returns the finding and the warning, if any, and masks their fields.
+        These are the fields in which ``record`` agrees with a run that creates the final objects
+        directly. A fault can hide a step from the operator, which must then reach the same state
+        without it. Returns the finding and the warning, if any, and masks their fields.
         """
         verdict = self.verdict
         fault_free = self.verdict.fault_free
@@ -226,6 +231,11 @@ class Baseline:
         return self.verdict.mask.compare(record, expected)
 
     def _run(self, seeds: Iterable[int], timing: Timing) -> list[Record]:
+        """Return a fault-free run for each seed, from the cache or else run in parallel.
+
+        Seeds 0 and 1 use the default schedule. Only runs that pass are cached.
+        """
+
         def run_seed(seed: int) -> Record:
             schedule = seed if seed > 1 else 0
             return run_once(
@@ -264,6 +274,7 @@ class Baseline:
         return record
 
     def _report(self, record: Record) -> None:
+        """Add a run's violations to the verdict's findings or warnings, once per invariant."""
         verdict = self.verdict
         for name in record.violations:
             diagnoses = verdict.warnings if name in WARNINGS else verdict.findings
@@ -347,7 +358,10 @@ def _writes(record: Record) -> set[tuple[str, str]]:
 def _without_standing_objects(
     cache: Cache, test: OperatorTest, first: Record, mask: Mask
 ) -> tuple[Record, Mask]:
-    """Repeat the first run, if what it left behind is also created when the user does nothing."""
+    """Mask the standing objects: those that the operator creates even if the user does nothing.
+
+    Returns the first run, repeated if such objects had counted as leaks in it, and the new mask.
+    """
     timing = first.timing or initial_timing(test)
     steps_s = (
         max(moment.at_s for moment in first.moments if moment.step <= len(test.steps))

@@ -79,6 +79,7 @@ class Cause:
         """Check whether another failed run, which may have more faults, has this cause."""
 
         def alike(point: InjectionPoint, other_point: InjectionPoint) -> bool:
+            """Check whether two faults put the operator in the same kind of situation."""
             both_unacknowledged = (
                 point.fault in _UNACKNOWLEDGED and other_point.fault in _UNACKNOWLEDGED
             )

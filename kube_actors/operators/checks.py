@@ -155,6 +155,7 @@ def _require_plain_function(check: Check) -> Check:
 
 
 def _read_check_file(path: Path) -> tuple[Check, ...]:
+    """Load the checks of a manifest file, or run a Python file and take its function ``check``."""
     if not has_suffix(path, [".py"]):
         return _parse_checks(read_documents(path), path)
     try:
@@ -178,6 +179,7 @@ def _parse_checks(documents: list[Document], source: str | Path) -> tuple[Check,
 
 
 def _parse_check(document: Document) -> Check:
+    """Compile one document, a CEL expression or a partial manifest, to a check."""
     spec = document.value
     if isinstance(spec, dict) and set(spec) == {"cel"}:
         return _compile_cel_check(document)
@@ -202,6 +204,7 @@ def _parse_check(document: Document) -> Check:
     identity = {"kind": pattern["kind"], "metadata": {"name": name}}
 
     def check(objects: Objects) -> None:
+        """Assert that exactly ``count`` objects match, or at least one if there is no count."""
         if problem := pattern_problem(pattern, objects):
             path, message = problem
             raise UnknownName(document.error(message, *path))
@@ -225,6 +228,7 @@ def _parse_check(document: Document) -> Check:
 
 
 def _compile_cel_check(document: Document) -> Check:
+    """Compile ``{cel: EXPRESSION}`` to a check that fails unless the result is exactly true."""
     text = document.value["cel"]
     if not isinstance(text, str):
         raise document.error(f"cel: expected an expression as a string, got {shown(text)}")

@@ -249,6 +249,11 @@ class Mask:
         issued: Issued,
         expected_issued: Issued,
     ) -> Iterator[Difference]:
+        """Pair up two runs' objects with the alias ``key``, and yield the fields that differ.
+
+        Left out are equivalent values that the cluster issued, such as revisions, and conditions
+        that are False in one run and absent in the other.
+        """
         for fields, expected_fields in _match_objects(actual, expected):
             for path in differing(fields, expected_fields):
                 difference = Difference(key, path, fields.get(path), expected_fields.get(path))
@@ -259,6 +264,7 @@ class Mask:
     def _fields_by_alias(
         self, state: State, resources: Collection[str], histories: Histories
     ) -> dict[Key, list[Fields]]:
+        """Group the objects' compared fields by alias, which several generated names may share."""
         view = _View(self, state, histories)
         by_alias = defaultdict(list)
         for key, obj in state.items():
@@ -313,6 +319,7 @@ class _View:
         self._texts: dict[str, str] = {}
 
     def fields(self, key: Key, obj: Object) -> Fields:
+        """Flatten an object to normalized values by path, without the fields that are ignored."""
         mask = self._mask
         alias = self.aliases[key]
         normal = self._normalize(obj, key.resource, "")
@@ -361,7 +368,10 @@ def _sort_key(item: Any) -> tuple[str, str]:
 
 
 def _is_lapsed_condition(path: str, fields: Fields, other: Fields) -> bool:
-    """A condition such as Progressing is False if the operator saw it true, and else absent."""
+    """Check for a field of a condition that is False in one run and absent in the other.
+
+    A condition such as Progressing ends as False if it was ever true, and is otherwise never set.
+    """
     condition = re.match(r"\.status\.conditions\[\w+\]", path)
     status = f"{condition[0]}.status" if condition else ""
     return {fields.get(status), other.get(status)} == {"False", None}

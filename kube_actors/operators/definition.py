@@ -242,6 +242,7 @@ def _read_images(value: Any) -> dict[str, Any]:
 
 
 def _parse_step(value: Any) -> Step:
+    """Convert a function or a ``delete`` or ``wait`` command to a step; apply anything else."""
     if isinstance(value, Step):
         return value
     if callable(value):
@@ -256,6 +257,7 @@ def _parse_step(value: Any) -> Step:
 
 
 def _wait_step(text: str) -> Step:
+    """Parse ``wait KIND/NAME CONDITION`` or ``wait DURATION``; a bare number is in seconds."""
     if match := _WAIT_FOR.fullmatch(text):
         return Step(text, awaited=(match[1], match[2], match[3]))
     duration = text.removeprefix("wait ")

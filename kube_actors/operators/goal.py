@@ -53,9 +53,10 @@ def unmet_goals(record: Record, steps: int) -> list[str]:
 
 
 def unfinished_work(record: Record, steps: int) -> list[str]:
-    """Add the endless retries of a run that lingered to its ``unmet_goals``.
+    """List a run's ``unmet_goals``, its first endless retry, and writes denied at its start.
 
-    They do not count if every custom object says that it is ready: what fails is then optional.
+    Retries do not count if all goals are met and every custom object says that it is ready: what
+    fails is then optional.
     """
     problems = unmet_goals(record, steps)
     statuses = [obj.get("status") for key, obj in record.end.items() if is_custom(key)]
@@ -147,6 +148,10 @@ def _failing_handlers(obj: Object) -> Iterator[str]:
 
 
 def _readiness_problems(key: Key, obj: Object) -> Iterator[str]:
+    """Yield the first sign that an object is not ready: a condition, a container or its phase.
+
+    An object that is being deleted yields nothing.
+    """
     status = obj.get("status")
     if not isinstance(status, dict) or "deletionTimestamp" in obj["metadata"]:
         return

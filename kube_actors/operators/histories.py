@@ -78,6 +78,10 @@ def _entries(value: Any) -> list[Any]:
 def _changed_lists(
     before: Any, after: Any, path: str, skipped: Collection[str]
 ) -> Iterator[tuple[str, _Version, _Version]]:
+    """Yield the path and both versions of each list that changed, outside the ``skipped`` paths.
+
+    A string counts as a list, as ``_entries`` reads it. Neither version may be empty.
+    """
     if not (isinstance(before, dict) and isinstance(after, dict)) or path in skipped:
         return
     for name, value in after.items():
@@ -129,7 +133,10 @@ def _strings(entry: Any) -> set[str]:
 
 
 def _mirrored_fields(version: _Version, end: int) -> set[str]:
-    """Name the fields beside a list that its newest entry repeats, as ClusterReady does ready."""
+    """Name the sibling fields of a list whose values its newest entry repeats.
+
+    For example, the entry ``ClusterReady`` repeats ``state: ready``.
+    """
     texts = [text.lower() for text in _strings(version.entries[end])]
     return {
         name

@@ -181,6 +181,7 @@ def random_points(seed: int, possible: Sequence[InjectionPoint]) -> tuple[Inject
 
 
 def _step_points(steps: int) -> Iterator[InjectionPoint]:
+    """Yield the faults that apply to whole steps, rather than to one request or watch event."""
     for step in range(1, steps + 1):
         yield InjectionPoint("kill:master", step)
         yield from (

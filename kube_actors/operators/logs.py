@@ -141,6 +141,7 @@ def last_error(lines: Sequence[LogLine], since_s: float = 0.0) -> LoggedError | 
 
 
 def _parse_traceback(lines: Sequence[LogLine], first: int) -> LoggedError:
+    """Summarize the traceback at line ``first``: its exception, and its last non-library frame."""
     location = ""
     last = first
     for last in range(first + 1, len(lines)):

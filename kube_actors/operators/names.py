@@ -35,6 +35,7 @@ class Names:
         by_uid = {obj["metadata"].get("uid"): key for key, obj in objects.items()}
 
         def alias(key: Key, depth: int = 0) -> Key:
+            """Replace the generated parts of a key with ``*``, including those of its owners."""
             metadata = objects[key]["metadata"]
             prefix = metadata.get("generateName")
             name = f"{prefix}*" if prefix else key.name
@@ -81,6 +82,7 @@ class Names:
         return names
 
     def _generalize(self, key: Key) -> Key:
+        """Replace a name with the longest learned glob that matches, unless it is ``fixed``."""
         matching = [
             pattern
             for resource, pattern in self.patterns

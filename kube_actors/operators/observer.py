@@ -169,6 +169,10 @@ class Observer:
             )
 
     def _record_change(self, kv: KeyValue) -> None:
+        """Apply a store event to the tracked objects, record it, and run the ``always`` checks.
+
+        Changes during the set-up, to ``NOISE`` resources and to leader locks are not recorded.
+        """
         self.revision = kv.mod_revision
         parts = split_key(kv.key)
         if parts is None:

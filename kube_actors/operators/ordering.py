@@ -95,6 +95,7 @@ def sites_of(record: Record, points: list[InjectionPoint]) -> list[Site]:
     }
 
     def site(point: InjectionPoint) -> Site:
+        """Look up the object that a point hits, and the known patterns of bugs that it fits."""
         hit_names = names[point.step, point.verb, point.resource]
         name = hit_names[point.nth - 1] if 0 < point.nth <= len(hit_names) else ""
         last_step = point.step if point.fault == "time-travel" else point.step + point.span
@@ -126,7 +127,7 @@ class Yields:
         self._seen: set[Hashable] = set()
 
     def estimate(self, site: Site) -> float:
-        """Return the promise of a run; only its order among other estimates has a meaning."""
+        """Score how likely a run at this site is to find a bug; only the scores' order matters."""
         fault, kind, request, target = _groups(site)
         prior = _measured_yield(*kind_of(site.point))
         rate = (prior * _PRIOR_RUNS + self._rewards[kind]) / (_PRIOR_RUNS + self._tried[kind])

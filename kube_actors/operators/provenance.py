@@ -172,6 +172,7 @@ class Issued:
 
 
 def _assignments(objects: Iterable[tuple[Key, Object]]) -> Iterator[tuple[str, str]]:
+    """Yield each value that the cluster assigned, such as a UID or an address, with its purpose."""
     for key, obj in objects:
         if uid := obj.get("metadata", {}).get("uid"):
             for spelling in (uid[:8], uid.replace("-", "")):

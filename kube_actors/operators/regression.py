@@ -48,6 +48,7 @@ def regression_tests(
 
 
 def _search_arguments(finding: Diagnosis, strict: bool) -> list[str]:
+    """Return the source of the ``kube_actors_test`` arguments that repeat a finding's run."""
     seed = finding.record.seed
     if finding.scenario:
         points = finding.replay.partition("--inject ")[2].split()[:1]
@@ -68,6 +69,7 @@ def _call(name: str, arguments: Mapping[str, Any]) -> str:
 
 
 def _literal(value: Any) -> str:
+    """Return Python source that recreates a value. Raises TypeError if there is none."""
     if isinstance(value, str | PurePath):
         return json.dumps(str(value), ensure_ascii=not str(value).isprintable())
     if isinstance(value, Deployment):

@@ -332,6 +332,11 @@ class OperatorRun(ClusterRun[Record]):
         ]
 
     def _servers(self, namespace: str) -> Servers | None:
+        """Create the servers that the operator can reach besides the API; None if there are none.
+
+        These are scripted stand-ins, and operands: pods that run the test's ``images``. It also
+        makes the stand-ins answer ``exec`` on simulated nodes.
+        """
         test, cluster = self._test, self.cluster
         if not (test.stand_ins or test.images):
             return None
@@ -380,6 +385,7 @@ class OperatorRun(ClusterRun[Record]):
         return record
 
     async def _run_step(self, step: Step) -> None:
+        """Arm the next step's faults, take the step, and wait for the operator's reaction."""
         observer, injector = self._observer, self._injector
         if self._describe_stuck_deletion():
             # Like kubectl, the user waits for a deletion to finish.
@@ -408,6 +414,11 @@ class OperatorRun(ClusterRun[Record]):
             await waiter.linger()
 
     async def _check_final_state(self) -> None:
+        """End the lasting faults, wait for the expected state, and save it as ``record.end``.
+
+        The first fault-free run also validates the names in the user's checks, and restarts the
+        operator to check that this changes nothing.
+        """
         observer = self._observer
         test = self._test
         fault_free = self._fault_free
@@ -446,6 +457,7 @@ class OperatorRun(ClusterRun[Record]):
         """Delete the user's objects, and check that those of the operator disappear too."""
 
         def leaked_keys() -> list[Key]:
+            """List the remaining objects that the operator created and should have removed."""
             creations = {
                 (change.key, change.revision)
                 for change in self.record.changes

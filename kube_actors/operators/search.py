@@ -139,6 +139,10 @@ def _plans(
     explore: bool | Iterable[int],
     option: str,
 ) -> list[Plan]:
+    """Plan a run for each point that ``explore`` selects, and one with random faults per seed.
+
+    ``option`` is the prefix of the replay options. Raises InvalidTest if there is no such point.
+    """
     possible = verdict.possible
     if isinstance(explore, bool):
         chosen = set(range(1, len(possible) + 1)) if explore else set()
@@ -182,6 +186,10 @@ class _Runs:
     def make(
         self, plans: Sequence[Plan], budget: int = 1, expired: Callable[[], bool] = lambda: False
     ) -> None:
+        """Run up to ``budget`` plans, and add their outcomes to the verdict and the cache.
+
+        It stops early once there are enough findings, or when ``expired`` returns True.
+        """
         verdict = self._verdict
         cache = self._baseline.cache
         count = min(len(plans), budget)
@@ -215,6 +223,7 @@ class _Runs:
     def _outcomes(
         self, queue: PlanQueue, count: int, checkpoints: Checkpoints
     ) -> Generator[tuple[Plan, Outcome], None, None]:
+        """Run ``count`` plans from the queue in workers; yield each with its outcome, in order."""
         verdict = self._verdict
         started: deque[Plan] = deque()
 
@@ -248,6 +257,11 @@ class _Runs:
                     yield plan, outcome
 
     def _add(self, plan: Plan, outcome: Outcome) -> None:
+        """Count a run in the verdict, and file its violations under their causes.
+
+        A new cause counts only if it was confirmed, and the fault-free runs do not explain it.
+        Unconfirmed ones become warnings.
+        """
         verdict = self._verdict
         record = outcome.record
         verdict.runs += 1

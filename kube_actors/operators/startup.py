@@ -45,6 +45,7 @@ def describe_start_failure(record: Record) -> str:
 
 
 def _remedy(record: Record, cause: str, output: str) -> str:
+    """Suggest a fix, from a known error message or else from the last 403 or 404 response."""
     remarks = (moment.what for moment in record.moments if isinstance(moment.what, Remark))
     for evidence in (cause, output, "\n".join(remark.text for remark in remarks)):
         for pattern, remedy in _REMEDIES:

@@ -71,7 +71,10 @@ def learn_timing(test: OperatorTest, record: Record, mask: Mask) -> Timing:
 
 
 def _dialling_s(record: Record, steps: int) -> Iterator[float]:
-    """Yield for each step until when connections failed. A worker that dials handles no event."""
+    """Yield for each step the seconds from its start to its last failed connection.
+
+    An operator's worker handles no event while it is trying to connect.
+    """
     began_s = {moment.step: moment.at_s for moment in reversed(record.moments)}
     yield 0.0
     for step in range(1, steps + 1):
@@ -208,6 +211,10 @@ class PendingWork:
                 self._leading = True
 
     def _add_lease_request(self, at_s: float, line: Traced) -> None:
+        """Infer from a lease request whether the operator leads, or how long it may have to wait.
+
+        Node heartbeats, and leases too long for a leader election, are ignored.
+        """
         if not (line.code and line.name) or line.namespace == "kube-node-lease":
             return
         duration_s = self._lease_duration(key_of(line))

@@ -110,6 +110,7 @@ class User:
     async def _wait_for(
         self, text: str, target: str, condition: str, namespace: str | None
     ) -> None:
+        """Perform the step ``text``, which awaits a condition; a timeout violates ``expect``."""
         # A fault that lasts until the next step would keep the condition from coming true.
         self._observer.heal_faults()
         timeout_s = _WAIT_SETTLES * self._test.settle_s * self._test.operator.pace
@@ -147,6 +148,10 @@ class User:
         self._defined.add(group_kind)
 
     async def _apply(self, obj: Object) -> None:
+        """Apply an object, and remember it for the clean-up.
+
+        A custom resource first waits for its CRD, and a CRD is awaited until it is established.
+        """
         if has_custom_group(obj):
             await self._await_definition(obj)
         apply = partial(self._client.apply, obj, namespace=self._test.namespace)

@@ -314,6 +314,7 @@ class Verdict:
         return evidence
 
     def _describe_scenario(self, test: OperatorTest) -> list[str]:
+        """Return the coverage lines on steps, fault-free runs and waits; some may be empty."""
         timing = self.fault_free.timing
         compared = ", ".join(sorted(written(self.fault_free)))
         return [
@@ -325,6 +326,7 @@ class Verdict:
         ]
 
     def _describe_points(self) -> str:
+        """Say how many injection points were reached, in all and by fault; "" if there are none."""
         possible = Counter(point.fault for point in self.possible)
         injected = Counter(point.fault for point in self.covered.intersection(self.possible))
         kinds = ", ".join(
@@ -335,6 +337,7 @@ class Verdict:
         return f"injection points: {injected.total()} of {possible.total()} ({kinds})"
 
     def _describe_mask(self) -> list[str]:
+        """Return a line on fields that vary without faults and one on generated names, or ""."""
         paths = defaultdict(list)
         for learned in sorted(self.mask.learned):
             resource, name, path = learned.split(" ", 2)

@@ -86,6 +86,10 @@ def pattern_problem(pattern: Object, objects: Objects) -> Problem | None:
 
 
 def _problems(value: Any, schema: Mapping[str, Any], keys: Keys) -> Iterator[Problem]:
+    """Yield the path and a message for each part of a pattern that the schema rules out.
+
+    ``keys`` is the path of ``value`` within the whole pattern.
+    """
     while "$ref" in schema:
         schema = definitions().get(schema["$ref"], {})
     if schema.get("x-kubernetes-embedded-resource"):

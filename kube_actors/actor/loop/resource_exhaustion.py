@@ -66,6 +66,10 @@ def shortage(error: BaseException | None) -> str:
 
 
 def _exhausted_resource(error: BaseException | None) -> str:
+    """Name the exhausted resource in an error's chain of causes; "" if there is none.
+
+    In an exception group, only the first member is followed.
+    """
     while error is not None:
         if isinstance(error, MemoryError) or _NO_BUFFER in str(error):
             return MEMORY

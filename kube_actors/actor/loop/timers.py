@@ -95,6 +95,7 @@ class Timers:
             self._asleep_until_s = -math.inf
 
     def _fire_due(self) -> None:
+        """Fire the timers that are due, and discard cancelled ones from the top of the heap."""
         now_s = self.now()
         while self._heap:
             due_s, _, timer = self._heap[0]

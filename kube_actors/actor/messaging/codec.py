@@ -117,6 +117,7 @@ class Codec:
         return self.decoders[typing.cast(str, tag)]
 
     def _compile(self, cls: type) -> None:
+        """Generate a class's encoder and decoder to replace their stubs. Needs the compile lock."""
         if cls in self.encoders:
             return
         exec(_SourceBuilder(self, cls).text(), self._namespace)
@@ -182,6 +183,7 @@ class _SourceBuilder:
         self._field_path = ""
 
     def text(self) -> str:
+        """Return the source of ``encode_N`` and ``decode_N``, where N is the class's index."""
         index = self._codec.index(self._cls)
         fields = attrs.fields(self._cls)
         hints = typing.get_type_hints(self._cls)
@@ -265,6 +267,7 @@ class _SourceBuilder:
         return self._emit_compound(hint, value, result, self._encode)
 
     def _decode(self, hint: Any, value: str) -> str:
+        """Generate the check and decoding of one value; return the result's variable name."""
         result = self._new_variable()
         if hint is Blob:
             self._emit(f"{result} = take()")
@@ -293,6 +296,12 @@ class _SourceBuilder:
     def _emit_compound(
         self, hint: Any, value: str, result: str, convert: Callable[[Any, str], str]
     ) -> str:
+        """Generate the conversion of a union, a container, a ``Literal`` or ``Any``.
+
+        ``convert`` is ``_encode`` or ``_decode``, and so sets the direction. ``value`` and
+        ``result`` are names in the generated code; the one that holds the converted value is
+        returned.
+        """
         origin = typing.get_origin(hint)
         arguments = typing.get_args(hint)
         if origin in (typing.Union, types.UnionType):
@@ -334,6 +343,7 @@ class _SourceBuilder:
     def _emit_sequence(
         self, element_hint: Any, value: str, result: str, convert: Callable[[Any, str], str]
     ) -> None:
+        """Generate a loop that converts the elements into a tuple; an empty input is reused."""
         element, items = self._new_variable(), self._new_variable()
         self._emit(f"{result} = {value}")
         self._emit(f"if {value}:")
@@ -349,6 +359,7 @@ class _SourceBuilder:
     def _emit_mapping(
         self, hints: tuple[Any, ...], value: str, result: str, convert: Callable[[Any, str], str]
     ) -> None:
+        """Generate a loop that converts a dict. Raises TypeError unless keys are str or bytes."""
         if underlying(hints[0]) not in (str, bytes):
             raise TypeError(f"{self._field_path}: the keys of a dict must be str or bytes")
         key, item = self._new_variable(), self._new_variable()
@@ -365,6 +376,7 @@ class _SourceBuilder:
         result: str,
         convert: Callable[[Any, str], str],
     ) -> None:
+        """Generate branches that select a union's member by type, or a wire message by its tag."""
         encoding = convert == self._encode
         messages = tuple(member for member in members if tag_of(member) is not None)
         others = [member for member in members if tag_of(member) is None]

@@ -239,6 +239,10 @@ class Port:
             self._requests.on_control(envelope)
 
     def _admit(self, envelope: Envelope) -> None:
+        """Put a new message, call or stream request in the mailbox, and wake the actor.
+
+        If the mailbox is full, the delivery that it discards fails with Overloaded.
+        """
         delivery = Delivery(self, envelope)
         if envelope.kind != TELL and not self._requests.admit(delivery):
             return
@@ -250,6 +254,7 @@ class Port:
             discarded.fail(Overloaded(str(self.address)))
 
     def _on_reply(self, envelope: Envelope) -> None:
+        """Complete the call that a REPLY or FAIL answers; a FAIL may end a stream instead."""
         call = self._calls.get(envelope.number)
         # Check the source too: a call's ID can be guessed, but the network verifies sources.
         if call is not None and call.target == envelope.source:
@@ -263,6 +268,10 @@ class Port:
                 reader.end(envelope)
 
     def _on_stream_message(self, envelope: Envelope) -> None:
+        """Pass a packet to its stream's reader, or answer with CANCEL if there is no reader.
+
+        A packet which says that the sender does not know the stream either gets no answer.
+        """
         reader = self.readers.get(envelope.number)
         if reader is None or reader.target != envelope.source:
             if envelope.amount != UNKNOWN:

@@ -44,6 +44,7 @@ class OnDemandHandler:
             self._workers.give(None)
 
     async def _drain_mailbox(self, _job: None) -> None:
+        """Handle messages until none is left, yielding to other tasks between batches."""
         while self._open:
             for _ in range(_BATCH_MAX):
                 try:

@@ -124,6 +124,10 @@ class PassivatedActor:
                 self._on_exit(self._errors, self._cancelled_by_parent)
 
     async def _resume(self) -> None:
+        """Run the main function until it passivates again; if it ends, cancel the other tasks.
+
+        ``_body`` holds the coroutine only while it is set aside.
+        """
         body = self._body
         self._body = None
         self._woken = False

@@ -103,6 +103,7 @@ class ChildRecord:
         passivated.begin(cast("Body", self.child.run(actor)))
 
     def _on_passive_exit(self, errors: tuple[Exception, ...], cancelled_by_parent: bool) -> None:
+        """Clean up after a passivating child; report the exit unless its parent cancelled it."""
         if errors:
             self.error = ExceptionGroup("the actor crashed", errors)
         assert self.port is not None

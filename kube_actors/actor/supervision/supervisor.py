@@ -279,6 +279,7 @@ class Supervisor:
         del self._removed[:-_REMOVED_MAX]
 
     def _launch(self, record: ChildRecord) -> None:
+        """Bind a child's address and start a new run of it, for a first start or a restart."""
         assert self._tasks is not None
         record.begin()
         if record.child.passivates:
@@ -406,6 +407,7 @@ class Supervisor:
                 self._restart_after(record, crashed, delay_s)
 
     def _restart_after(self, record: ChildRecord, crashed: ChildRecord, delay_s: float) -> None:
+        """Schedule a child's restart, or remove it if it is a temporary sibling of ``crashed``."""
         record.forget_restart()
         if record is not crashed and record.child.restart is Restart.TEMPORARY:
             record.state = State.ENDED
@@ -413,6 +415,7 @@ class Supervisor:
             return
 
         def restart() -> None:
+            """Launch the child, unless it was killed, stopped or revived during the backoff."""
             record.timer = None
             if record.state is State.WAITING and not record.alive and not self._closing:
                 self._restarts += 1

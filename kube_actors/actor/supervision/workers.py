@@ -46,6 +46,10 @@ class Workers(Generic[T]):
             self._surplus = len(idle)
 
     async def _run(self, first_slot: list[Slot]) -> None:
+        """Run jobs as one worker, until it is reaped or ``IDLE_MAX`` others are already idle.
+
+        Each job arrives in a slot, a single-use future that ``give`` completes.
+        """
         # A task keeps its arguments alive, and a finished job must be freed.
         slot = first_slot.pop()
         while (job := await slot) is not _STOP:

@@ -81,6 +81,7 @@ class BareStream(ByteStream):
             self._send_buffered()
 
     def _send_buffered(self) -> None:
+        """Make one non-blocking send, and keep in ``_unsent`` what the socket does not take."""
         try:
             sent_bytes = self._require_socket().send(self._unsent)
         except BlockingIOError:

@@ -153,6 +153,7 @@ class Connection:
     # -- reading
 
     def _on_readable(self) -> None:
+        """Read once, and pass the bytes through TLS, if any, to the frame parser."""
         if self.is_closed:
             return
         try:
@@ -184,6 +185,7 @@ class Connection:
             self.close("the peer closed the connection")
 
     def _do_handshake(self) -> None:
+        """Advance the TLS handshake; call ``secured`` once it is complete, or close on failure."""
         assert self._tls is not None
         try:
             self._tls.do_handshake()
@@ -200,6 +202,7 @@ class Connection:
             self.secured(self)
 
     def _decrypt(self, tls: ssl.SSLObject) -> None:
+        """Decrypt and parse the buffered input, and only then close if TLS has ended or failed."""
         close_reason = ""
         plaintext = []
         try:
@@ -284,6 +287,7 @@ class Connection:
             self._write(b"".join((self._unsent, data)) if self._unsent else data)
 
     def _write(self, data: bytes | memoryview) -> None:
+        """Send without blocking, and keep the rest in ``_unsent`` until the socket is writable."""
         try:
             sent = self._sock.send(data)
         except (BlockingIOError, InterruptedError):

@@ -79,6 +79,11 @@ class Dialer:
             event.set()
 
     async def _redial(self, name: str, endpoint: Endpoint) -> None:
+        """Dial a peer whenever it is not connected, with exponential backoff and jitter.
+
+        The process whose name sorts last waits before its first attempt, so that usually only one
+        dials.
+        """
         config = self._config
         delay_s = config.backoff_s[0]
         if self._name > name:
@@ -102,6 +107,7 @@ class Dialer:
             await anyio.sleep(pause_s)
 
     async def _dial(self, name: str, endpoint: Endpoint) -> Connection | None:
+        """Connect and start the handshake; warn and return None if the peer cannot be reached."""
         host, port = endpoint
         host_port = f"{host}:{port}"
         try:
@@ -117,7 +123,7 @@ class Dialer:
 
 
 async def _connect(host: str, port: int) -> socket.socket:
-    """Connect to the first address of a host that answers; OSError of the last that did not."""
+    """Try a host's addresses in turn, and return the first socket or raise the last OSError."""
     failure: OSError = OSError(errno.EHOSTUNREACH, "no address")
     for family, kind, protocol, _, address in await anyio.getaddrinfo(
         host, port, type=socket.SOCK_STREAM

@@ -135,6 +135,7 @@ class FrameReader:
         return len(self._buffer)
 
     def _parse_envelope(self, data: bytes, body_start: int, size: int) -> Envelope:
+        """Parse a complete frame whose checksum is already verified. Raises MalformedMessage."""
         fields = _HEAD.unpack_from(data, body_start)
         kind, zero, source_size, target_size, zeros, blob_count, header_size, number, amount = (
             fields
@@ -166,6 +167,7 @@ class FrameReader:
         return Envelope(kind, source, target, number, Frame(header, tuple(blobs)), amount)
 
     def _parse_address(self, name: bytes) -> Address:
+        """Decode a UTF-8 address, through a cache that is emptied when it is full."""
         address = self._address_cache.get(name)
         if address is None:
             try:

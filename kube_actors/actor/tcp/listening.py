@@ -88,8 +88,9 @@ async def accept(
 
 
 def _check_spare_descriptors(listener: socket.socket, spare: int) -> None:
-    """Raise OSError if about ``spare`` descriptors or fewer remain, going by the lowest
-    free one.
+    """Raise OSError if about ``spare`` file descriptors or fewer remain.
+
+    The lowest free descriptor serves as an estimate of the number in use.
     """
     if (limit := descriptors_max()) is None:
         return
@@ -142,6 +143,7 @@ async def serve(
     report_error = rate_limited(on_error)
 
     async def accept_loop(listening_socket: socket.socket) -> None:
+        """Accept connections in batches, and start a handler for each."""
         while True:
             first, _ = await accept(listening_socket, report_error, spare=SPARE)
             # Loop iterations are slow under load. With one accept per iteration, a new client would

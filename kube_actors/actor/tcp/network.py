@@ -302,6 +302,7 @@ class TcpNetwork:
     # Connections.
 
     def _on_frame(self, connection: Connection, envelope: Envelope) -> None:
+        """Dispatch a frame from an identified peer; a PING needs nothing beyond its arrival."""
         peer = self._connected_peers[connection.name]
         kind = envelope.kind
         if kind < HELLO:
@@ -312,6 +313,10 @@ class TcpNetwork:
             self._handshakes.refused(connection, envelope, "the peer closed the connection")
 
     def _on_message(self, peer: Peer, envelope: Envelope) -> None:
+        """Deliver a peer's envelope to a local actor, or bounce it if there is none.
+
+        The peer is disconnected if ``may_send`` forbids the envelope.
+        """
         if self._may_send is not None:
             name = peer.connection.name
             source, target = envelope.source, envelope.target
@@ -393,6 +398,11 @@ class TcpNetwork:
             peer.connection.close(f"the peer has more than {self._config.addresses_max} addresses")
 
     def _on_closed(self, connection: Connection, reason: str) -> None:
+        """Forget a connection and, if it was a peer's current one, that peer and its routes.
+
+        Requests that were still queued fail with Unreachable, and those already sent with
+        ActorCrashed.
+        """
         self._handshakes.waiting.pop(connection, None)
         if connection.open and not connection.refused:
             # The peer was really connected, unlike one that rejected our hello.

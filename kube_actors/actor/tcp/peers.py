@@ -131,6 +131,10 @@ class Peer:
         return ""
 
     def _overflow(self, envelope: Envelope) -> Envelope | None:
+        """Drop a packet at a full queue; return an Overloaded failure if it is a request.
+
+        Only the first of consecutive drops is logged.
+        """
         self._counts.overflowed += 1
         if not self._overflowing:
             self._overflowing = True
@@ -144,6 +148,10 @@ class Peer:
         return None
 
     def _reject_oversized(self, envelope: Envelope, size: int) -> Envelope | None:
+        """Drop a packet above the frame limit; return a failure for its sender if it is a request.
+
+        In place of a reply, a failure is sent to the remote caller.
+        """
         text = f"a message of {size} bytes exceeds the limit of {self._config.frame_bytes_max}"
         logger.error(
             "%s: not sent from %s to %s: %s",

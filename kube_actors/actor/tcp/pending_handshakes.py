@@ -106,6 +106,7 @@ class PendingHandshakes:
         connection.send(control(HELLO, self._hello.to_bytes()))
 
     def _on_frame(self, connection: Connection, envelope: Envelope) -> None:
+        """Handle a connection's first frame: accept a valid hello, and close on anything else."""
         try:
             if envelope.kind == REFUSED:
                 self.refused(connection, envelope, "the peer refused this process")

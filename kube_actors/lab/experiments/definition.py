@@ -132,6 +132,7 @@ def _errors_at(path: str) -> Iterator[None]:
 
 
 def _require_object(value: Any, path: str, known: Sequence[str] = ()) -> dict[str, Any]:
+    """Return ``value`` if it is a dict, with only ``known`` keys if given. Raises Malformed."""
     if not isinstance(value, dict):
         raise Malformed(path, f"expected an object, got {shown(value)}")
     for name in value:
@@ -149,6 +150,10 @@ def _require_list(value: Any, path: str) -> Sequence[Any]:
 
 
 def _parse(data: Any, directory: Path) -> Experiment:
+    """Validate an experiment's data, and expand its sweep into one point per combination.
+
+    Protocol files are relative to ``directory``. Raises Malformed.
+    """
     _require_object(data, "", _FIELDS)
     if data.get("format", FORMAT) != FORMAT:
         raise Malformed(
@@ -186,6 +191,7 @@ def _parse(data: Any, directory: Path) -> Experiment:
 
 
 def _flatten_settings(settings: Any, path: str) -> Given:
+    """Pair each setting with its field path, and split ``options`` into ``options.NAME`` keys."""
     prefix = f"{path}." if path else ""
     flattened = {
         name: (value, prefix + name)
@@ -241,6 +247,7 @@ def _require_count(value: Any, path: str, least: int, most: int) -> int:
 
 
 def _point(labels: Mapping[str, str], settings: _Settings, directory: Path) -> Point:
+    """Validate one combination of settings. Its runs last for the warm-up plus ``duration_s``."""
     warmup_s = number(*settings["warmup_s"], 0, 1e5, "s")
     setup = _setup(settings, warmup_s + number(*settings["duration_s"], 0.001, 1e5, "s"))
     return Point(
@@ -256,6 +263,10 @@ def _point(labels: Mapping[str, str], settings: _Settings, directory: Path) -> P
 
 
 def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol:
+    """Load a point's protocol with its options. Raises Malformed.
+
+    Each option is first tried alone, so that an error points to that option's place in the file.
+    """
     source, path = settings["protocol"]
     if not isinstance(source, str | type):
         raise Malformed(path, f"expected a name or file.py:Class, got {shown(source)}")
@@ -282,6 +293,7 @@ def _protocol(settings: _Settings, nodes: int, directory: Path) -> Protocol:
 
 
 def _schedule(faults: Any, path: str, setup: Setup) -> Schedule:
+    """Parse the faults, and check that each fits the setup and begins before the run ends."""
     entries = faults.entries if isinstance(faults, Schedule) else faults
     if not isinstance(entries, list | tuple):
         raise Malformed(path, f"expected a list of faults, got {shown(faults)}")
@@ -333,6 +345,7 @@ def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -
 
 
 def _setup(settings: _Settings, duration_s: float) -> Setup:
+    """Convert a point's settings to a ``Setup``, with latencies by region and times in seconds."""
     nodes, clients = _locations(settings)
     latency = latencies(*settings["latency_ms"], dict.fromkeys([*nodes, *clients]))
     jitter, disk = distribution(*settings["jitter_ms"]), distribution(*settings["disk_ms"])

@@ -74,6 +74,7 @@ def compare(
 
 
 def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Violation]) -> Row:
+    """Aggregate a point's runs. One with a violation is listed, and left out of the metrics."""
     samples = [run for run in measured.values() if isinstance(run, Sample)]
     return Row(
         point.labels or {"protocol": point.protocol.node.__name__},
@@ -92,6 +93,10 @@ def _row(experiment: Experiment, point: Point, measured: dict[int, Sample | Viol
 
 
 def _measure(point: Point, seed: int, counts_bytes: bool) -> Sample | Violation:
+    """Run one seed, and return its violation or else its measurements.
+
+    All faults after the warm-up are delayed by one offset, which the seed decides.
+    """
     offset_s = point.fault_offset_s(Random(f"offset {seed}"))
     schedule = Schedule(
         evolve(entry, at_s=entry.at_s + offset_s) if entry.at_s >= point.warmup_s else entry
@@ -132,6 +137,11 @@ class _Meter(Watcher):
         self.on_faults()
 
     def on_faults(self) -> None:
+        """Pass the active nodes and the broken links to the election timer.
+
+        It also runs when a node's role, term or leader changes. With ``until_elected``, it ends the
+        run once an election has been timed.
+        """
         simulation = self._simulation
         links = self._simulation.links.items()
         if simulation.now_s > self._point.setup.duration_s:

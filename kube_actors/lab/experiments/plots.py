@@ -135,6 +135,10 @@ def _distributions(
     labels: Sequence[Sequence[str]],
     values: Sequence[tuple[Sequence[float], str]],
 ) -> None:
+    """Draw the cumulative distribution of each series of sorted samples, with its note.
+
+    Infinite samples count towards the total but are not drawn, so their curve ends below 100%.
+    """
     notes = []
     for label, (samples, note) in zip(labels, values, strict=True):
         finite = [value for value in samples if value < math.inf]

@@ -108,6 +108,7 @@ class Results:
 
 
 def _cell(estimate: Estimate, missing: str) -> str:
+    """Format an estimate as ``value [low, high]``, with ``?`` for an unknown bound."""
     if estimate.value is None:
         return missing
     # Three significant digits, with at most four decimals.

@@ -98,6 +98,7 @@ def answer(out: Effects, request: Request, body: Mapping[str, Any], workload: st
 
 
 def _result(request: Request, body: Mapping[str, Any], workload: str) -> Any:
+    """Extract a request's result from its ``_ok`` reply. Raises ValueError if it is malformed."""
     function = request.function
     if function in ("write", "cas", "acquire"):
         return None if function == "write" else True

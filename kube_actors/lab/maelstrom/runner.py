@@ -167,6 +167,7 @@ class _Bridge(Watcher):
             process.send(line)
 
     def request(self, out: Effects, node: int, request: Request) -> None:
+        """Send a client's request to a node's process, and remember it to match the reply."""
         if request.function == "cas" and request.expected is None:
             out.reject(request.id)  # lin-kv cannot compare with a key that does not exist.
             return
@@ -194,6 +195,7 @@ class _Bridge(Watcher):
                 self.simulation.after(delay_s, self._serve, node, destination, body)
 
     def _reply_to_client(self, out: Effects, node: int, client: str, body: dict[str, Any]) -> None:
+        """Complete the request that a reply names, if any. A malformed result ends the run."""
         request_id = body.get("in_reply_to")
         if not isinstance(request_id, int):
             return
@@ -216,6 +218,11 @@ class _Bridge(Watcher):
 
 
 def _adapter(bridge: _Bridge) -> type[Node]:
+    """Return a ``Node`` class that stands for a child process in the simulation.
+
+    It forwards its inputs to the process, and polls for the output with a timer.
+    """
+
     class MaelstromNode(Node):
         functions = ("read", "write", "cas")
 

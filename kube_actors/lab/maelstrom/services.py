@@ -92,6 +92,10 @@ class _SequentialStore(_Store):
         self._seen: dict[str, int] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
+        """Execute a request on a random recent version, no older than the client last saw.
+
+        If it would change the value, execute it on the latest version instead.
+        """
         oldest = max(self._seen.get(client, 0), self._latest - _STALE_VERSIONS_MAX)
         version = self._seen[client] = self._random.randint(oldest, self._latest)
         versions = self._versions.setdefault(key, [(0, None)])
@@ -114,6 +118,7 @@ class _EventualStore(_Store):
         self._replicas: dict[str, list[tuple[float, str | None]]] = {}
 
     def _serve(self, client: str, key: str, body: Mapping[str, Any]) -> dict[str, Any]:
+        """Let a key's replicas converge by chance, then execute the request on a random one."""
         replicas = self._replicas.setdefault(key, [(0, None)] * _REPLICAS)
         if self._random.random() < _GOSSIP_PROBABILITY:
             replicas[:] = [max(replicas, key=lambda pair: pair[0])] * _REPLICAS

@@ -81,6 +81,7 @@ class StepperServer(ThreadingHTTPServer):
         return response.result()
 
     def _dispatch(self, path: str, body: bytes) -> tuple[int, Any]:
+        """Execute an API request on the stepper, and return the HTTP status and the JSON data."""
         with self._lock:
             session = self._session
             try:
@@ -118,6 +119,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._send_json(404, {"error": "not found"})
 
     def do_POST(self) -> None:
+        """Serve an API request if its body is within the size limit and it has the token."""
         authorization = self.headers.get("Authorization", "").encode(errors="replace")
         length = self.headers.get("Content-Length", "0")
         if not (length.isdecimal() and len(length) < 10 and int(length) <= BODY_BYTES_MAX):

@@ -70,6 +70,7 @@ def _text(value: object) -> str:
 
 
 def _parts(stepper: Stepper, value: Any) -> dict[str, str]:
+    """Split a plain model's state into named rows: its tuple items, or else its attributes."""
     if isinstance(value, tuple):
         assert isinstance(stepper.machine, ModelMachine)
         names = getattr(value, "_fields", stepper.machine.model.fields)
@@ -96,6 +97,7 @@ def _changes(current: dict[str, str], before: dict[str, str]) -> list[dict[str, 
 
 
 def _requests(state: GroupState) -> list[dict[str, str]]:
+    """Return one row for each client request, with its description and its outcome so far."""
     rows = {}
     for kind, request, value in state.observer.history:
         words = [f"#{request.id}", request.function]

@@ -50,6 +50,11 @@ class Abd(Node):
         out.send(source, ("stored", request, version))
 
     def _end_phase(self, out: Effects, kind: str, request: Request, version: Any) -> None:
+        """Begin the store phase after the query phase, or reply to the client after the last one.
+
+        ``version`` is the newest that a majority reported. A write stores a higher one, and a read
+        writes it back so that no later read returns an older value.
+        """
         counter, _, value = version
         if kind == "stored" or (request.function == "read" and not self.write_back):
             out.reply(request.id, value if request.function == "read" else None)

@@ -184,6 +184,7 @@ class EPaxos(Node):
         targets: Sequence[int],
         message: object,
     ) -> None:
+        """Adopt and write a record; ``on_durable`` then sends ``message`` to ``targets``."""
         self.records[instance] = record
         self._track(out, instance, record.value)
         self._reset_timer(out, instance)

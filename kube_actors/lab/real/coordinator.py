@@ -135,6 +135,10 @@ class Coordinator:
         return (index, checksums_at(index, local, self.peers.known)) if index >= first else None
 
     def _compare_checksums(self, indexes: Iterable[int]) -> None:
+        """Compare the nodes' snapshot checksums at these log indexes.
+
+        Raises Diverged if this node is outvoted. Any other difference is logged at most once.
+        """
         size = len(nodes_of(self._replica.raft.config_state))
         for index in sorted(indexes):
             checksums = checksums_at(index, self._hello(), self.peers.known)
@@ -146,6 +150,7 @@ class Coordinator:
                     logger.error("%s", difference)
 
     def _hello(self, *, is_reply: bool = False) -> Hello:
+        """Describe this node to its peers. Only the leader's hello lists the group's nodes."""
         raft, machine = self._replica.raft, self._replica.machine
         return Hello(
             self._settings.node,
@@ -167,6 +172,10 @@ class Coordinator:
             self._actor.tell(node_name(node), hello)
 
     def _bootstrap_or_join(self) -> None:
+        """Found or join a group, once the peers' hellos show an empty node which of the two to do.
+
+        It saves and announces the resulting identity, and does nothing on later calls.
+        """
         if self.identity.begun:
             return
         if identity := self.peers.decide(self._hello(), self.identity, self._settings.size):
@@ -188,6 +197,7 @@ class Coordinator:
         replica.holds_writes = versions_unknown or any(older)
 
     def _waiting_reason(self) -> str:
+        """Return the end of the warning "node N is waiting for ...", or "" if it is not waiting."""
         if not self.identity.begun:
             return "a running group to join, or for a majority of empty nodes to found one"
         if not self._is_listed:

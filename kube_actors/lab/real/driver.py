@@ -82,6 +82,7 @@ class NodeActor:
             actor.spawn(task)
 
     def _handle(self, handler: Callable[..., None], *arguments: object) -> None:
+        """Run a handler, and carry out its effects. Writes are only queued, for ``_sync``."""
         now_s = anyio.current_time()
         node = self._node
         out = Effects(self._actor.random, now_s=now_s)
@@ -108,6 +109,7 @@ class NodeActor:
                 delivery.fail(Rejected(f"node {node.id} rejected the request: try another node"))
 
     async def _receive(self) -> None:
+        """Pass peer messages and client requests to the node, and reject anything else."""
         node = self._node
         while True:
             delivery = await self._actor.receive()
@@ -127,6 +129,7 @@ class NodeActor:
                 delivery.fail(Rejected(f"the protocol supports only {', '.join(node.functions)}"))
 
     async def _fire_timers(self) -> None:
+        """Call ``on_timer`` at each deadline; ``_handle`` shortens the wait for earlier ones."""
         deadlines = self._deadlines
         while True:
             first_s = min(deadlines.values(), default=math.inf)
@@ -138,6 +141,7 @@ class NodeActor:
                 self._handle(self._node.on_timer, name)
 
     async def _sync(self) -> None:
+        """Keep saving the queued writes in batches, and call ``on_durable`` for each in order."""
         while True:
             while not self._unsynced:
                 await self._written.wait()

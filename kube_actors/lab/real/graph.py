@@ -77,6 +77,7 @@ class GraphEncoder:
                 yield
 
     def _next_tokens(self) -> list[Any]:
+        """Continue the depth-first walk for one chunk: until it is full or a set's sort pauses."""
         tokens: list[Any] = []
         stack = self._stack
         while stack and len(tokens) < _ITEMS_PER_STEP:

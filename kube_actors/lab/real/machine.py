@@ -79,6 +79,7 @@ class Machine:
         return self.sessions.apply(index, request, partial(self._execute, index))
 
     def _execute(self, index: int, batch: bytes) -> bytes:
+        """Run a batch's commands, notify subscribers of each, and return the encoded outcomes."""
         outcomes = []
         for position, command in enumerate(self.codec.decode(batch)):
             outcome = self._call(index, position, command)
@@ -126,6 +127,10 @@ class Machine:
         return ""
 
     def _decode_command(self, command: bytes) -> Sequence[Any]:
+        """Return a command's method name, args and kwargs, migrated to this node's version.
+
+        The name is None if the migration drops the call. Raises LabError.
+        """
         version = 1
         if command.startswith(_VERSIONED):
             version, command = self.codec.decode(command)
@@ -147,6 +152,7 @@ class Machine:
         return Change(name, tuple(args), kwargs, result=value)
 
     def _codec_for(self, version: int) -> ValueCodec:
+        """Return a codec that migrates data of ``version``. Raises LabError for a newer one."""
         if version == self.version:
             return self.codec
         if version > self.version:
@@ -163,6 +169,7 @@ class Machine:
         return stored.fields
 
     def _attributes(self) -> dict[str, Any]:
+        """Return the state to save: the object's attributes, or its own ``snapshot()``."""
         state = self.state
         if self._saves_itself:
             return {"snapshot": state.snapshot()}

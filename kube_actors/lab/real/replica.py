@@ -193,7 +193,10 @@ class Replica:
 
     @property
     def _is_voter(self) -> bool:
-        """Calls wait for this, so that a node that has answered one can be counted on."""
+        """True if this node is a voter, in both halves of a joint configuration.
+
+        Calls wait for this, so a node that has answered one is known to count towards the quorum.
+        """
         member = self.raft.id
         config = self.machine.roster.config
         return member in config.voters and member in (config.voters_outgoing or config.voters)
@@ -205,6 +208,11 @@ class Replica:
             self._send(self.raft.leader, Forward(Blob(request.to_bytes())))
 
     def _apply(self, index: int, request: ClientRequest) -> None:
+        """Apply a committed request and, if it is this node's pending one, wake its callers.
+
+        A new session's ID is the index of the entry that opened it. If the session table refuses
+        this node's batch, the outcomes stay unknown and the next request opens a new session.
+        """
         is_local = request == self._request
         if request.session == OPEN:
             self.machine.sessions.open(index)

@@ -95,6 +95,7 @@ class ReplicaActor:
             actor.spawn(task)
 
     def _load_identity(self, recovered: Recovered) -> Identity:
+        """Load the node's identity, or save a new incarnation if its log is new or lost."""
         identity = self._identity_store.load()
         if recovered.promised and not identity.incarnation:  # A founder in format 1.
             return evolve(identity, member=self._settings.node, begun=True)
@@ -105,6 +106,11 @@ class ReplicaActor:
         return identity
 
     def _create_raft(self, identity: Identity, **durable: Any) -> Raft:
+        """Create the Raft member from the ``durable`` state, and set the roster's first members.
+
+        Only a founder, whose member ID is its node number, knows those. A sole voter campaigns at
+        once.
+        """
         node = self._settings.node
         founders = 0
         if identity.member == node:
@@ -188,6 +194,7 @@ class ReplicaActor:
             raise OutcomeUnknown(f"the node {'stopped' if self._stopped else 'was removed'}")
 
     async def _receive(self) -> None:
+        """Route hellos and membership requests to the coordinator, and the rest to the replica."""
         while True:
             delivery = await self._actor.receive()
             incoming = delivery.message
@@ -213,6 +220,10 @@ class ReplicaActor:
             self._work.wake()
 
     async def _process(self) -> None:
+        """Run the main loop: apply entries, submit waiting calls, and handle Raft's output.
+
+        On exit it wakes all callers and ends the subscriptions.
+        """
         try:
             while True:
                 self._apply()
@@ -240,6 +251,7 @@ class ReplicaActor:
             self.leaders.publish(lambda: self.leader)
 
     async def _handle_ready(self, ready: Ready) -> None:
+        """Carry out one batch of Raft's output: send, install a snapshot, apply and persist."""
         replica = self.replica
         replica.send(ready.messages)
         if ready.snapshot is not None:
@@ -271,6 +283,11 @@ class ReplicaActor:
             self._actor.spawn(self._take_snapshot, marker)
 
     def _request_snapshot_if_due(self) -> None:
+        """Propose a snapshot, as the leader, after enough entries, time or growth of the log.
+
+        The log's size is ignored while the last attempt is unsaved, since it would trigger again
+        with every entry.
+        """
         entries = self.replica.applied - max(self._attempted_index, self._saved_index)
         if entries <= 0 or not self.raft.is_leader:
             return
@@ -283,6 +300,11 @@ class ReplicaActor:
             self._attempted_index = self.raft.last_index
 
     async def _take_snapshot(self, marker: Entry) -> None:
+        """Encode the state, announce its checksum, and compact the log.
+
+        ``marker`` is the entry that asked for the snapshot. Later entries are not applied until the
+        encoding ends. If the state cannot be serialized, the log is kept.
+        """
         metadata = SnapshotMetadata(marker.index, marker.term, self._machine.roster.config)
         try:
             data, checksum = await run_cooperatively(self._machine.snapshot())

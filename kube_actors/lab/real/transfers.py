@@ -62,6 +62,7 @@ class Transfers:
             self._raft.step(self._incoming.install(data))
 
     def _continue(self, sending: SnapshotSending) -> None:
+        """Send a transfer's next chunks, or forget it if it or this node's leadership has ended."""
         is_current = self._raft.is_leader and self._raft.term == sending.term
         if is_current and sending.state is SendingState.SENDING:
             for chunk in sending.chunks():

@@ -65,6 +65,7 @@ class ValueCodec:
             raise BadValue(f"not an encoded value: {error!r}") from error
 
     def _extension(self, value: Any) -> object:
+        """Encode what msgpack cannot, such as a tuple or a huge integer, as an extension type."""
         cls = type(value)
         code = _CODES.get(cls)
         if cls is int:
@@ -84,6 +85,7 @@ class ValueCodec:
         return msgpack.ExtType(_INSTANCE, self.encode([*self.name_of(cls), contents]))
 
     def _from_extension(self, code: int, data: bytes) -> object:
+        """Decode a msgpack extension type that ``_extension`` produced."""
         if code == _INTEGER:
             return int.from_bytes(data, signed=True)
         parts = self.decode(data)
@@ -148,6 +150,7 @@ class ValueCodec:
         return tuple.__new__(cls, [*items, *(cls._field_defaults[name] for name in added)])
 
     def _instance(self, cls: Any, contents: Any) -> object:
+        """Rebuild an instance of ``cls`` from the data that ``_contents`` returned."""
         if issubclass(cls, Enum):
             return cls(contents)
         if issubclass(cls, Exception):
@@ -161,7 +164,10 @@ class ValueCodec:
         return instance
 
     def _is_factory(self, factory: Any) -> bool:
-        """Check for a type of data or the owner's own function, as stored data may name any."""
+        """Check that a defaultdict's factory is a data type or comes from the owner's module.
+
+        Stored data could otherwise name any callable.
+        """
         if isinstance(factory, type) and (factory in _FACTORIES or field_names(factory)):
             return True
         name = getattr(factory, "__qualname__", "")
@@ -202,6 +208,7 @@ def field_names(cls: type) -> list[str] | None:
 
 
 def _contents(value: Any) -> object:
+    """Return the data to store for an instance, from which ``_instance`` rebuilds it."""
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, Exception):

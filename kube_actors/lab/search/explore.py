@@ -140,6 +140,7 @@ def explore(
 def _validate(
     start: Stepper, bounds: Bounds | None, symmetry: bool, walks: int | None, deepen: bool
 ) -> None:
+    """Raise LabError for too few walks, or for options that a plain model cannot take."""
     least = 0 if deepen else 1
     if walks is not None and walks < least:
         raise LabError(f"walks must be at least {least}, not {walks}")
@@ -186,6 +187,11 @@ def _search(
 
 
 def _run(start: Stepper, search: Callable[[], str]) -> str:
+    """Run a search, and return why it is incomplete, or "" if it is not.
+
+    Ctrl-C, lack of memory and an undecided property are such reasons, so the results so far are
+    kept. Any other exception becomes a LabError.
+    """
     try:
         return search()
     except KeyboardInterrupt:
@@ -206,6 +212,10 @@ def _run(start: Stepper, search: Callable[[], str]) -> str:
 
 
 def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: bool) -> Exploration:
+    """Summarize a search. After deepening with no violation, describe the largest complete one.
+
+    Unanswered requests are reported only after a complete search or enough walks.
+    """
     end = searcher.end
     bounds = searcher.bounds
     progress = searcher.progress
@@ -233,6 +243,7 @@ def _result(searcher: Searcher, incomplete: str, deepen: bool, checks_replies: b
 
 
 def _caveats(start: Stepper) -> tuple[str, ...]:
+    """Describe the inputs that the protocol used but the search did not vary: time and chance."""
     if isinstance(start.machine, ModelMachine):
         return ()
     driver = start.machine.driver

@@ -63,6 +63,7 @@ class Liveness:
         return None
 
     def _is_live(self, holds: Callable[[Any], bool], state: Hashable) -> bool:
+        """Check that a property holds in a state, or is already known to be reachable from it."""
         if state in self._live[holds]:
             return True
         result: object = holds(state)

@@ -140,6 +140,7 @@ class Searcher:
             self._record_replies(model)
 
     def _walk_once(self, model: Model, liveness: Liveness, random: Random) -> None:
+        """Take one random walk, checking invariants in each state and liveness in the last one."""
         self.walks += 1
         initial = model.initial()
         steps: list[Any] = []
@@ -159,6 +160,11 @@ class Searcher:
             self._record_violation(model, steps, stall)
 
     def _model(self, bounds: Bounds | None) -> Model:
+        """Return the model to search, make ``bounds`` current, and register its properties.
+
+        Searches with and without crashes have separate caches of transitions, since only the former
+        keep the nodes' disks.
+        """
         machine = self.start.machine
         self.bounds = bounds
         if isinstance(machine, ModelMachine):
@@ -196,6 +202,10 @@ class Searcher:
             self.examples[holds.__name__] = self._replay(model, steps).trace
 
     def _record_violation(self, model: Model, steps: Iterable[Any], stall: Stall | None) -> Stepper:
+        """Replay a failing path in a stepper, store that as the counterexample, and return it.
+
+        Raises LabError if the replay shows no violation.
+        """
         path = [*steps, *(stall.steps if stall else ())]
         # What other paths left in global variables must not be the cause of the violation.
         with self._globals.isolated() as problem:

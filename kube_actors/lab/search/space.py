@@ -297,6 +297,7 @@ class Space(Model):
         return inbox.heads
 
     def _local_inputs(self, process_id: int, timers: bool, crashes: bool) -> list[int]:
+        """List the IDs of a node's own inputs: a sync and, if allowed, timeouts and a restart."""
         if (inputs := self._local_cache.get((process_id, timers, crashes))) is None:
             process = self.transitions.processes.values[process_id]
             local: list[tuple[str, ...]] = []
@@ -375,6 +376,10 @@ class Space(Model):
         ]
 
     def _check_safety(self, state: State) -> str | None:
+        """Describe a state's violation of a built-in check or an invariant; None if it has none.
+
+        Invariants see only the nodes, so the combinations of node states that pass are cached.
+        """
         if self._contexts.values[state[0]].observer.violation is not None:
             return "a checker reports a violation"
         invariants = self.transitions.driver.node_class.invariants

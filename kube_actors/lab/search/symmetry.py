@@ -54,6 +54,7 @@ class Symmetry:
         return state[0], *least_processes, *least_inboxes
 
     def _rename_inbox(self, number: int) -> tuple[int, ...]:
+        """Compute and cache the index of an inbox's image under each permutation of node IDs."""
         inbox = self._space.inboxes.values[number]
         images = self._inboxes[number] = tuple(
             self._space.inbox(
@@ -64,6 +65,7 @@ class Symmetry:
         return images
 
     def _check_transition(self, process: int, number: int) -> None:
+        """Run a transition under every renaming. Raises LabError if it is not symmetric."""
         node, node_input = self._transitions.inputs.values[number]
         inputs = self._messages.get(number) or [
             self._transitions.input(renaming[node], *node_input) for renaming in self._renamings
@@ -74,7 +76,7 @@ class Symmetry:
         )
 
     def _record(self, images: list[Transition], situation: str) -> None:
-        """Note the images of a transition, which is the first, under every renaming."""
+        """Record what each renaming turns ``images[0]`` into. Raises LabError on an asymmetry."""
         first = images[0]
         inputs = self._transitions.inputs.values
         if first.output.error:

@@ -101,6 +101,10 @@ class Transitions:
         return transition
 
     def _run(self, process_id: int, input_id: int) -> Transition:
+        """Run a handler, bypassing the cache, and intern the next state and the messages sent.
+
+        The status loses its leader and its uncommitted entries, which the checkers do not use.
+        """
         before = self.processes.values[process_id]
         process, output = self.driver.apply(before, self.inputs.values[input_id][1])
         sends = [self.input(target, "message", before.id, body) for target, body in output.sends]
@@ -128,6 +132,7 @@ class Transitions:
         return interned
 
     def _disk_key(self, process: Process) -> Hashable:
+        """Return a key by which to compare disks: the records, or the state that Raft recovers."""
         records = freeze(process.disk)
         if not process.disk or not issubclass(self.driver.node_class, RaftTimers):
             return records

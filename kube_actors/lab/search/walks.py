@@ -53,6 +53,7 @@ def walk(
     is_straggler: dict[int, bool] = defaultdict(lambda: random.random() < share)
 
     def weight(label: Label) -> float:
+        """Return a step's relative chance, which is tiny for a straggler or across the cut."""
         action, input_id = label
         node, node_input = model.transitions.inputs.values[input_id]
         if action == "local":

@@ -128,10 +128,11 @@ class _Probe(Watcher):
 
     @property
     def timer_s(self) -> float:
-        """The usual length of a timer, or of those restarted before they expire if it is longer."""
+        """The median length of all timers or, if greater, of those reset before they expired."""
         return max(median(self._watchdogs_s or [0]), median(self.timers_s or [_TIMERLESS_S]))
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
+        """Sample message kinds, timers and response times; end the run once there are enough."""
         simulation = self._simulation
         now_s = self._simulation.now_s
         self.kinds.update(message_kind(message) for target, message in out.sends if target != node)
@@ -155,6 +156,10 @@ class _Probe(Watcher):
             simulation.end_s = now_s
 
     def on_status(self, node: int, status: Status) -> None:
+        """Isolate a leader that has served enough requests, and time the election of the next.
+
+        The partition is then healed, and the old leader is crashed.
+        """
         simulation = self._simulation
         isolated, since_s = self._isolated
         if status.role != "leader" or node == isolated:

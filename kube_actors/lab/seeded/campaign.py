@@ -193,6 +193,7 @@ class _Campaign:
             yield [*(seed + VARIANT_STRIDE for seed in best), *fresh][:remaining]
 
     def run(self, seed: int) -> _Result:
+        """Run one seed in a worker and summarize it. The first is also checked for determinism."""
         began_s = time.process_time()
         node = self._protocol.node
         trial = self._trial(seed)
@@ -217,6 +218,7 @@ class _Campaign:
         )
 
     def record(self, seed: int, result: _Result) -> None:
+        """Add a seed's result to the summary, and count its new states for ``rounds``."""
         summary = self.summary
         attempts_min = ATTEMPTS_PER_NODE * self._setup.nodes
         summary.evidence.add(result.evidence)
@@ -236,6 +238,7 @@ class _Campaign:
         self._states |= result.states
 
     def counterexample(self, seed: int, shrink_s: float) -> Counterexample:
+        """Repeat a failed seed, shrink its faults for up to ``shrink_s``, and record that run."""
         protocol = self._protocol
         setup = self._setup
         original = self._trial(seed).schedule

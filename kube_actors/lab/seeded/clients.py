@@ -104,6 +104,7 @@ class Clients:
         return self._settle_s + 3 * wait_s
 
     def _read_all_nodes(self, pause_s: float) -> None:
+        """Send every running node a round of final reads, which supersedes the previous round."""
         for operation in self._final:
             operation.final = False
         self._final = []
@@ -116,6 +117,7 @@ class Clients:
         self._service.after(self._setup.timeout_s, self._end_round, pause_s)
 
     def _end_round(self, pause_s: float) -> None:
+        """Retry failed final reads with exponential backoff while time remains, or end the run."""
         assert self._final_deadline_s is not None
         remaining_s = self._final_deadline_s - self._service.now_s
         if remaining_s > 0 and (
@@ -126,6 +128,10 @@ class Clients:
             self._service.end_s = self._service.now_s
 
     def _missing_final_read(self) -> Violation | None:
+        """Return a violation if a final read timed out, or if all were rejected.
+
+        A protocol that does not promise to recover is exempt.
+        """
         if not self._recovers:
             return None
         if timed_out := [read for read in self._final if read.outcome == "timeout"]:
@@ -139,6 +145,7 @@ class Clients:
         return Violation("convergence", f"{text}, {when}", self._service.now_s)
 
     def _invoke(self, client: int) -> None:
+        """Generate and send a client's next request, unless the final reads have begun."""
         if self._final_deadline_s is not None:
             return
         node = self._route(client)
@@ -169,6 +176,10 @@ class Clients:
         return self._setup.client_link_s(self._random, client % self._setup.clients, node)
 
     def _route(self, client: int) -> int:
+        """Choose the node for a client's request, or return 0 if none is available.
+
+        The route ``leader`` falls back to the nearest node while there is no leader.
+        """
         route = self._setup.route
         running = self._service.candidates()
         if not running:
@@ -189,6 +200,10 @@ class Clients:
         return total_s + 1e-12 * ((node - client - 1) % self._setup.nodes)  # Spreads ties.
 
     def _complete(self, operation: Operation, outcome: str, result: object) -> None:
+        """Record an operation's outcome, and schedule its client's next request.
+
+        Only the first outcome counts, since the timeout fires even after a reply.
+        """
         if operation.outcome:
             return
         request = operation.request

@@ -85,6 +85,10 @@ def is_violated(workload: Workload, order: Sequence[Operation]) -> bool:
 
 
 def _calls(order: Sequence[Operation]) -> list[Call]:
+    """Convert operations to the checker's calls, with positions in ``order`` as their times.
+
+    A call that timed out stays open, since it may still take effect.
+    """
     calls: dict[int, Call] = {}
     for position, operation in enumerate(order):
         request = operation.request

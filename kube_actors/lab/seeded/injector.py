@@ -63,6 +63,8 @@ class LabInjector(Injector):
 
 
 def _select(setup: Setup, leader: int, random: Random, text: str) -> list[int]:
+    """Resolve a selector to sorted node IDs. If ``leader`` is 0, no node has a role."""
+
     def role(node: int) -> str:
         if not leader:
             return ""

@@ -84,6 +84,10 @@ class _Nemesis(Watcher):
             simulation.after(first_s * random.random(), self._arm, rule)
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
+        """Derive events such as ``write`` from a handler's effects, and fire the rules on them.
+
+        It also counts each kind of step, to recognize the ``rare`` ones.
+        """
         received = message_kind(cause.message) if type(cause) is Packet else type(cause).__name__
         sent = message_kind(out.sends[-1][1]) if out.sends else ""
         transition = (self._roles[node], received, sent, min(len(out.writes), 3), not out.replies)
@@ -117,6 +121,7 @@ class _Nemesis(Watcher):
             self._trigger("first-commit", node)
 
     def on_status(self, node: int, status: Status) -> None:
+        """Track roles. For a new leader, fire ``elected`` and record how the nodes relate to it."""
         if status.role == self._roles[node]:
             return
         self._roles[node] = status.role
@@ -244,6 +249,10 @@ class _Nemesis(Watcher):
             simulation.after(busy_s + random.expovariate(1 / rule.gap_s), self._arm, rule)
 
     def _targets(self, rule: Rule, subject: int) -> list[int]:
+        """Choose the nodes that a rule's fault hits; ``subject`` is the one that triggered it.
+
+        Permanent faults all hit the same node, so that they take out no more than one.
+        """
         random, ids = self._random, self._ids
         if rule.fault in PERMANENT:
             return [self._victim]
@@ -287,6 +296,10 @@ def _draw_partition(random: Random, node: int, others: list[int]) -> faults.Faul
 def _draw_fault(
     random: Random, name: str, nodes: list[int], ids: tuple[int, ...], timeout_s: float
 ) -> faults.Fault:
+    """Build the catalogue fault ``name`` against ``nodes``, with random parameters.
+
+    Delays scale with ``timeout_s``, the protocol's own time scale.
+    """
     others = [node for node in random.sample(ids, len(ids)) if node not in nodes]
     if name == "partition":
         return _draw_partition(random, nodes[0], others)

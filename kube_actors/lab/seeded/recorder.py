@@ -114,6 +114,7 @@ class _Audit(Watcher):
             self._sent[packet] = (_stable_repr(packet.message), self._handler)
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
+        """Raise LabError if a sent message was mutated, or effects differ between the runs."""
         if isinstance(cause, Packet) and cause in self._sent:
             text, sender = self._sent.pop(cause)
             if text != _stable_repr(cause.message):
@@ -179,6 +180,7 @@ class _Recorder(Watcher):
         self.steps.append(f"drop {self._record_fate(packet, fate)}")
 
     def on_handled(self, node: int, handler: Any, cause: object, out: Effects) -> None:
+        """Record a handler's call as a step for the stepper, with its clock and random draws."""
         if isinstance(cause, Packet):
             fate = "delivered" if cause.original is None else "duplicate"
             step = f"deliver {self._record_fate(cause, fate)}"
@@ -214,6 +216,7 @@ class _Recorder(Watcher):
             self._event(node, "commit", ", ".join(map(str, newest)), index=status.committed)
 
     def on_stopped(self, node: int) -> None:
+        """Record a crash, as a ``power-loss`` step if some unsynced writes reached the disk."""
         self._last_status.pop(node, None)
         self._event(node, "crash")
         self.steps.append(
@@ -230,6 +233,7 @@ class _Recorder(Watcher):
         self.steps.append(f"lose-records {node} {records}")
 
     def on_faults(self) -> None:
+        """Record the faults that began or ended, and the nodes that paused or resumed."""
         simulation = self._simulation
         ended = [active for active in self._windows if active not in simulation.active]
         for active in ended:

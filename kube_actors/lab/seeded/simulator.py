@@ -180,6 +180,7 @@ class Simulation(Simulator):
         return self._clients.operations[request.id - 1].client
 
     def _plan(self, schedule: Schedule) -> None:
+        """Schedule the faults and the nodes' start, and read the request limit. Raises LabError."""
         self._requests_max = math.inf
         for entry in schedule.entries:
             fault = entry.fault
@@ -194,6 +195,7 @@ class Simulation(Simulator):
         self.after(0, self.update_nodes, self.hosts)
 
     def _run_events(self) -> None:
+        """Run until ``end_s``. Raises LabError if a handler hangs or simulated time stalls."""
         since_s = self.now_s
         with handler_watchdog(self.protocol.node):
             while not self.run_events(_BURST_MAX):
@@ -287,6 +289,7 @@ class Simulation(Simulator):
                     raise self._violated(invariant.__name__, problem, host)
 
     def _validate(self, handler: object, out: Effects) -> None:
+        """Raise LabError if a handler sent to an unknown node or set a timer to an invalid time."""
         for target, _ in out.sends:
             if type(target) is not int or target not in self.hosts:
                 nodes = self.setup.ids
@@ -329,6 +332,7 @@ def unanswered(
 
 
 def _misuse_error(handler: object, returned: object, node: Node) -> LabError:
+    """Return the error for a handler that returned a value, or else for an invalid ``status()``."""
     if returned is None:
         return LabError(f"{locate(node.status)} must return a Status")
     if hasattr(returned, "close"):  # A coroutine would warn that it was never awaited.

@@ -185,6 +185,7 @@ def draw_mix(
 
 
 def _draw_rotation(random: Random, profile: Profile, names: Collection[str]) -> Rotation:
+    """Draw a moving partition: the events that move it, how long it stays, and its restarts."""
     pick = random.choice
     triggers = {event: pick((0, 0.5, 0.9)) for event in HAZARDS}
     triggers |= {"rare": pick((0, 0, 0.1)), "reply": pick((0, 0.1, 0.5))}
@@ -303,6 +304,7 @@ def _draw_background(
 
 
 def _draw_rule(random: Random, name: str, profile: Profile) -> Rule:
+    """Draw a trigger, a target and the timing for the fault ``name``."""
     pick = random.choice
     unit_s = profile.timeout_s
     triggers = _TRIGGERS | (_LEADER_TRIGGERS if profile.elects else {})

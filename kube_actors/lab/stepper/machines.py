@@ -149,6 +149,7 @@ class GroupMachine:
         return state.processes[node - 1]
 
     def _transmit(self, state: GroupState, step: Step, message: Message) -> GroupState:
+        """Return the state after a message in flight is duplicated, dropped or delivered."""
         if step.action == "duplicate":
             return evolve(state, messages=(*state.messages, evolve(message)))
         index = state.messages.index(message)
@@ -171,6 +172,7 @@ class GroupMachine:
         return evolve(state, cut=state.cut | cut)
 
     def _find(self, state: GroupState, source: int, target: int, position: int) -> Message:
+        """Return the message at a position on a link, counted from 1. Raises LabError."""
         self.process(state, source)
         self.process(state, target)
         link = [
@@ -200,6 +202,10 @@ class GroupMachine:
         return _with_process(state, evolve(process, disk=process.disk + records))
 
     def _input(self, state: GroupState, step: Step) -> Input:
+        """Convert a step to the driver's input for its node. Raises LabError if it is impossible.
+
+        A node that is down is left for ``_handle`` to reject.
+        """
         arguments: tuple[Any, ...] = step.arguments
         process = self.process(state, arguments[0])
         if step.action in ("crash", "restart") or process.node is None:
@@ -227,6 +233,10 @@ class GroupMachine:
     def _handle(
         self, state: GroupState, step: Step, node: int, node_input: Input, *, checks: bool = True
     ) -> GroupState:
+        """Return the state after a node handles an input, with its new messages in flight.
+
+        ``checks=False`` skips the protocol's invariants, for use while the nodes first start.
+        """
         process = self.process(state, node)
         if process.node is None and node_input[0] != "restart":
             raise LabError(f"node {node} is down; restart it first")
@@ -290,6 +300,7 @@ class ModelMachine:
         return ModelState(value, violation), text, text
 
     def _successors(self, state: ModelState) -> dict[str, Hashable]:
+        """Map the text of each possible step to the state that it leads to. Raises LabError."""
         successors: dict[str, Hashable] = {}
         try:
             for label, value in self.model.steps(state.value):

@@ -90,6 +90,10 @@ class _Shrinker:
         return Trace(self._subject, steps) if self._best else None
 
     def run(self, texts: Sequence[str]) -> None:
+        """Replay the steps, then remove ever smaller chunks until a whole pass removes nothing.
+
+        The shortest failing path is kept in ``_best``, which stays empty if the steps do not fail.
+        """
         is_model = isinstance(self._machine, ModelMachine)
         steps = [Step(text, ()) if is_model else parse_step(text) for text in texts]
         actions = [_Action(next(self._ids), step) for step in steps]
@@ -243,7 +247,11 @@ class _Shrinker:
                 break
 
     def _bind(self, checkpoint: _Checkpoint, action: _Action) -> list[_Action]:
-        """Find an action's message or write, or else a similar one that the best path lacks."""
+        """Point an action at its message or write, or at a similar one that the best path lacks.
+
+        Returns the actions to apply: none if there is no match, and several if earlier writes must
+        be synced first.
+        """
         step, cause = action.step, action.cause
         arguments: Any = step.arguments
         if step.action == "sync":

@@ -75,6 +75,10 @@ class Observer:
 
 
 def _check_history(history: Sequence[tuple[str, Request, Any]], keys: set[int]) -> Violation | None:
+    """Check the requests on ``keys`` for linearizability, ignoring those that were rejected.
+
+    Returns None if they pass. Raises LabError if the checker runs out of steps.
+    """
     rejected = {request.id for kind, request, _ in history if kind == "fail"}
     events = []
     for kind, request, result in history:

@@ -96,6 +96,7 @@ class Subject:
         return cls(self.nodes, load_protocol(cls, self.options).options)  # type: ignore[arg-type]
 
     def _load_protocol(self, source: str | type[Node]) -> Driver:
+        """Validate a protocol and return its driver; Raft also gets timers and any mutant."""
         protocol = load_protocol(source, self.options)
         require_register(protocol.node, "the search and the stepper")
         protocol.validate(self.nodes)

@@ -185,6 +185,10 @@ def _freeze_object(value: Any, parents: tuple[int, ...]) -> Hashable:
 
 
 def _freeze_builtin(value: Any, parents: tuple[int, ...]) -> Hashable:
+    """Return the ``freeze`` key of a value without ordinary fields, such as a function.
+
+    Raises LabError if its contents cannot be compared, as with a closure or a generator.
+    """
     kind: Any = type(value)
     if kind is MethodType:
         return (value.__func__, freeze(value.__self__, parents))

@@ -51,6 +51,7 @@ def find_workload(source: object) -> type[Workload]:
 
 
 def _load(source: str) -> object:
+    """Run the file of ``file.py:Class``, and return that class or None. Raises LabError."""
     path, _, name = source.rpartition(":")
     if not path:
         raise LabError(f"unknown workload {source!r}; use file.py:Class or {', '.join(WORKLOADS)}")

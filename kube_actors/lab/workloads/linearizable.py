@@ -41,6 +41,10 @@ class LinearizableWorkload(Workload):
         return self._check_linearizable(history, explains=False).verdict is Verdict.NOT
 
     def _check_linearizable(self, history: Sequence[Call], *, explains: bool) -> Judgement:
+        """Convert calls to events, and search for a linearization. Raises LabError if undecided.
+
+        Rejected calls are left out, and those with an unknown outcome have no completion event.
+        """
         model = self.model
         events: dict[float, Event] = {}
         has_keys = len({call.key for call in history}) > 1

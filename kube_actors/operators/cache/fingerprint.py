@@ -79,6 +79,7 @@ def fingerprint(test: OperatorTest, outputs: Iterable[Path]) -> str:
 
 
 def _strings(value: Any) -> Iterator[str]:
+    """Flatten an argument to strings in a stable order. Raises UnknownInputs for other types."""
     if isinstance(value, Deployment):
         value = value.origin
     if isinstance(value, Mapping):
@@ -137,6 +138,7 @@ class _Files:
                 self._add_script(Path(real_path))
 
     def _add_script(self, path: Path) -> None:
+        """Add the files that a script may use: its source tree, and the paths that it names."""
         content = os.fsdecode(path.read_bytes())
         if path.suffix in _SCRIPTS:
             root = path.parent
@@ -175,6 +177,10 @@ class _Files:
         self.stamps |= {path: _stamp(path, read_max) for path in paths if path not in self.stamps}
 
     def _walk(self, root: str) -> Iterator[str]:
+        """Yield the files under ``root``, following symbolic links and leaving out known outputs.
+
+        Each directory is added to ``_skipped``, so that no walk enters it again.
+        """
         pending = [(root, os.path.isdir(root))]
         while pending:
             path, is_directory = pending.pop()
@@ -193,6 +199,10 @@ class _Files:
 
 
 def _stamp(path: str, read_bytes_max: int) -> object:
+    """Return a value that changes with a file: its hash if it is small, or else its metadata.
+
+    Returns None if it is not a regular file or cannot be read.
+    """
     try:
         status = os.stat(path)
         if not stat.S_ISREG(status.st_mode):

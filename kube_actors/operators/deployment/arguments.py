@@ -72,6 +72,7 @@ def _is_program(word: str) -> bool:
 
 
 def _strip_wrappers(words: list[str], env: Mapping[str, str]) -> list[str]:
+    """Return the command that wrappers such as ``env``, ``uv run`` and ``sh -c`` finally run."""
     words = list(
         dropwhile(lambda word: _basename(word) in _WRAPPERS or _ASSIGNMENT.match(word), words)
     )
@@ -87,6 +88,7 @@ def _strip_wrappers(words: list[str], env: Mapping[str, str]) -> list[str]:
 
 
 def _last_command(script: str) -> list[str]:
+    """Return the words after the last ``;`` or ``&&`` on a script's last line; [] if malformed."""
     lines = script.replace("\\\n", " ").strip().splitlines()
     lexer = shlex.shlex("".join(lines[-1:]), posix=True, punctuation_chars=";&")
     lexer.whitespace_split = True

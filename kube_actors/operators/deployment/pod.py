@@ -134,6 +134,7 @@ class Pod:
         return None
 
     async def _sources(self, pod: Object) -> Sources:
+        """Fetch the ConfigMaps and Secrets that the pod refers to, leaving out missing ones."""
         needed = references(pod["spec"]["containers"][0])
         for volume in pod["spec"].get("volumes") or ():
             needed += volume_sources.references(volume)
@@ -156,6 +157,10 @@ class Pod:
             self._stage.write_files(changed)
 
     def _route(self, hook: Hook, service: Object | None) -> Route | None:
+        """Return the route by which the API server calls a webhook in the operator.
+
+        Returns None if the webhook's Service leads elsewhere, or its URL can be reached directly.
+        """
         if hook.service is None:
             # A process on the machine's network is reached at the URL itself.
             direct = self._is_process and not self._stage.private_network

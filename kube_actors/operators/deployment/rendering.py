@@ -179,6 +179,7 @@ def _is_installed(obj: Object) -> bool:
 
 
 def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
+    """Run a renderer and return its stdout. Raises ValueError if it is missing, fails or hangs."""
     name = f"`{program} {arguments[0]}`"
     if not shutil.which(program):
         raise ValueError(
@@ -203,6 +204,7 @@ def _output(source: Path, program: str, arguments: Sequence[str]) -> bytes:
 
 
 def _run_renderer(source: Path, program: str, arguments: Sequence[str]) -> list[Object]:
+    """Return the objects that a renderer prints. Raises ValueError if it fails or prints none."""
     name = f"`{program} {arguments[0]}`"
     try:
         objects = parse_manifest(_output(source, program, arguments))

@@ -115,6 +115,7 @@ def _with_neighbours(repository: Repository, workload: Path) -> list[Path]:
 
 
 def _bound_namespaces(deployment: Deployment) -> list[str]:
+    """List the namespaces in which the role bindings expect the operator's service account."""
     account = "ServiceAccount", deployment.account.partition("/")[2]
     return [
         subject.get("namespace") or deployment.namespace

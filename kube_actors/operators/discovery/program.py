@@ -103,6 +103,7 @@ def _known_variables(container: Object, namespace: str) -> dict[str, str]:
 
 
 def _variable_names(container: Object, deployment: Deployment | None) -> set[str]:
+    """Return the names of the variables that a container sets through ``env`` or ``envFrom``."""
     names = {variable.get("name") for variable in container.get("env") or ()}
     objects = deployment.objects if deployment else ()
     for source in container.get("envFrom") or ():

@@ -82,6 +82,7 @@ def _in_namespace(obj: Object, namespace: str) -> Object:
 
 
 def _from_schema(api_version: str, kind: str, crd: Object) -> Object:
+    """Make up a minimal custom resource from the fields that its CRD requires."""
     versions = {version["name"]: version for version in crd["spec"]["versions"]}
     version = versions[api_version.rpartition("/")[2]]
     schema = (version.get("schema") or {}).get("openAPIV3Schema") or {}
@@ -95,6 +96,11 @@ def _from_schema(api_version: str, kind: str, crd: Object) -> Object:
 
 
 def _candidates(repository: Repository, kinds: str) -> Iterator[tuple[Path, list[Object]]]:
+    """Yield the path and objects of each manifest or docs code block with one of ``kinds``.
+
+    ``kinds`` is a regular expression. Large manifests are skipped.
+    """
+
     def is_small(path: Path) -> bool:
         return len(repository.text(path)) < _CHARACTERS_MAX
 

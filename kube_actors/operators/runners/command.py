@@ -102,6 +102,7 @@ class _Process:
         self._last_line = ""
 
     async def run(self) -> str:
+        """Run the process and describe its exit. Raises ValueError if it cannot be executed."""
         with self._namespaces.prepared(), closing(GroupWatch()) as watch:
             self._group = ProcessGroup(self._spawn)
             watch.admit(self._group, self._on_output, self._on_exit)
@@ -117,6 +118,7 @@ class _Process:
 
     @contextmanager
     def _skipping(self) -> Iterator[None]:
+        """Let the loop skip the process's idle time inside the block, or note why it cannot."""
         loop = asyncio.get_running_loop()
         if not isinstance(loop, SkippingLoop):
             if self._time.obstacle and self._time.expects_go:

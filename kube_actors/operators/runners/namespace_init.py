@@ -71,6 +71,7 @@ def _write(path: str, text: str) -> None:
 
 
 def _unshare(flags: int) -> None:
+    """Enter new namespaces; if that is denied, add a user namespace with the same UID and GID."""
     uid = os.geteuid()
     gid = os.getegid()
     try:
@@ -93,6 +94,7 @@ def _listen(port: int) -> socket.socket:
 
 
 def _enter_root(overlay: str, root: str) -> None:
+    """Build a tree at ``root`` that lays ``overlay`` over the host's files, and make it ``/``."""
     _mount("none", "/", _REC | _SLAVE)
     os.makedirs(root, exist_ok=True)
     _mount("tmpfs", root, 0, b"tmpfs")
@@ -130,6 +132,7 @@ def _merge(host: str, overlay: str, merged: str) -> None:
 
 
 def _bind(source: str, target: str) -> None:
+    """Create ``target`` and bind-mount ``source`` on it; a symbolic link is recreated instead."""
     if os.path.islink(source):
         os.symlink(os.path.realpath(source), target)
         return

@@ -97,6 +97,11 @@ class Namespaces:
         return await connect_socket(passed_socket, _LOOPBACK, port)
 
     async def _relay(self, accepted: socket.socket) -> None:
+        """Forward a connection from the operator's network namespace to the API server.
+
+        The proxy for stand-ins shares that port, and gets the connections that do not begin with
+        TLS.
+        """
         with accepted, suppress(*STREAM_ERRORS):
             if self._stage.servers:
                 await anyio.wait_readable(accepted)

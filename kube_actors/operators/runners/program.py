@@ -216,6 +216,7 @@ def _network(stage: Stage, seed: float, app: AsgiApp) -> OperatorNetwork:
 
 
 def _read_copies(copies: Mapping[str, str | Path]) -> dict[str, bytes]:
+    """Read the files and directories to copy; return the contents by each file's target path."""
     files = {}
     for target, source in copies.items():
         if not os.path.exists(source):

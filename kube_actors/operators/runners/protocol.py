@@ -118,6 +118,7 @@ class Stage:
         return str(write_kubeconfig(self.directory / "kubeconfig", self._config(server)))
 
     def _config(self, server: str) -> dict[str, Any]:
+        """Return a kubeconfig with the account's token and, for HTTPS, its certificate if any."""
         return kubeconfig(
             server,
             self.cluster.keys.authority.certificate_pem,

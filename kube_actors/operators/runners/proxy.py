@@ -76,6 +76,7 @@ async def serve_proxy(stage: Stage, client: ByteStream) -> None:
 
 
 def _tls(stage: Stage, host: str) -> ssl.SSLContext:
+    """Return a server context with a new certificate for ``host`` from the cluster's authority."""
     pair = issue_server(
         stage.cluster.keys.authority,
         "stand-in",

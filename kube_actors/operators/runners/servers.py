@@ -64,6 +64,7 @@ class Servers:
 
 
 async def _relay(source: Host, ip: str, port: int, client: AnyByteStream) -> None:
+    """Copy bytes both ways between a client and a simulated pod, until the pod's side ends."""
     with suppress(*STREAM_ERRORS):
         async with (
             client,

@@ -110,6 +110,7 @@ def _require_example(test: OperatorTest) -> None:
 
 
 def _select(scenarios: Sequence[Scenario], patterns: Sequence[str]) -> list[Scenario]:
+    """Return the scenarios that match a ``*`` pattern. Raises InvalidTest if one matches none."""
     chosen = set()
     for pattern in patterns:
         expression = re.compile(".*".join(map(re.escape, pattern.split("*"))))
@@ -231,9 +232,10 @@ class _Campaign:
         return "--time" if limits.clock() >= limits.deadline_s else ""
 
     def _next_batch(self, queue: ScenarioQueue) -> list[Scenario | Injection]:
-        """Take two faults for each scenario, which costs two runs; repeats wait until the end.
+        """Choose the next runs: two injections for each scenario, which itself costs two runs.
 
-        The early scenarios get only one, as they may bring better injection points.
+        While high-priority scenarios wait, each gets only one, as they may bring better injection
+        points. Injections like one already tried wait until no scenario is left.
         """
         batch: list[Scenario | Injection] = []
         if queue and not self._passed and not self._skipped:
@@ -255,6 +257,10 @@ class _Campaign:
         return batch
 
     def _run_task(self, task: Scenario | Injection) -> Probe | Record:
+        """Run a scenario without faults, or with one injection.
+
+        If the API rejects a step under the fault, the record is empty and the run counts as missed.
+        """
         if isinstance(task, Scenario):
             return self._prober.probe(task)
         test, record, mask = self._references[task.scenario]
@@ -265,6 +271,10 @@ class _Campaign:
             return Record(0)
 
     def _add_probe(self, probe: Probe, with_faults: bool) -> None:
+        """Add a scenario's fault-free result to the verdict, and queue its injection points.
+
+        Points are queued only for a run that passed, which becomes the reference for their runs.
+        """
         scenario = probe.scenario
         record = probe.record
         verdict = self._verdict
@@ -389,7 +399,10 @@ class _Campaign:
 
 
 def _belongs_to_scenario(point: InjectionPoint, scenario: Scenario) -> bool:
-    """Leave a generated scenario's first steps to the user's own, which has the same."""
+    """Check whether a point should be tried in this scenario.
+
+    A generated scenario shares its first steps with the user's own, which covers their points.
+    """
     last = len(scenario.steps)
     overtaken = point.fault == "api-delay" and (point.step, point.span) == (last - 1, 1)
     if scenario.name == MID_RECONCILE:
@@ -414,7 +427,7 @@ def _index_of_cause(findings: Sequence[Diagnosis], finding: Diagnosis) -> int | 
 
 
 def _subject(finding: Diagnosis) -> tuple[object, ...]:
-    """One resource that lags in the same way has one cause, whichever field was changed."""
+    """Return the key that groups path-dependence findings, whichever field was changed."""
     if not finding.differences:
         return (finding.cause.symptom,)
     key, _, actual, expected = finding.differences[0]

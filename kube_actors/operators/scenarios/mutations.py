@@ -162,6 +162,7 @@ def _fields(root: Schema, example: Object) -> Iterator[_Field]:
 
 
 def _children(parent: _Field) -> Iterator[_Field]:
+    """Yield the fields directly below one, including those that only the schema has."""
     path, schema, value, holder, depth = parent
     if isinstance(value, list):
         # The items of a list are alike, so the first stands for all.

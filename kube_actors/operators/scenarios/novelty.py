@@ -75,6 +75,10 @@ class ScenarioQueue:
         self._effects |= effects
 
     def _cost(self, scenario: Scenario) -> tuple[int, float]:
+        """Return a scenario's sort key: its ``turn``, then how well its field is already covered.
+
+        The lowest runs first. Scenarios about whole objects and early families have negative costs.
+        """
         if not (mutation := scenario.mutation):
             return -1, -1
         penalty = min(self._runs_without_novelty[mutation.path[:-1]], 8) / 4

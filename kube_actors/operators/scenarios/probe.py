@@ -82,6 +82,11 @@ class Prober:
             return Probe(scenario, skipped="the API rejects")
 
     def _probe(self, scenario: Scenario) -> Probe:
+        """Run a scenario, and compare it with creating its final objects directly.
+
+        If the operator cannot satisfy those objects even then, the scenario's fallback runs
+        instead, and a mutation without one is skipped.
+        """
         direct = self._run(scenario.direct) if scenario.direct else None
         if direct and self._is_unsatisfiable(direct, scenario.direct):
             if scenario.fallback:
@@ -110,7 +115,10 @@ class Prober:
         return self.mask.learn(direct, self._run(scenario.direct, seed=1))
 
     def _confirm(self, scenario: Scenario, record: Record, direct: Record) -> Probe:
-        """Compare the two paths, and try the innocent explanations, the cheapest first."""
+        """Compare a scenario's run with direct creation, and rule out harmless differences.
+
+        The cheapest explanations are tried first: a missing server, volatile fields, then slowness.
+        """
         mask = self.mask
         finding, warning = self._compare(scenario, record, direct, mask)
         if finding and self._waits_for_server(scenario, record):
@@ -211,6 +219,10 @@ class Prober:
     def _run(
         self, steps: Sequence[Step], seed: int = 0, *, longer: bool = False, longest: bool = False
     ) -> Record:
+        """Run steps without faults, or reuse an earlier run unless ``seed`` or ``longer`` is set.
+
+        ``longer`` extends the timeouts and adds a final wait, which ``longest`` extends as well.
+        """
         test = variant(self._test, steps)
         timing = self._user_run.timing
         assert timing is not None

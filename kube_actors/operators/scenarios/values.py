@@ -125,6 +125,7 @@ def required_of(schema: Schema, depth: int = 0) -> dict[str, Any]:
 
 
 def _numbers(name: str, schema: Schema, value: Any) -> Iterator[Any]:
+    """Propose numbers near the current or default value, and then at the schema's bounds."""
     low, high = schema.get("minimum"), schema.get("maximum")
     step = schema.get("multipleOf", 1)
     if value is None:
@@ -144,6 +145,7 @@ def _numbers(name: str, schema: Schema, value: Any) -> Iterator[Any]:
 
 
 def _strings(name: str, schema: Schema, value: Any) -> Iterator[str]:
+    """Propose strings: a variation of the value, then guesses from the name and the schema."""
     value = schema.get("default") if value is None else value
     if names_namespaces(name):
         # A namespace that does not exist selects nothing, so the change would have no effect.
@@ -184,6 +186,7 @@ def _decoded(value: str) -> str:
 
 
 def _items(name: str, schema: Schema, items: list[Any], depth: int) -> Iterator[Any]:
+    """Propose new items to append to a list, modelled on its last item if it has one."""
     last = items[-1] if items else None
     if isinstance(last, dict):
         # A copy of the last item, with another value in the field that identifies it.
@@ -197,6 +200,7 @@ def _items(name: str, schema: Schema, items: list[Any], depth: int) -> Iterator[
 
 
 def _objects(name: str, schema: Schema, value: dict[str, Any], depth: int) -> Iterator[Any]:
+    """Propose a map with one more entry, or minimal contents for an object that is empty."""
     entries = schema.get("additionalProperties")
     if isinstance(entries, Mapping):
         key = "cpu" if name in ("requests", "limits") else "alpha"

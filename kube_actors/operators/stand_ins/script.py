@@ -116,6 +116,7 @@ def read_script(source: str | Path | Mapping[str, Any]) -> Script:
 
 
 def _parse(value: Any) -> Script:
+    """Convert the data of a stand-ins file to rules, and validate them. Raises Malformed."""
     script = CONVERTER.read(Script, {} if value is None else value)
     for index, rule in enumerate(script.http):
         check = partial(_check, f"http[{index}]")

@@ -78,6 +78,11 @@ class StandIns:
         await send({"type": "http.response.body", "body": content})
 
     def _respond(self, scope: Any, body: str) -> HttpRule:
+        """Record an HTTP request, and return the rule that holds its response.
+
+        An unmatched request or an injected error gets a made-up rule. Raises ConnectionAbortedError
+        if a fault loses the request or its response.
+        """
         method = scope["method"]
         path = scope["raw_path"].decode("latin-1")
         host = dict(scope["headers"]).get(b"host", b"").decode("latin-1")

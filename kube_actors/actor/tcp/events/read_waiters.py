@@ -64,6 +64,7 @@ class _AsyncioReadWaiter(ReadWaiter):
         self._result: bytes | Exception | None = None
 
     async def receive(self, max_bytes: int) -> bytes:
+        """Return data left from an earlier read, or wait until ``_on_readable`` has read more."""
         if self._waiter is not None:
             raise anyio.BusyResourceError("reading from")
         self._max_bytes = max_bytes
@@ -93,6 +94,7 @@ class _AsyncioReadWaiter(ReadWaiter):
             self._register()
 
     def _on_readable(self) -> None:
+        """Run the one-shot callback, then read for the waiting task; unregister if none waits."""
         if self._callback is not None:
             callback, self._callback = self._callback, None
             # Outside of a task anyio cannot tell which loop runs; this holds for the callback only.

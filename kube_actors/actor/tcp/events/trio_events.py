@@ -60,6 +60,7 @@ class TrioEvents:
     async def _read(
         self, sock: socket.socket, descriptor: int, watch_id: int, readable: Callback
     ) -> None:
+        """Call ``readable`` whenever there is input, until this watch is removed or replaced."""
         while self._watched.get(descriptor) == watch_id:
             try:
                 await trio.lowlevel.wait_readable(sock)
