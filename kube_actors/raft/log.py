@@ -174,6 +174,10 @@ class MemoryLog:
         self.last_index += len(entries)
 
     def _truncate(self, last_index: int) -> None:
+        """Discard the entries after ``last_index``. Raises SafetyViolation if one is committed.
+
+        Writes in flight are capped too, so that they never mark the replacing entries as durable.
+        """
         if last_index < self.committed or last_index > self.last_index:
             raise SafetyViolation(
                 f"the log {self.offset + 1}..{self.last_index}, committed to {self.committed}, "

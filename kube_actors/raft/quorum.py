@@ -142,6 +142,7 @@ def majority_index(voters: tuple[int, ...], progress: Mapping[int, HasMatch]) ->
 
 
 def _has_majority(voters: tuple[int, ...], agreeing: Collection[int]) -> bool:
+    """Return True if more than half of ``voters`` are in ``agreeing``, or there are no voters."""
     if not voters:
         return True
     absences_to_lose = (len(voters) + 1) // 2
@@ -154,6 +155,10 @@ def _has_majority(voters: tuple[int, ...], agreeing: Collection[int]) -> bool:
 
 
 def _majority_vote(voters: tuple[int, ...], votes: Mapping[int, bool]) -> VoteResult:
+    """Tally one set of voters: WON with a majority, LOST once that is impossible, else PENDING.
+
+    An empty set wins, so that the outgoing voters matter only in joint consensus.
+    """
     if not voters:
         return VoteResult.WON
     granted = sum([votes.get(voter, False) for voter in voters])

@@ -68,6 +68,7 @@ class Coverage(dict[str, int]):
     def _wrap_with_counter(
         self, name: str, point: CoveragePoint, original: Callable[..., Any]
     ) -> Any:
+        """Wrap ``original`` so that each call that matches ``point`` adds one to count ``name``."""
         matches_arguments, matches_result = point.asked, point.answered
 
         @functools.wraps(original)

@@ -79,6 +79,7 @@ def run(
 def _simulate(
     main: Callable[[], Awaitable[T]], seed: int, backend: str, trace: "Trace | None"
 ) -> T:
+    """Run ``main`` once on virtual time, with simulated clocks, entropy, threads and sockets."""
     from kube_actors.simulation.ambient import Ambient
 
     ambient = Ambient(seed, EPOCH_S, trace=trace)
@@ -93,10 +94,15 @@ def _simulate(
 
 
 def _run_twice(run_once: "Callable[[Trace], T]", seed: int) -> T:
+    """Run a seed twice and return the second result. Raises Nondeterminism if the runs differ.
+
+    An exception of the first run is only recorded, since the second must raise it too.
+    """
     from kube_actors.simulation.ambient import Trace
     from kube_actors.simulation.determinism import Nondeterminism
 
     def traced(trace: Trace) -> T:
+        """Run once and add the outcome to ``trace``. A difference overrides that outcome."""
         try:
             result = run_once(trace)
         except Exception as error:

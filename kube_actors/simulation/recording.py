@@ -231,6 +231,7 @@ class Recording:
 
     @classmethod
     def _from_header(cls, header: dict[str, Any]) -> "Recording":
+        """Create an empty recording from its header. Raises Malformed for an unknown format."""
         version = header.get("recording")
         if isinstance(version, int) and version > FORMAT:
             text = f"recording format version {version}; this release reads up to {FORMAT}"

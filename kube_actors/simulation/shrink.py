@@ -87,6 +87,7 @@ def _with_half_duration(fault: Fault) -> Fault | None:
 
 
 def _without_last_target(fault: Fault) -> Fault | None:
+    """Weaken a fault by dropping its last target; return None if that would empty a group."""
     if isinstance(fault, CatalogueFault) and isinstance(fault.fault, TargetedFault):
         *groups, last_group = fault.fault.targets
         remaining_selectors = ",".join(

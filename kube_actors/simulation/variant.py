@@ -75,6 +75,10 @@ class Variant:
         return islice(schedules(seed), _DRAWS_MAX)
 
     def _filtered_schedule(self, seed: int) -> FaultSchedule:
+        """Return the seed's first schedule that has a chosen fault, without its other faults.
+
+        The entry that sets the number of requests is kept. Without a match, the result is empty.
+        """
         for schedule in self._schedules(seed):
             if selected_verbs := {
                 name for name in schedule.verbs if _name_and_group(name) & {*self.faults}
@@ -87,7 +91,10 @@ class Variant:
 
 
 def generating(variants: Collection[Variant]) -> list[Variant]:
-    """Return those that generate one of their faults. Raises ValueError for a fault none does."""
+    """Return the variants that have no fault filter, or can generate a fault that it names.
+
+    Raises ValueError for a named fault that no variant generates.
+    """
     choices = {variant.name: variant.choices() for variant in variants if variant.faults}
     known = sorted(set[str]().union(*choices.values()))
     unknown = [name for variant in variants for name in variant.faults if name not in known]

@@ -147,6 +147,7 @@ class WorkerPool(Generic[T, R]):
                 _kill(self._workers.pop())
 
     def _start(self) -> _Worker:
+        """Start a worker process without waiting for it. It sends None once it is ready."""
         context: Any = get_context("fork" if self._fork else "spawn")
         parent_end, child_end = context.Pipe()
         # A daemon may not have children, and forked tasks run the user's programs.
@@ -157,6 +158,10 @@ class WorkerPool(Generic[T, R]):
         return _Worker(process, parent_end)
 
     def _receive(self, worker: _Worker) -> Any:
+        """Read a worker's result and clear its task; return ``Lost`` if its process died.
+
+        Raises the task's exception, or RuntimeError if the worker died before it was ready.
+        """
         worker.task = None
         try:
             result = worker.connection.recv()

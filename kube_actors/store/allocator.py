@@ -25,6 +25,7 @@ class _MallocInfo(ctypes.Structure):
 
 @cache
 def _load_glibc_functions() -> tuple[Callable[[], _MallocInfo], Callable[[int], int]] | None:
+    """Return ``mallinfo2`` and ``malloc_trim``, or None if the C library lacks either."""
     try:
         library = ctypes.CDLL(None)
         mallinfo, malloc_trim = library.mallinfo2, library.malloc_trim

@@ -253,6 +253,7 @@ class StoreClient(Administration):
                     raise
 
     async def _read(self, request: Any) -> Any:
+        """Send an idempotent request to each member until one responds, or raise the last error."""
         failure: ActorError | None = None
         for member in self._failover_order():
             try:
@@ -264,6 +265,10 @@ class StoreClient(Administration):
         raise failure
 
     async def _write(self, request: Any) -> Any:
+        """Send a request that must not run twice, failing over only if it was not received.
+
+        Raises OutcomeUnknown if a member crashes or times out, since it may have applied it.
+        """
         failure: ActorError | None = None
         for member in self._failover_order():
             try:

@@ -64,6 +64,10 @@ def campaign(state: RaftState, *, force: bool = False) -> None:
 
 
 def _start_pre_vote(state: RaftState) -> None:
+    """Ask the voters whether they would elect this member in the next term, without entering it.
+
+    If its own vote is a quorum, the real election starts at once.
+    """
     become_pre_candidate(state)
     if _record_vote(state, state.id, granted=True) is VoteResult.WON:
         _start_election(state, force=False)
@@ -76,6 +80,10 @@ def _start_pre_vote(state: RaftState) -> None:
 
 
 def _start_election(state: RaftState, *, force: bool) -> None:
+    """Enter the next term as a candidate and request votes.
+
+    ``force`` marks a leadership transfer, in which voters respond despite a live leader.
+    """
     become_candidate(state)
     log = state.log
     # Send after persisting. Otherwise a candidate could crash, lose entries, campaign in the same
@@ -98,6 +106,10 @@ def _record_vote(state: RaftState, voter: int, *, granted: bool) -> VoteResult:
 
 
 def _tally_votes(state: RaftState, voter: int, *, granted: bool) -> None:
+    """Count a vote or pre-vote, and change role if it decides the result.
+
+    A won pre-vote starts the election, a won election makes a leader, and a loss a follower.
+    """
     result = _record_vote(state, voter, granted=granted)
     if result is VoteResult.LOST:
         become_follower(state, state.term, 0)

@@ -135,6 +135,11 @@ def _leave_joint(config: ConfigState) -> ConfigState:
 def _with_changes(
     config: ConfigState, changes: Iterable[MemberChange], outgoing: tuple[int, ...]
 ) -> ConfigState:
+    """Return ``config`` with the changes applied in order.
+
+    ``outgoing`` holds the old voters if the result is joint. One of them that is demoted waits in
+    ``learners_next`` until joint consensus ends.
+    """
     voters, learners, learners_next = (
         set(config.voters),
         set(config.learners),
@@ -240,6 +245,11 @@ def follow_entries(state: RaftState, entries: Sequence[Entry]) -> None:
 
 
 def _switch_to_config(state: RaftState, config: ConfigState) -> None:
+    """Make ``config`` the configuration by which this member counts quorums.
+
+    A leader also updates whom it replicates to, aborts a transfer to a member that no longer votes,
+    and commits what the new quorum already holds.
+    """
     previous_members = frozenset(state.members())
     state.config_state = config
     state.quorum = quorum_of(config, state.config.quorum)

@@ -12,6 +12,10 @@ from kube_actors.raft.state import RaftState
 
 
 def _reset(state: RaftState, term: int) -> None:
+    """Enter ``term``, clear the previous role's state and draw a new election timeout.
+
+    The vote is kept if the term is unchanged, so that a member never votes twice in one term.
+    """
     if term != state.term:
         state.term = term
         state.vote = 0

@@ -115,6 +115,7 @@ class SnapshotReceiving:
         return self._reply(transfer)
 
     def _check(self, chunk: SnapshotChunk) -> None:
+        """Raise BadChunk if a chunk is misaddressed or its own fields are inconsistent."""
         end = chunk.offset + len(chunk.data)
         if chunk.target != self._id or chunk.source == self._id:
             raise BadChunk(
@@ -137,6 +138,10 @@ class SnapshotReceiving:
             raise BadChunk(f"the checksum has the wrong length: {len(chunk.checksum)} bytes")
 
     def _begin(self, chunk: SnapshotChunk) -> _Transfer:
+        """Start the transfer of a new attempt, or resume an unfinished one of the same snapshot.
+
+        A snapshot above the size limit gives a transfer that is already rejected.
+        """
         self._term = max(self._term, chunk.term)
         previous = self._transfer
         if previous is not None and _resumes(chunk, previous):

@@ -141,6 +141,7 @@ class SnapshotSending:
         return chunks
 
     def _next_chunk(self, bytes_max: int) -> SnapshotChunk:
+        """Read a chunk of up to ``bytes_max`` bytes at the send offset, and advance that offset."""
         install = self._install
         source = self._source
         offset = self._next_offset

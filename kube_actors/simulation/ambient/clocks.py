@@ -28,7 +28,7 @@ READS_MAX = 1_000_000
 """The number of clock reads, without any wait between them, that counts as a busy loop."""
 _SKIPPED_SLEEPS_MAX: Final = 10_000
 _YIELD_S: Final = 0.001
-"""What ``sleep(0)`` takes in a thread, so that a loop that polls with it lets time pass."""
+"""The virtual duration of ``sleep(0)`` in a thread, so that a polling loop lets time pass."""
 _FROZEN_AT_START_MAX: Final = 1000
 _REALTIME_COARSE: Final = 5 if sys.platform == "linux" else 0
 _WALL_CLOCKS: Final = {0, _REALTIME_COARSE, vars(time).get("CLOCK_TAI")}
@@ -79,6 +79,7 @@ def _strftime(_: Run, real: Function, template: str, *time_tuple: Any) -> Any:
 
 
 def _sleep(run: Run, real: Function, seconds: float) -> None:
+    """Simulate ``time.sleep``: wait on virtual time, or return at once in a run without threads."""
     if not isinstance(seconds, int | float) or not seconds >= 0:
         real(seconds)  # Raises the standard error for an invalid argument.
     elif run.has_threads:

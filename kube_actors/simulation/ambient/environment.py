@@ -28,7 +28,7 @@ from kube_actors.simulation.determinism import Nondeterminism, ShuffledLoop
 T = TypeVar("T")
 
 _RUN_LOCK: Final = threading.RLock()
-"""The replacements are the process's, so runs in different threads take turns."""
+"""The patches affect the whole process, so runs in different threads take turns."""
 _FOREIGN_THREAD_MESSAGE: Final = (
     "a thread that was started before the simulated run called into its event loop: "
     "start the thread inside the run"
@@ -88,7 +88,7 @@ class Ambient:
     """
 
     state: Run
-    """It exists once ``main`` has started."""
+    """The state of the run, available once ``main`` has started."""
 
     def __init__(
         self, seed: int, epoch_s: float, *, hosting: bool = False, trace: Trace | None = None
@@ -116,7 +116,7 @@ class Ambient:
         return result
 
     def install(self, backend: str) -> Interceptions:
-        """Make the replacements from inside the event loop, and return what undoes them."""
+        """Install the patches from inside the event loop; return a context that undoes them."""
         clock = _TrioClock() if backend == "trio" else _AsyncioClock()
         run = self.state = Run(
             clock, self._seed, self._epoch_s, self._errors.append, has_threads=not self._hosting
@@ -148,6 +148,7 @@ class Ambient:
             self._scope.cancel()
 
     def _observe_loop(self, patches: Interceptions, backend: str) -> None:
+        """Watch the loop for calls from outside threads, and report task steps to any trace."""
         if backend == "trio":
             token = trio.lowlevel.current_trio_token()
             self._reject_foreign_threads(patches, token, "run_sync_soon")
@@ -163,6 +164,10 @@ class Ambient:
                 loops.observe_steps(asyncio.get_running_loop(), self._trace.step)
 
     def _reject_foreign_threads(self, patches: Interceptions, entry: object, name: str) -> None:
+        """Fail the run if a thread outside it calls method ``name`` of ``entry``.
+
+        ``entry`` is the asyncio loop or the trio token. The call itself still goes through.
+        """
         real: Function = getattr(type(entry), name)
         loop_thread = threading.get_ident()
 

@@ -37,6 +37,7 @@ def _wait(run: Run, ready: Function, timeout_s: float | None) -> None:
 
 
 def _select(run: Run, _: Function, reads: Any, writes: Any, __: Any, timeout_s: Any = None) -> Any:
+    """Simulate ``select.select``. The third list, of exceptional conditions, is always empty."""
     readers = [(file, socket_of(run, file)) for file in reads]
     writers = [(file, socket_of(run, file)) for file in writes]
 
@@ -68,6 +69,7 @@ class _Poll:
         return self._ready()
 
     def _ready(self) -> list[tuple[int, int]]:
+        """Return (descriptor, event mask) for each socket that is ready for a registered event."""
         ready = []
         for descriptor, (sock, events) in self._registered.items():
             ready_events = 0
@@ -85,6 +87,10 @@ def _new_selector(_: Run, __: Function, selector: Any) -> None:
 
 
 async def _trio_wait(events: int, run: Run, real: Function, manager: Any, file: Any) -> None:
+    """Simulate trio's ``wait_readable`` or ``wait_writable``, as ``events`` selects.
+
+    Only trio's own wake-up socket uses the real wait.
+    """
     if any(module_of(frame) == "trio._core._wakeup_socketpair" for frame in frames()):
         await real(manager, file)
         return

@@ -39,7 +39,7 @@ _PROTOCOLS: Final = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: 
 _IO_METHOD_PREFIXES: Final = ("accept", "connect", "recv", "send")
 _WAKE_UP_CALLS: Final = ("_write_to_self", "_read_from_self")
 _simulated: Final["dict[int, SimulatedSocket]"] = {}
-"""By the ``id`` of the standard socket."""
+"""The simulated sockets, by the ``id`` of the standard socket that each one backs."""
 
 
 class UnreachableAddress(OutsideAddress, Nondeterminism):
@@ -55,7 +55,7 @@ def _error(code: int) -> OSError:
 
 
 def _host(run: Run, name: str) -> Host:
-    """Return the calling pod's host, or else the one from which the run's code reaches a name."""
+    """Return the simulated host from which the caller reaches ``name``; a pod uses its own."""
     if program := CURRENT_PROGRAM.get():
         return program.host
     if not run.hosts or name in ("", "localhost") or is_loopback(name):
@@ -107,7 +107,7 @@ class SimulatedSocket:
             watcher()
 
     def _attach(self, address: tuple[Any, ...]) -> tuple[str, int]:
-        """Resolve an address. The socket's first one decides which host it is on."""
+        """Resolve an address to (IP, port). The first call also places the socket on a host."""
         ip = _resolve(self._run, address[0])[0]
         if self._inner is None and self._descriptor >= 0:
             host = _host(self._run, ip)
@@ -121,6 +121,10 @@ class SimulatedSocket:
             program.add_socket(inner)
 
     def _call(self, name: str, *args: Any, wait: int = 0) -> Any:
+        """Call method ``name`` of the simulated network's socket, in the event loop's thread.
+
+        A blocking socket first waits for one of the events in the mask ``wait``.
+        """
         if wait and self.timeout != 0:
             self._wait(wait)
         if not self.is_open:
@@ -265,6 +269,10 @@ def _create(
     proto: int = -1,
     fileno: int | None = None,
 ) -> None:
+    """Stand in for ``socket.__init__``: back ``sock`` with a simulated TCP or UDP socket.
+
+    Any other kind of socket, and an existing ``fileno``, is rejected.
+    """
     family = socket.AF_INET if family == -1 else family
     type = socket.SOCK_STREAM if type == -1 else type
     sock._io_refs = 0

@@ -38,6 +38,11 @@ def _is_free(lock: Any) -> bool:
 
 
 def _acquire(run: Run, _: object, lock: Any, blocking: bool = True, timeout: float = -1) -> bool:
+    """Simulate a lock's ``acquire``, letting the run's other threads proceed while it waits.
+
+    Returns False on a timeout, or if a non-blocking attempt fails. A wait that the run cannot end
+    is reported as a blocking call.
+    """
     acquire = _ACQUIRE.get(type(lock), _ACQUIRE[_thread.RLock])
     if not blocking:
         return bool(acquire(lock, blocking, timeout))
@@ -71,7 +76,7 @@ def _queue_get(
 
 
 def _with_current_program(work: Function) -> Function:
-    """Give another thread's work the network and clock of the pod that hands it over."""
+    """Wrap ``work`` so that it uses the calling pod's network and clock in another thread."""
     program = CURRENT_PROGRAM.get()
 
     def run_in_program(*args: Any, **kwargs: Any) -> Any:
@@ -82,6 +87,7 @@ def _with_current_program(work: Function) -> Function:
 
 
 def _start_thread(run: Run, real: Function, thread: Any) -> None:
+    """Simulate ``Thread.start``: start a real thread that runs only when the scheduler lets it."""
     if not run.has_threads:
         run.refuse("it called Thread.start", "run it as a process")
     if thread.ident is not None:
@@ -136,6 +142,10 @@ def _excepthook(run: Run, real: Function, failure: Any) -> None:
 def _submit(
     run: Run, real: Function, executor: Any, work: Function, /, *args: Any, **kwargs: Any
 ) -> Any:
+    """Simulate ``ThreadPoolExecutor.submit``, so that the work runs in a thread of this run.
+
+    On first use, the pool's queue and threads are set aside until ``stop`` restores them.
+    """
     if executor not in run.executors:
         # The threads that it has already are outside the run.
         fresh_state = {
@@ -169,7 +179,7 @@ async def _run_inline(function: Function, *args: Any) -> Any:
 
 
 def stop(run: Run) -> None:
-    """End the run's threads, and give thread pools their earlier ones back."""
+    """End the run's threads, and restore the threads that each pool had before the run."""
     for executor, saved_state in run.executors.items():
         saved_state["_shutdown"] = executor._shutdown
         executor.shutdown(wait=False, cancel_futures=True)

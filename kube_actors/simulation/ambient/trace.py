@@ -33,7 +33,8 @@ _TLS_RECORD: Final = re.compile(rb"[\x14-\x17]\x03[\x01-\x04]")
 class Trace:
     """The task steps, actor messages, socket writes, output, log records and outcome of a run.
 
-    With ``first``, it compares instead of recording, and ``difference`` describes the first one.
+    Given an earlier run's trace as ``first``, it compares instead of recording. ``difference``
+    then describes the first mismatch.
     """
 
     def __init__(self, first: "Trace | None" = None) -> None:
@@ -87,6 +88,7 @@ class Trace:
             self._record_or_compare(location(stack), action, _without_addresses(data))
 
     def _record_or_compare(self, source_line: str, action: str, data: str | bytes) -> None:
+        """Record an event in the first run; in the second, note the first ``difference``."""
         event = self._now(), sys.intern(source_line), action, data
         if self._expected is None:
             self._events.append(event)

@@ -116,6 +116,7 @@ class Registers:
                 await self._write(client, process, name, last_read.pop(name), acked)
 
     async def _read(self, client: Client, process: str, name: str) -> Object | None:
+        """Read a register and record the operation; return its ConfigMap, or None on failure."""
         self._record_event(process, "invoke", "read", None, name)
         path = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{name}"
         try:

@@ -81,6 +81,7 @@ class History:
         self.applied[member] = max(self.applied.get(member, FIRST_REVISION), compacted - 1)
 
     def _append_or_compare(self, member: int, revision: int, events: list[Event]) -> None:
+        """Add a revision at its first report; require later reports to have the same changes."""
         recorded = self.changes.get(revision)
         if recorded is None:
             self._append(revision, events)
@@ -95,6 +96,7 @@ class History:
             self.violations.report("store-history-whole", text, object=f"store/{member}")
 
     def _append(self, revision: int, events: list[Event]) -> None:
+        """Add a new revision: update ``objects``, then pass each change to the listeners."""
         changes = []
         for event in events:
             key = _key(event)

@@ -53,6 +53,11 @@ async def recover(client: Client, state: RecoveryState) -> None:
     probes_done = target_revision = 0
 
     async def problems() -> list[tuple[str, str]]:
+        """Poll once, and return (invariant, description) for all that has not converged.
+
+        Each poll probes with a write and a read until two probes have succeeded. Members and
+        watches need only reach the revision of the previous poll.
+        """
         nonlocal probes_done, target_revision
         missing = []
         if probes_done < 2:
@@ -98,6 +103,7 @@ def _convergence_problems(state: RecoveryState, target_revision: int) -> list[tu
 
 
 async def _unmet_expectations(state: RecoveryState) -> list[tuple[str, str]]:
+    """Run the plan's expectations; return (invariant, description) for each that fails."""
     problems = []
     for expectation in state.expectations:
         try:

@@ -25,6 +25,7 @@ def observing(history: History, must_be_silent: Callable[[int], bool]) -> Iterat
     original_init = member_class.__init__
 
     def init_observed(self: Any, *args: Any) -> None:
+        """Initialize a member, and make it record new revisions before it notifies its watchers."""
         original_init(self, *args)
         master = int(self.replica.actor.address.rpartition("/")[2])
         applied = self.replica.applied

@@ -333,6 +333,10 @@ class ClusterSimulation(ActorSimulation, ClusterRun[None]):
             users.cancel_scope.cancel()
 
     async def _run_workload(self, number: int) -> None:
+        """Run one general workload client until cancelled.
+
+        Its pods' CPU requests are sized so that ``plan.pods_fit`` pods fit on the surviving nodes.
+        """
         client_name = f"client/user-{number}"
         random = Random(f"{self.seed}/{client_name}")
         async with self.client(client_name) as client:

@@ -64,6 +64,7 @@ class Workload:
                 continue
 
     def _choose_step(self) -> Callable[[], Awaitable[None]]:
+        """Draw the next operation by relative weight, from those that ``only`` allows."""
         if self._only == "rollouts":
             return self._random.choices((self._create_deployment, self._start_rollout), (1, 6))[0]
         if self._only == "kinds":
@@ -97,6 +98,7 @@ class Workload:
         self._acked.note(self._client_name, resource, response)
 
     async def _create_deployment(self) -> None:
+        """Create a Deployment with a random size, rolling update limits and readiness delay."""
         name = "web-" + self._random_suffix(DEPLOYMENTS)
         random = self._random
         rolling = random.choice(
@@ -183,6 +185,7 @@ class Workload:
         await self._client.delete("customresourcedefinitions", name)
 
     async def _hold_lease(self) -> None:
+        """Make this client the holder of the shared Lease, by creating or patching it."""
         meta = {"name": "held", "namespace": NAMESPACE}
         spec = {
             "holderIdentity": self._client_name,

@@ -47,6 +47,11 @@ def check_broadcast(history: Sequence[Call]) -> Anomaly | None:
 
 
 def _set_anomalies(calls: list[Call], add: str) -> Iterator[Anomaly]:
+    """Yield the anomalies of one set; ``add`` is the name of the operation that adds to it.
+
+    No read may have a duplicate or an element that was never added. Final reads must also agree,
+    and hold every element acknowledged before they began.
+    """
     adds = [call for call in calls if call.function == add and call.outcome != "fail"][::-1]
     possibly_added = set()
     final_reads = []

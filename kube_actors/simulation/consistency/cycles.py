@@ -45,6 +45,7 @@ def _graph(edges: Iterable[Edge]) -> _Graph:
 
 
 def _postorder(graph: _Graph, root: int, seen: set[int]) -> Iterator[int]:
+    """Yield the unseen nodes reachable from ``root`` in depth-first postorder; update ``seen``."""
     stack = [] if root in seen else [(root, iter(graph[root]))]
     seen.add(root)
     while stack:
@@ -77,7 +78,7 @@ def _on_cycles(edges: Sequence[Edge]) -> list[Edge]:
 def _close_cycle(
     graph: _Graph, last_edge: Edge, admits: Callable[[int, int], bool] = lambda node, goal: True
 ) -> list[Edge]:
-    """Return the shortest cycle that ends with an edge, or nothing."""
+    """Return the shortest cycle that ends with ``last_edge``, or an empty list."""
     reached_by = {last_edge.target: last_edge}
     queue = deque([last_edge.target])
     while queue and last_edge.source not in reached_by:
@@ -104,7 +105,7 @@ def _any_cycle(edges: Sequence[Edge]) -> list[Edge]:
 
 
 def _single_cycles(edges: Sequence[Edge], non_rw_edges: list[Edge]) -> Iterator[list[Edge]]:
-    """Close each rw edge through ``non_rw_edges``, which has no cycle of its own."""
+    """Search for cycles with exactly one rw edge. ``non_rw_edges`` must be acyclic."""
     graph = _graph(non_rw_edges)
     rank = {node: index for index, node in enumerate(_topological(graph))}
     for edge in edges:

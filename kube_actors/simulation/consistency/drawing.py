@@ -34,6 +34,7 @@ def _describe(call: Call) -> str:
 
 
 def _reason(edge: Edge, source: str, target: str) -> str:
+    """Explain in words why the transaction labelled ``source`` must precede ``target``."""
     if edge.kind == "rt":
         return f"{source} ended before {target} began"
     key, earlier, later = map(brief, edge.evidence)

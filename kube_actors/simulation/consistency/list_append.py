@@ -82,6 +82,10 @@ def check_list_append(history: Sequence[Call], level: str = LEVELS[-1]) -> Anoma
 
 
 def _parse_steps(call: Call, value: Any) -> list[tuple[str, Any, Any]]:
+    """Parse a transaction's request or result into (function, key, value) steps.
+
+    A read without a result gets an empty tuple. Raises HistoryError for a malformed step.
+    """
     if not isinstance(value, tuple):
         raise malformed(call, value, "a list of [append key element] and [r key list]")
     steps = []
@@ -103,6 +107,10 @@ def _without_read_results(steps: list[tuple[str, Any, Any]]) -> list[tuple[Any, 
 
 
 def _key_histories(history: Sequence[Call]) -> list["_KeyHistory"]:
+    """Group by key the appends of all transactions and the reads of the successful ones.
+
+    Raises HistoryError if a result does not have the steps of its request.
+    """
     key_histories: dict[Hashable, _KeyHistory] = {}
     for index, call in enumerate(history):
         steps = request_steps = _parse_steps(call, call.value)
@@ -204,6 +212,11 @@ class _KeyHistory:
                     yield Edge(reader, writers[later], "rw", (key, None, later))
 
     def _bad_elements(self, read: _Read) -> Iterator[tuple[str, str]]:
+        """Yield (anomaly, description) for each element that a read should not contain.
+
+        Such an element was never appended, is repeated, comes from an aborted transaction, or is
+        not preceded by its own transaction's earlier appends.
+        """
         seen: set[Any] = set()
         for element in read.elements:
             writer = self.writers.get(element)
@@ -229,6 +242,7 @@ class _KeyHistory:
         return read.elements == self.order[: len(read.elements)]
 
     def _divergence(self, read: _Read) -> str:
+        """Describe the first element at which a read differs from the longest read of the key."""
         index = next(
             index for index, element in enumerate(read.elements) if element != self.order[index]
         )

@@ -41,6 +41,7 @@ def check_log(history: Sequence[Call]) -> Anomaly | None:
 
 
 def _records(call: Call) -> list[tuple[int, Any]]:
+    """Return the (offset, message) pairs that a send or a poll reveals; none for other calls."""
     if call.function == "send":
         return [(integer(call, call.result), hashable(call.value))]
     pairs = call.result if call.function == "poll" and call.result is not None else ()
@@ -52,6 +53,7 @@ def _records(call: Call) -> list[tuple[int, Any]]:
 
 
 def _conflicts(calls: list[Call], records_by_call: _Records) -> Iterator[Anomaly]:
+    """Yield an anomaly for an unsent message, or where offsets and messages are not one-to-one."""
     sends: dict[Hashable, Call] = {}
     for call in calls:
         if call.function != "send" or call.outcome == "fail":
@@ -79,6 +81,7 @@ def _conflicts(calls: list[Call], records_by_call: _Records) -> Iterator[Anomaly
 
 
 def _out_of_order_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
+    """Yield an anomaly where offsets go backwards, between a client's sends or within a poll."""
     last_sends: dict[Hashable, Call] = {}
     for call, records in records_by_call.items():
         if call.function == "send":
@@ -97,6 +100,10 @@ def _out_of_order_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
 
 
 def _skipped_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
+    """Yield an anomaly for a poll that skips an offset which another call has returned.
+
+    A poll may stop early, but a final one must not be empty while known offsets remain.
+    """
     witnesses = {
         offset: call for call in reversed(records_by_call) for offset, _ in records_by_call[call]
     }
@@ -115,6 +122,7 @@ def _skipped_offsets(records_by_call: _Records) -> Iterator[Anomaly]:
 
 
 def _uncommitted(calls: list[Call]) -> Iterator[Anomaly]:
+    """Yield an anomaly where ``committed`` returns an offset beyond every commit so far."""
     commits = [call for call in calls if call.function == "commit" and call.outcome != "fail"][::-1]
     highest = -1
     for call in sorted(completed(calls, "committed"), key=lambda call: call.returned):

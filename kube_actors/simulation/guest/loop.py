@@ -115,6 +115,10 @@ class GuestLoop(SocketLoop):
         return handle
 
     def _run_iteration(self) -> None:
+        """Run the ready callbacks with this loop as asyncio's running loop, then restore the host.
+
+        Callbacks that they schedule wait for the next iteration.
+        """
         self._iteration_scheduled = False
         hooks = sys.get_asyncgen_hooks()
         asyncio._set_running_loop(self)

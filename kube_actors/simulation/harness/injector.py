@@ -125,6 +125,10 @@ class ScheduleInjector(ABC):
         return self._end_s if scheduled.until_s is None else scheduled.until_s
 
     async def _begin(self, active: ActiveFault) -> None:
+        """Inject a fault and record it, or add it to ``withheld`` if it cannot be injected.
+
+        Only lasting and permanent faults stay in ``active``.
+        """
         scheduled = active.scheduled
         network = self._network
         now_s = anyio.current_time()

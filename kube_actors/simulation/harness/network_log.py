@@ -102,6 +102,11 @@ class LoggedNetwork(MemoryNetwork):
             self._send_and_record(envelope, now_s)
 
     def _send_and_record(self, envelope: Envelope, now_s: float) -> None:
+        """Send an envelope, and record its fate if that is already known.
+
+        A cut or a loss shows in the network's counters. An envelope that is still in flight is
+        recorded by ``_arrive``.
+        """
         before = self.statistics()
         step = self.steps
         is_fault_free = self._has_fast_path
@@ -120,6 +125,7 @@ class LoggedNetwork(MemoryNetwork):
         self._in_flight.pop(id(envelope), None)
 
     def _arrive(self, envelope: Envelope) -> None:
+        """Deliver an envelope; one that is no longer in flight is recorded as a duplicate."""
         if self.recording is not None:
             sent = self._in_flight.pop(id(envelope), None)
             now_s = anyio.current_time()
@@ -133,6 +139,7 @@ class LoggedNetwork(MemoryNetwork):
     def _record_message(
         self, envelope: Envelope, step: int, sent_s: float, received_s: float | None, fate: str
     ) -> None:
+        """Track the sender's role, and record the envelope unless it stays within one lane."""
         assert self.recording is not None
         assert self._role_tracker is not None
         source, target = lane_of(envelope.source), lane_of(envelope.target)

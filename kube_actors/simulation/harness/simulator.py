@@ -129,6 +129,7 @@ class ActorSimulation(ABC):
         return [str(active.scheduled) for active in self._injector.active] if self._injector else []
 
     def _on_violation(self, violation: Violation) -> None:
+        """Add a violation to the recording, and end the run if its invariant is in ``until``."""
         if self._recording is not None:
             self._recording.violation(
                 violation.step,

@@ -169,6 +169,7 @@ class _Reader:
                 discards.pop()
 
     def _token(self) -> re.Match[str] | None:
+        """Consume the next token, skipping whitespace and comments; return None at the end."""
         while self.position < len(self.text):
             match = TOKEN.match(self.text, self.position)
             if match is None:
@@ -180,6 +181,7 @@ class _Reader:
         return None
 
     def _read(self, match: re.Match[str], depth: int) -> Any:
+        """Parse the value that begins with the token ``match``, inside ``depth`` brackets."""
         token = match.group()
         kind = match.lastgroup
         if kind == "open":
@@ -206,6 +208,7 @@ class _Reader:
         return ESCAPES[escape]
 
     def _atom(self, token: str, start: int) -> Any:
+        """Convert a bare token to a keyword, constant or number. A symbol stays a string."""
         if token[0] == ":" and len(token) > 1:
             return Keyword(token[1:])
         if token in CONSTANTS:
@@ -228,6 +231,7 @@ class _Reader:
         return token
 
     def _collection(self, opening: str, start: int, depth: int) -> Any:
+        """Parse up to and including the closing bracket; return a tuple, frozenset or map."""
         items: list[Any] = []
         outermost = self._outermost and depth == 1
         if outermost:
@@ -253,6 +257,10 @@ class _Reader:
         return mapping
 
     def _line_and_column(self, position: int) -> tuple[int, int]:
+        """Convert an offset in the text to a line and column, both counted from 1.
+
+        Counting resumes at the furthest offset so far, so that the text is not rescanned.
+        """
         if position < self._counted_until:
             lines_before = self.text.count("\n", 0, position)
             return lines_before + 1, position - (self.text.rfind("\n", 0, position) + 1) + 1

@@ -16,7 +16,7 @@ WIDTH = 48
 UNKNOWN_DRAWN = 8
 CUT = 60
 SHOWN_MAX = 100
-"""A part that could not be shrunk is shown only up to its culprits, and only so much of it."""
+"""The most operations shown. Of a longer part, those just before the violation are kept."""
 
 
 def explain(judgement: Judgement, model: Model) -> str:
@@ -43,6 +43,10 @@ def _with_article(name: str) -> str:
 
 
 def _explain_bad(bad: BadPart, model: Model) -> list[str]:
+    """Return the lines that explain the smallest non-linearizable part of a history.
+
+    They show its timeline, its longest valid order, and the operations that cannot come next.
+    """
     key = bad.operations[0].key
     key_note = "" if key is None else f" of key {format_value(key)}"
     known = tuple(operation for operation in bad.operations if operation.known)
@@ -88,7 +92,7 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
 
 
 def _timeline(bad: BadPart, model: Model) -> list[str]:
-    """One line for each operation, with a bar from its invocation to its return."""
+    """Draw one line for each operation, with a bar from its invocation to its return."""
     positions = sorted(
         {operation.invoked for operation in bad.operations}
         | {operation.returned or 0 for operation in bad.operations}

@@ -93,6 +93,7 @@ class _Generator:
         self._record_event(client, "invoke", value)
 
     def apply(self, client: _Client) -> None:
+        """Make the client's operation take effect now: this is its linearization point."""
         operation = client.running
         assert operation is not None
         state = self.states.get(operation.key, self.model.initial())
@@ -119,6 +120,7 @@ class _Generator:
             self.states[operation.key] = next_state
 
     def finish(self, client: _Client) -> None:
+        """Record the result of the client's operation or, at random, an unknown outcome."""
         unknown = self.random.random() < self.unknown
         if not unknown and not client.took_effect:
             self.apply(client)

@@ -113,6 +113,10 @@ def operations(events: Iterable[Event], model: Model) -> list[Operation]:
 def _operation(
     model: Model, invocation: Event, invoked: int, completion: Event | None, returned: int | None
 ) -> Operation | None:
+    """Combine an invocation and its completion, or return None if they constrain nothing.
+
+    That holds for a read of unknown outcome, and for a failure that the model does not observe.
+    """
     failed = completion is not None and completion.type == "fail"
     if failed and not model.observes_failure(invocation.function):
         return None

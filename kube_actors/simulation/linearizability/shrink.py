@@ -67,7 +67,7 @@ def smallest_bad_part(
 
 
 def _due_operations(history: Sequence[Operation], linearized: set[int]) -> tuple[Operation, ...]:
-    """The known operations that were due: invoked before the first return of one not taken."""
+    """Return the completed operations that real-time order allows to be linearized next."""
     pending = [
         operation
         for index, operation in enumerate(history)
@@ -92,6 +92,10 @@ class _Shrinker:
         return expired
 
     def is_non_linearizable(self, history: Sequence[Operation]) -> bool:
+        """Return True if a bounded search refutes the history; save it in ``last_failed_search``.
+
+        A search that runs out of steps or time returns False and clears ``is_minimal``.
+        """
         search = Search(self.model, history)
         # A long history needs a few steps for each operation even where there is no choice.
         while search.advance(TRY_STEPS) is None:
@@ -141,6 +145,10 @@ class _Shrinker:
                 return
 
     def _relax_range(self, history: list[Operation], indexes: range) -> list[Operation]:
+        """Return the history with the operations at ``indexes`` relaxed.
+
+        Those that may change the state get an unknown outcome, and the others are dropped.
+        """
         relaxed = []
         for index, operation in enumerate(history):
             if index not in indexes or operation.repeats:
@@ -170,7 +178,7 @@ def _may_change_state(model: Model, operation: Operation) -> bool:
 
 
 def _drop_unobserved(model: Model, history: list[Operation]) -> list[Operation]:
-    """Leave out unknown operations that nobody can have observed or that repeat one before."""
+    """Drop operations of unknown outcome that are unobservable or duplicate a repeating one."""
     repeating: set[tuple[str, Any]] = set()
     deduplicated = []
     for operation in history:

@@ -42,6 +42,10 @@ def split_transactions(events: Iterable[Event]) -> Iterator[Event]:
 
 
 def _on_one_key(event: Event) -> Event:
+    """Move a transaction's key from its steps to the event. Raises HistoryError for several keys.
+
+    A transaction of one step becomes a plain append, read or write.
+    """
     steps = event.value
     if event.key is not None:
         raise HistoryError(event.where, "a transaction has its keys inside, and no key beside them")
@@ -65,6 +69,7 @@ def _on_one_key(event: Event) -> Event:
 
 
 def _parse_micro_operation(event: Event, part: Any) -> tuple[str, Any, Any]:
+    """Validate one step of a transaction, and return (function, key, value or None)."""
     if not isinstance(part, tuple) or not 2 <= len(part) <= 3:
         raise HistoryError(
             event.where, f"{format_value(part)[:60]} in a txn, expected [f key value]"

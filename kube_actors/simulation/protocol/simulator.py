@@ -162,6 +162,10 @@ class Simulator(EventQueue, ABC):
             self.handle(host, host.node.on_request, request, request)
 
     def _arrive(self, packet: Packet) -> None:
+        """Handle a packet that reaches its target: drop it, queue it or run the node's handler.
+
+        The link is checked here because it may have been cut while the packet was in flight.
+        """
         host = self.hosts[packet.target]
         network = self.network
         link = network.links.get((packet.source, packet.target)) if network.links else None
@@ -212,6 +216,7 @@ class Simulator(EventQueue, ABC):
                     self._fire(timer)
 
     def _fire(self, timer: Timer) -> None:
+        """Run a timer's handler, unless it was cancelled or restarted. A paused node defers it."""
         _, host, name = timer
         if host.node is None or host.timers.get(name) is not timer:
             return
@@ -230,6 +235,10 @@ class Simulator(EventQueue, ABC):
             self.after(delay_s, self._end_sync, host, host.sync, len(host.disk.pending))
 
     def _end_sync(self, host: Host, sync: int, writes: int) -> None:
+        """Complete the sync of the oldest ``writes`` writes, unless a fault defers or breaks it.
+
+        ``sync`` is its serial number, which no longer matches if the node has crashed since.
+        """
         if host.sync != sync:
             return
         if host.state.paused:

@@ -85,6 +85,7 @@ def resolve(
 
 
 def _links_between(groups: list[list[int]], direction: str) -> list[Link]:
+    """Return the directed links between groups; "out" leads from earlier groups to later ones."""
     forward: list[Link] = []
     for sources, targets in combinations(groups, 2):
         forward += [

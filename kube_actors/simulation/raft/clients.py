@@ -56,6 +56,10 @@ class Clients:
             self._schedule_next_request(self.last_client)
 
     def _next_request(self, client: int) -> None:
+        """Send a client's next random read, write or compare-and-swap, unless the workload is over.
+
+        It goes to the last known leader or, with probability ``swarm.wander``, to a random member.
+        """
         if self.stopped or len(self.history) >= self.limit:
             return
         random = self.random

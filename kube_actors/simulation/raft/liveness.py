@@ -117,6 +117,11 @@ class Liveness:
         return False
 
     def _invoke(self, kind: str, member: SimulatedMember) -> Operation:
+        """Send a probe read or write of key 0 to a member, as a new client with only this request.
+
+        A read starts with more than ``TRIES_MAX`` tries, so that a slow response does not cause a
+        retry at another member.
+        """
         clients = self.group.clients
         number = len(clients.history) + 1
         operation = Operation(

@@ -220,6 +220,11 @@ class SimulatedMember:
         return self.snapshots[snapshot.metadata.index, digest].copy()
 
     def _start_clock(self, out: Effects) -> None:
+        """Draw this member's tick period, which includes clock drift, and schedule its first tick.
+
+        With ``swarm.aligned`` all members tick together. Otherwise the member ``swarm.slow``, if
+        any, gets the slowest clock and the others the fastest.
+        """
         swarm = self.swarm
         drift_max = 0.0 if swarm.aligned else swarm.drift
         drift = out.random.uniform(-drift_max, drift_max)

@@ -187,6 +187,10 @@ class ClusterRun(ABC, Generic[R]):
             server.exit()
 
     async def _run_phases(self) -> None:
+        """Run set-up, faults and recovery, then cancel the background tasks.
+
+        ``now_s`` restarts from 0 after the set-up.
+        """
         self.cluster.faults.logs_warnings = False  # The campaign reports those of the handles.
         self.cluster.faults.listeners.append(self._track_injection)
         self._began_s = anyio.current_time()

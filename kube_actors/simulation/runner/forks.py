@@ -1,4 +1,4 @@
-"""Runs that are forked from the start that they share.
+"""Forks runs from a checkpoint, so that their common beginning is executed only once.
 
 One process makes a run, and leaves a paused copy of itself at each checkpoint. A fork is only an
 optimization: whatever goes wrong with it, the caller makes the run from boot instead.
@@ -62,7 +62,9 @@ class Forks(Generic[R]):
             shutil.rmtree(self._directory, ignore_errors=True)
 
     def fork(self, request: object, latest: int = 0) -> R | None:
-        """Continue the run from its last checkpoint up to ``latest``, which returns ``request``.
+        """Continue the run in a fork of its last checkpoint at or before ``latest``.
+
+        In the fork, the call of ``checkpoint`` returns ``request``.
 
         The request and the outcome are pickled. Returns None if no fork gave an outcome. Raises
         the run's ``input_errors``.
@@ -78,6 +80,10 @@ class Forks(Generic[R]):
         return None
 
     def _start(self) -> None:
+        """Fork the process that makes the shared run, with one control socket per checkpoint.
+
+        Only the parent returns.
+        """
         server_ends: dict[int, socket.socket] = {}
         try:
             for point in self._points:

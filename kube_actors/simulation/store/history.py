@@ -57,6 +57,10 @@ class History:
         self._violations.report("history-whole", f"{lane} {text}", object=lane)
 
     def _append_or_compare(self, slot: int, revision: int, events: tuple[Event, ...]) -> None:
+        """Add a revision at its first report; require later reports to have the same events.
+
+        ``self.revision`` and the listeners advance only once all earlier revisions are known.
+        """
         recorded = self.events.get(revision)
         if recorded is None:
             self.events[revision] = events
@@ -107,7 +111,7 @@ class History:
         return tuple(kv for kv in versions if kv is not None)
 
     def between(self, after: int, upto: int, key: bytes, end: bytes) -> list[Event]:
-        """Return what changed in a range after one revision, up to and with another."""
+        """Return a key range's events after revision ``after``, up to and including ``upto``."""
         return [
             event
             for revision in range(after + 1, upto + 1)

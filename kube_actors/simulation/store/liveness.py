@@ -120,6 +120,7 @@ async def _compare_members(state: RecoveryState) -> None:
 
 
 async def _hashes(state: RecoveryState, revision: int) -> dict[str, str]:
+    """Return each member's keyspace hash and compact revision, or its error, as text by address."""
     hashes: dict[str, str] = {}
     for slot in state.group.occupied:
         try:

@@ -142,6 +142,10 @@ class Operator:
         return await self.client().members()
 
     async def _add_member(self, slot: MemberSlot, *, learner: bool) -> None:
+        """Add a member to the group and start it in ``slot``, unless the slot is taken or dead.
+
+        A failed request may still have taken effect, so the member list then decides.
+        """
         async with self._membership_lock:
             if slot.number or slot.dead:
                 return
@@ -179,6 +183,10 @@ class Operator:
             await self.client().promote_member(slot.member)
 
     async def _remove_member(self, slot: MemberSlot) -> None:
+        """Remove a slot's member from the group, and vacate the slot once that is confirmed.
+
+        Does nothing if there are at most two voters, or the group would not survive the loss.
+        """
         async with self._membership_lock:
             voters = [member for member in await self._list_members() if not member.learner]
             member_id = slot.member

@@ -119,6 +119,10 @@ class StoreSimulation(ActorSimulation):
         self.network.note(repr(sorted(self.history.events.items())).encode())
 
     async def _run_phases(self) -> None:
+        """Start the store, run the clients under the fault schedule, then heal and check recovery.
+
+        Writers and lease holders stop with the faults; watchers and observers run to the end.
+        """
         random = Random(f"{self.seed}/disks")
         disks = {
             slot_id: SimulatedDisk(
@@ -264,6 +268,10 @@ class StoreSimulation(ActorSimulation):
             self.operator.start(self.operator.recover_from_nospace)
 
     def _check_files(self) -> None:
+        """Check ``files-faithful`` by replaying each disk's recorded operations on real files.
+
+        Does nothing once the run has a violation.
+        """
         for slot in self.group.slots.values():
             disk = slot.disk
             if self.violations.first or not disk.operations:
@@ -275,6 +283,7 @@ class StoreSimulation(ActorSimulation):
                 self.violations.report("files-faithful", text, object=slot.address)
 
     def _check_registers(self) -> None:
+        """Check ``registers-linearizable`` on the whole history; undecided counts as a pass."""
         judgement = check(
             self.requests.events,
             CasRegister(),

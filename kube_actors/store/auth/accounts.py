@@ -167,6 +167,7 @@ class Accounts:
         self.revision += 1
 
     def _grant_permission(self, change: RoleGrantPermission) -> None:
+        """Add a permission to a role, replacing any that it has for exactly the same key range."""
         new_permission = change.permission
         if not is_range(new_permission.key, new_permission.range_end):
             raise AccessRefused(Refusal.INVALID_MANAGEMENT)
@@ -183,6 +184,7 @@ class Accounts:
         self.revision += 1
 
     def _revoke_permission(self, change: RoleRevokePermission) -> None:
+        """Remove a role's permission for exactly this key range, or raise AccessRefused."""
         role = self.role(change.name)
         remaining = tuple(
             granted

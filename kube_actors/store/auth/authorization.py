@@ -86,6 +86,11 @@ class Authorizer:
             raise AccessRefused(Refusal.PERMISSION_DENIED)
 
     def _authenticated_user(self) -> User:
+        """Return the requesting user.
+
+        Raises AccessRefused if the request is anonymous, users or roles have changed since it was
+        authenticated, or the user does not exist.
+        """
         if not self._revision:
             raise AccessRefused(Refusal.USER_EMPTY)
         if self._revision < self._accounts.revision:
@@ -111,6 +116,7 @@ class Authorizer:
             raise AccessRefused(Refusal.PERMISSION_DENIED)
 
     def _check_txn(self, txn: Txn) -> None:
+        """Require permission for every comparison and both branches, in nested transactions too."""
         for compare in txn.compare:
             self._check_permission(READ, compare.key, compare.range_end)
         for operation in (*txn.success, *txn.failure):

@@ -170,6 +170,10 @@ class FileDisk:
         wipe(self._path)
 
     def _open(self) -> Recovered:
+        """Recover the directory, unless this disk has failed permanently. Blocks.
+
+        An OSError from a resource shortage becomes DiskShort, which allows another attempt.
+        """
         if self._failure is not None:
             raise DiskFailed(self._failure)
         try:
@@ -180,6 +184,10 @@ class FileDisk:
             raise
 
     def _recover(self) -> Recovered:
+        """Lock the directory, verify its files, and open the WAL for writing.
+
+        Returns the boot count, the hard state, the newest snapshot and the entries after it.
+        """
         log = WriteAheadLog(self._path, self._segment_bytes)
         try:
             identity = self.identity.load()

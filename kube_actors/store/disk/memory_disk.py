@@ -185,6 +185,7 @@ class MemoryDisk:
             raise DiskFailed("this memory disk has failed" if self._failed else "it is not open")
 
     async def _sync(self) -> None:
+        """Wait for ``sync_s``. After ``fail_syncs``, fail the disk and raise DiskFailed."""
         if self.sync_s:
             await anyio.sleep(self.sync_s)
         else:
@@ -196,6 +197,7 @@ class MemoryDisk:
             raise DiskFailed("the sync was made to fail")
 
     def _append(self, entries: Sequence[Entry]) -> None:
+        """Store entries, replacing all that are stored from the first new index on."""
         if not entries:
             return
         stored = self._entries

@@ -51,6 +51,7 @@ def foreign_disk_error(path: Path, fact: str, identity: Identity) -> ForeignDisk
 
 
 def _read_owner(path: Path, *, is_segment: bool) -> Owner | None:
+    """Return the owner named near the start of a segment or snapshot; None if none is readable."""
     with path.open("rb") as file:
         data = file.read(OWNER_WITHIN_BYTES)
     read_records = unpack_records if is_segment else records_in_head

@@ -131,6 +131,7 @@ def pack_records(records: Iterable[Record]) -> list[bytes]:
 
 
 def _pack_entry(entry: Entry, parts: list[bytes]) -> None:
+    """Append an entry's record to ``parts``: one header, then its data without copying it."""
     header = _ENTRY.pack(entry.index, entry.term, entry.type)
     if not entry.data:
         parts.append(_HEADER.pack(Kind.ENTRY, _ENTRY.size) + header)
@@ -177,6 +178,7 @@ def _unpack_entry(payload: bytes, offset: int, end: int) -> Entry:
 
 
 def _unpack(kind: int, body: bytes) -> Record:
+    """Decode any record but an entry. Raises BadRecord for an unknown kind or format version."""
     if kind == Kind.HARD_STATE:
         return HardState(*_HARD_STATE.unpack(body))
     if kind == Kind.SEGMENT:

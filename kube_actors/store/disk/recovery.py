@@ -101,6 +101,10 @@ class _Replay:
         self.entries: list[Entry] = []
 
     def read_segment(self, path: Path, number: int, *, last: bool) -> None:
+        """Replay one segment, leaving ``offset`` after its last intact frame.
+
+        Only the ``last`` segment may end in a torn write; other damage raises CorruptLog.
+        """
         data = path.read_bytes()
         highest_index = 0
         self.offset = 0
@@ -144,6 +148,10 @@ class _Replay:
         return highest_index
 
     def _append(self, offset: int, entry: Entry) -> None:
+        """Add a replayed entry, which replaces all entries from its index on.
+
+        Raises BadFrame, at the file position ``offset``, if it would leave a gap.
+        """
         entries = self.entries
         if entries and entry.index == entries[-1].index + 1:
             entries.append(entry)
@@ -158,6 +166,7 @@ class _Replay:
         entries.append(entry)
 
     def contents(self) -> LogContents:
+        """Return the replay's result. Raises CorruptLog for a gap between snapshot and entries."""
         assert self.log_id is not None
         assert self.sequence is not None
         if self.entries and self.entries[0].index > self.mark.index + 1:
@@ -192,6 +201,7 @@ def entries_after_snapshot(entries: list[Entry], mark: SnapshotMark) -> list[Ent
 
 
 def _check_head(records: list[Record], number: int, size: int) -> None:
+    """Raise BadFrame unless the first record is a header with the file's number and size."""
     head = records[0] if records else None
     if not isinstance(head, SegmentHead):
         raise BadFrame(0, "the segment does not begin with its header")

@@ -105,6 +105,7 @@ def _pack_metadata(metadata: SnapshotMetadata) -> bytes:
 
 
 def _unpack_metadata(data: bytes) -> SnapshotMetadata:
+    """Decode index, term and membership from the start of ``data``, ignoring what follows."""
     index, term, *sizes, auto_leave = _HEAD.unpack_from(data)
     members = struct.unpack_from(f"<{sum(sizes)}Q", data, _HEAD.size)
     groups: list[tuple[int, ...]] = []

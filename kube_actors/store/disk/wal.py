@@ -181,6 +181,10 @@ class WriteAheadLog:
     # -- one frame
 
     def _write(self, records: Sequence[Record]) -> None:
+        """Write and sync records as one frame, in a new segment if the current one lacks space.
+
+        A frame's encoding depends on its offset and sequence number, so it is then built again.
+        """
         if self._failure is not None:
             raise DiskFailed(self._failure)
         payload = b"".join(pack_records(records))

@@ -129,6 +129,10 @@ class CorruptionCheck:
             self._checking = False
 
     async def _compare(self) -> None:
+        """Compare the reachable members' hashes, and propose a CORRUPT alarm for each outlier.
+
+        A member with another compact revision is left out, as its hash is not comparable.
+        """
         replica = self._replica
         own_hash = await hash_in_slices(replica.applied.state.keyspace, 0)
         hashes = {replica.number: own_hash.hash}
@@ -150,6 +154,7 @@ class CorruptionCheck:
             self._propose(ActivateAlarm(member_id, AlarmKind.CORRUPT, reason))
 
     async def _request_hash(self, member_id: int, revision: int) -> Hashed | None:
+        """Ask a member for its hash, retrying while it lags behind; return None on failure."""
         config = self._replica.config
         wait_s = config.tick_s * config.election_ticks
         for _ in range(ATTEMPTS):

@@ -155,6 +155,11 @@ class PeerHandshakes:
                 self.release()
 
     def _reply(self, source: Address, greeting: Greeting) -> None:
+        """Answer a greeting with what this member knows of the sender, which checks its disk by it.
+
+        ``known`` is the sender's recorded disk ID, and ``lived`` its latest known run ID. ``asker``
+        and ``life`` echo the greeting, so that a reply to an earlier run can be ignored.
+        """
         replica = self._replica
         state = replica.applied.state
         member_id = greeting.member
@@ -200,6 +205,7 @@ class PeerHandshakes:
             )
 
     def _greeting(self) -> Greeting:
+        """Build a handshake request that identifies this member, its current run and its group."""
         replica = self._replica
         return Greeting(
             replica.number,

@@ -57,6 +57,11 @@ class LeaderWatch:
             self._replica.spawn(self._watch_leader, leader, self._scope)
 
     async def _watch_leader(self, leader: int, scope: anyio.CancelScope) -> None:
+        """Keep a call open to the leader, and campaign if it fails because the leader has exited.
+
+        A timed-out call is renewed. Any other error ends the watch without a campaign, as does
+        ``follow`` when it cancels ``scope``.
+        """
         actor = self._replica.actor
         request = WatchLeader(self._replica.number)
         with scope:

@@ -243,6 +243,10 @@ class Membership:
         return True
 
     def _plan_addition(self, request: AddMember) -> tuple[MemberChange, RosterChange]:
+        """Return the Raft change and the roster change that add a member under a new ID.
+
+        Raises MembershipRefused if its name, address or one of its peer URLs is in use.
+        """
         roster = self._replica.roster
         for member in roster.members().members:
             if request.name and member.name == request.name:
@@ -279,6 +283,7 @@ class Membership:
         return MemberChange(ChangeType.REMOVE, request.id), RosterChange(roster.highest)
 
     def _promote_ready_learners(self) -> None:
+        """As leader, propose to promote one caught-up learner that was added to become a voter."""
         raft, roster = self._replica.raft, self._replica.roster
         if not raft.is_leader or not roster.to_promote or not self._is_settled():
             return
@@ -290,6 +295,11 @@ class Membership:
                 return
 
     def _plan_promotion(self, request: PromoteMember) -> tuple[MemberChange, RosterChange]:
+        """Return the Raft change and the roster change that make a learner a voter.
+
+        The learner must have registered its disk, respond and be caught up, and a majority of the
+        resulting voters must be reachable. Raises LearnerNotReady or another ActorError if not.
+        """
         replica = self._replica
         roster = replica.roster
         if not roster.info(request.id).learner:
@@ -304,6 +314,10 @@ class Membership:
         return MemberChange(ChangeType.ADD_VOTER, request.id), RosterChange(roster.highest)
 
     def _begin_transfer(self, pending: _PendingRequest, request: MoveLeader) -> None:
+        """Start a leader transfer, which ``_finish_transfer`` answers later.
+
+        Raises MembershipRefused if the target is a learner or unreachable.
+        """
         replica = self._replica
         if replica.roster.info(request.target).learner:
             raise MembershipRefused(f"store/{request.target} is a learner and cannot lead")

@@ -175,6 +175,11 @@ class Applier:
         return has_more
 
     def _drain_queue(self) -> Steps[None]:
+        """Process queued entries, snapshot requests and reads, yielding when the budget is spent.
+
+        A snapshot request stays queued until it is done, so it survives an interrupting
+        ``restore``.
+        """
         budget = self.applied.state.keyspace.work_budget
         while self._queue:
             if budget.is_exhausted():
@@ -202,6 +207,11 @@ class Applier:
             next(keyspace.trimming(), None)
 
     def _apply_entry(self, entry: Entry) -> Steps[None]:
+        """Apply a membership change or a batch of commands, then advance the applied index.
+
+        The batch cached by ``proposed`` is used only if its term matches, since another leader may
+        have replaced the entry at that index.
+        """
         applied = self.applied
         proposed_term, batch = self._proposed_batches.pop(entry.index, (0, None))
         if entry.type is EntryType.CONFIG:
@@ -281,6 +291,7 @@ class Applier:
             read.delivery.fail(error.with_traceback(None))
 
     def _execute_read(self, request: ReadRequest) -> Any:
+        """Build a read's response from the local state, without checking how recent that is."""
         state = self.applied.state
         if isinstance(request, Range):
             return read_page(state.keyspace, request)

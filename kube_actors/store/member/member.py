@@ -86,7 +86,7 @@ RECEIVE_MAX = 256
 """Maximum number of messages received before their effects are processed and other tasks run."""
 
 HISTORY_STEPS = 64
-"""A quiescent member wakes when its history has grown by one such part of the limit."""
+"""A quiescent member wakes when its history has grown by ``1 / HISTORY_STEPS`` of the limit."""
 
 
 async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
@@ -340,6 +340,11 @@ class Member:
             self.pump()
 
     def _dispatch(self, delivery: Delivery) -> None:
+        """Route one message to its component. The caller runs ``pump`` afterwards.
+
+        ``WatchLeader`` is never answered: the call fails when this member exits, which tells the
+        follower. Any other message goes to ``_step``, which rejects unknown types.
+        """
         message = delivery.message
         if is_raft_message(message):
             if type(message) in (raft.PreVote, raft.Vote):

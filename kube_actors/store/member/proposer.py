@@ -102,6 +102,10 @@ class Proposer:
         return True
 
     def _next_batch(self) -> list[Command]:
+        """Dequeue the commands of one entry: forwarded ones first, then this member's own.
+
+        The two share the limit on requests, but the byte limit applies to each separately.
+        """
         config = self._replica.config
         commands = self._forwarded.next_batch(config.batch_requests_max, config.batch_bytes_max)
         capacity = config.batch_requests_max - len(commands)

@@ -161,6 +161,11 @@ class Requests:
             self._serve(delivery)
 
     def _serve(self, delivery: Delivery) -> None:
+        """Authorize and answer a read for which the local state is recent enough.
+
+        Only the leader times leases, so keep-alive and time-to-live requests are forwarded to it,
+        or queued again until there is one.
+        """
         replica = self._replica
         try:
             message = self._authorize(delivery.message)
@@ -182,6 +187,7 @@ class Requests:
             self._applier.answer(delivery, message)
 
     def _issue_token(self, delivery: Delivery, request: IssueToken) -> None:
+        """Reply with a new auth token for the user, or fail the call if none may be issued."""
         accounts = self._replica.applied.state.accounts
         now_s = self._replica.actor.clock.now()
         try:

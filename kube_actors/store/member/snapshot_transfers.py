@@ -112,6 +112,11 @@ class SnapshotTransfers:
         self._replica.spawn(self._begin, install)
 
     async def _begin(self, install: InstallSnapshot) -> None:
+        """Start sending the state to a follower, replacing any earlier transfer to it.
+
+        The cached encoding is reused if it is recent enough. The snapshot that is sent may be newer
+        than the one that Raft asked for.
+        """
         if not self._replica.knows_group:
             # This leader has not yet reapplied its log. Raft will probe the follower again.
             self._replica.raft.report_snapshot_failed(install.target)
@@ -197,6 +202,10 @@ class SnapshotTransfers:
             self._encoded = None
 
     def _advance_transfer(self, outgoing: _Outgoing) -> None:
+        """Send the chunks that are due, or drop a transfer that failed or finished a while ago.
+
+        Both are reported to Raft as failed, in case it still waits for the snapshot.
+        """
         sending = outgoing.sending
         if sending.state is SendingState.SENDING:
             self._send_chunks(sending)

@@ -115,6 +115,10 @@ class Ticker:
             self._sleep_scope.cancel()
 
     def _heartbeat(self) -> None:
+        """Advance by one heartbeat interval, run the periodic work, and check if the group is idle.
+
+        While the member is quiescent, the ticks are counted but Raft does not see them.
+        """
         ticks = self._replica.config.heartbeat_ticks
         if self._quiescence.active:
             self._peers.skip(ticks)
@@ -127,6 +131,10 @@ class Ticker:
         self._quiescence.review()
 
     def _tick(self) -> None:
+        """Tick Raft once, or step down instead if the disk is stalled and there are other voters.
+
+        Raft is not ticked until this member may take part in it (``incarnation.begun``).
+        """
         raft, config = self._replica.raft, self._replica.config
         self._peers.tick()
         if (

@@ -249,6 +249,11 @@ class Writer:
             await self._save_snapshot()
 
     async def _save_snapshot(self) -> None:
+        """Save a snapshot of the applied state, compact Raft's log, and release freed memory.
+
+        Gives up if a snapshot from the leader is being installed. Clears ``_saving_snapshot``,
+        which the caller has set.
+        """
         replica = self._replica
         snapshot = await self.freeze()
         if self._installing:

@@ -245,6 +245,7 @@ class _Reader:
         return self.unpack(struct.Struct(f"<{count}{kind}"))
 
     def page(self) -> GuardedPage:
+        """Read the section with membership, alarms and users, converting its older forms."""
         (size,) = self.unpack(_COUNT)
         self.checked_range(size)
         start = self.offset
@@ -268,6 +269,7 @@ class _Reader:
         return FrozenSession(member, incarnation, floor, applied)
 
     def key_value(self) -> KeyValue:
+        """Read one version of a key and advance ``offset``. Raises BadSnapshot if truncated."""
         data = self._data
         try:
             key_size, value_size, create_revision, mod_revision, version, lease = (

@@ -150,6 +150,10 @@ class State:
         return self
 
     def _revoking(self, lease: int) -> Steps[LeaseState]:
+        """Remove a lease and delete its keys in one revision, yielding to let other tasks run.
+
+        The result has a TTL of -1, which means that the lease is gone.
+        """
         removed = self.leases.remove(lease)
         keys = yield from in_order(removed.keys)
         for key in keys:

@@ -157,6 +157,7 @@ def _check_put(keyspace: Keyspace, leases: Leases, put: Put) -> None:
 
 
 def _execute_path(keyspace: Keyspace, leases: Leases, path: _Path) -> Steps[tuple[Response, ...]]:
+    """Run the operations of a validated branch and return their responses; the caller commits."""
     responses: list[Response] = []
     nested = iter(path.nested)
     for operation in path.operations:
@@ -175,6 +176,7 @@ def _execute_path(keyspace: Keyspace, leases: Leases, path: _Path) -> Steps[tupl
 
 
 def _put(keyspace: Keyspace, leases: Leases, put: Put) -> PutDone:
+    """Write a key without committing, and move it from its old lease to its new one."""
     value, lease = put.value, put.lease
     if put.ignore_value or put.ignore_lease:
         current = keyspace.newest(put.key)
@@ -191,6 +193,7 @@ def _put(keyspace: Keyspace, leases: Leases, put: Put) -> PutDone:
 
 
 def _delete_range(keyspace: Keyspace, leases: Leases, delete: DeleteRange) -> Steps[DeleteDone]:
+    """Delete a range's keys and detach them from their leases, in steps and without committing."""
     deleted = 0
     prev_kvs: list[KeyValue] = []
     for kvs in keyspace.read_chunks(delete.key, delete.range_end):

@@ -175,6 +175,10 @@ class Feeds:
             self._notifying = None
 
     def _notify(self) -> Steps[None]:
+        """Send batches of events to the synced watchers until ``revision`` reaches the keyspace's.
+
+        Yields after every ``STEP_WORK`` units of work, so that other tasks can run.
+        """
         work = 0
         while self.revision < self.keyspace.revision:
             first_revision, last_revision, events = self._next_events()
@@ -278,6 +282,10 @@ class Feeds:
         self._reporting = None
 
     def _report_progress(self) -> Steps[None]:
+        """Send the published revision to synced watchers that want progress; drop closed watchers.
+
+        A watcher whose stream is full misses this notification.
+        """
         work = 0
         for feed in list(self._feeds.values()):
             for watcher in list(feed.watchers):
@@ -317,6 +325,7 @@ class Feeds:
             send()
 
     def _wake_future_watchers(self, last_revision: int) -> None:
+        """Start the waiting watchers whose start revision is at most ``last_revision + 1``."""
         due = [
             watcher
             for watcher in self._future_watchers

@@ -267,6 +267,7 @@ class Session:
         return items_of(watch_ids, large.revision, self._split(held_events), more=more)
 
     def _cancel_compacted(self, watcher: SessionWatcher) -> SessionItem:
+        """Drop a watch whose next revision was compacted, and return the notice for its client."""
         self._drop(watcher)
         return SessionItem(
             watcher.watch_id,
@@ -352,6 +353,10 @@ class WatchSessions:
                 del self._sessions[session_key]
 
     def _open(self, delivery: Delivery, session_id: int) -> None:
+        """Start a session on the delivery's stream, replacing a closed one with the same ID.
+
+        Raises InvalidRequest if the ID is in use, and Overloaded if there are too many sessions.
+        """
         session_key = (delivery.source, session_id)
         existing = self._sessions.get(session_key)
         if existing is not None:
@@ -371,6 +376,10 @@ class WatchSessions:
     def _handle_control(
         self, session: Session, request: SessionOpen | SessionCancel | SessionProgress
     ) -> int:
+        """Open a watch, cancel one or request progress; return the watch ID for the reply.
+
+        Progress concerns the whole session, so its ID is ``SESSION_WATCH``.
+        """
         if isinstance(request, SessionProgress):
             session.request_progress()
             return SESSION_WATCH

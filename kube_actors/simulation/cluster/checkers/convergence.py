@@ -36,6 +36,10 @@ def unfinished(history: History, dead_nodes: tuple[str, ...]) -> list[tuple[str,
 def _deployment_problems(
     history: History, dead_nodes: tuple[str, ...], unschedulable_owners: dict[str, None]
 ) -> list[str]:
+    """Describe the Deployments whose status or live pods do not match their spec.
+
+    Those that are being deleted, or have a pod that fits on no node, are exempt.
+    """
     problems = []
     for deployment in history.of("apps/deployments").values():
         spec = deployment["spec"]
@@ -66,6 +70,7 @@ def _deployment_problems(
 
 
 def _active_pods(history: History, app: str, deployment: Object) -> list[Object]:
+    """Find a Deployment's pods by their ``app`` label, omitting finished and terminating ones."""
     namespace = deployment["metadata"]["namespace"]
     return [
         pod
@@ -119,6 +124,10 @@ def _fits(pod_requests: dict[str, float], node_load: dict[str, tuple[float, floa
 def _job_problems(
     history: History, dead_nodes: tuple[str, ...], unschedulable_owners: dict[str, None]
 ) -> list[str]:
+    """Describe the unfinished Jobs.
+
+    Those that are terminating, unschedulable or waiting for a dead node are exempt.
+    """
     # A Job finishes only when all its pods have terminated.
     problems = []
     stuck = _blocked_by_dead_nodes(history, dead_nodes)
@@ -142,6 +151,7 @@ def _job_problems(
 
 
 def _endpoint_problems(history: History, dead_nodes: tuple[str, ...]) -> list[str]:
+    """Describe the Services whose ready endpoints differ from their ready pods on live nodes."""
     problems = []
     for service in history.of("core/services").values():
         selector = service["spec"].get("selector") or {}

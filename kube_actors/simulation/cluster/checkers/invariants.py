@@ -70,6 +70,10 @@ class RolloutAvailability:
             samples.popleft()
 
     def _check(self, change: Change, before: Object, after: Object) -> None:
+        """Report a ReplicaSet scale-down that leaves its Deployment too few available pods.
+
+        Unavailable pods are assumed to be removed first, so removing only those is always allowed.
+        """
         old_replicas = _replicas(before)
         new_replicas = _replicas(after)
         deployment = self._owning_deployment(after)
@@ -110,6 +114,7 @@ class RolloutAvailability:
         return max((value for _, value in samples), default=0) if samples else 0
 
     def _owning_deployment(self, obj: Object) -> Object | None:
+        """Return the Deployment that owns ``obj``, or None if none with the owner's UID exists."""
         meta = obj["metadata"]
         for owner in meta.get("ownerReferences") or ():
             if owner["kind"] == "Deployment":
@@ -155,7 +160,7 @@ def _annotation(obj: Object, name: str) -> str:
 
 
 def _min_available(deployment: Object) -> float:
-    """Replicas less maxUnavailable, as Kubernetes rounds them (ResolveFenceposts)."""
+    """Return replicas minus maxUnavailable, rounded as in Kubernetes (ResolveFenceposts)."""
     spec = deployment.get("spec") or {}
     replicas = int(spec.get("replicas", 1))
     rolling = (spec.get("strategy") or {}).get("rollingUpdate") or {}

@@ -29,6 +29,7 @@ class KindsGoEmpty:
                 self._violations.report("kinds-go-empty", text)
 
     def _check_deleted_crd(self, change: Change) -> None:
+        """Report a violation if objects of a just deleted CustomResourceDefinition remain."""
         self.checked += 1
         plural, _, group = change.key.rpartition("/")[2].partition(".")
         remaining_keys = [

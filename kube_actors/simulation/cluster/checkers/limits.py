@@ -71,6 +71,7 @@ class RolloutSurge:
                 self._check_replica_set(change, obj)
 
     def _check_replica_set(self, change: Change, replica_set: Object) -> None:
+        """Report a scale-up that takes a Deployment's ReplicaSets above replicas plus maxSurge."""
         owner = _controller(replica_set)
         # A ReplicaSet that a stale controller creates for a deleted Deployment is garbage.
         if all(
@@ -112,6 +113,7 @@ class JobParallelism:
             self._check(change, obj)
 
     def _check(self, change: Change, pod: Object) -> None:
+        """Report a new pod that exceeds its Job's parallelism or remaining completions."""
         owner = _controller(pod)
         namespace = pod["metadata"]["namespace"]
         job = self._history.objects.get(f"/registry/{JOBS}/{namespace}/{owner.get('name')}")
@@ -220,7 +222,7 @@ def max_pods(deployment: Object) -> int:
 
 
 def node_of(pod: Object) -> str:
-    """Name the node that a pod is bound to; empty before it is."""
+    """Return the name of a pod's node, or an empty string if the pod is unbound."""
     return str((pod.get("spec") or {}).get("nodeName") or "")
 
 

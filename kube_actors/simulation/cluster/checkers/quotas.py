@@ -37,6 +37,10 @@ class QuotaKept:
                 self._check(change, quota)
 
     def _check(self, change: Change, quota: Object) -> None:
+        """Report each limit of ``quota`` that a new object exceeds.
+
+        Limits without a usage in the status are skipped. ``full`` counts those reached exactly.
+        """
         status = quota.get("status") or {}
         for limit, amount in (status.get("hard") or {}).items():
             if limit not in (status.get("used") or {}) or not _applies_to(limit, change.resource):
@@ -88,6 +92,10 @@ def _counted_resource(limit: str) -> str:
 
 
 def _actual_usage(history: History, quota: Object, limit: str) -> float:
+    """Compute a limit's usage in the quota's namespace from the objects, not from its status.
+
+    The result is an object count, or the CPU cores that active pods request.
+    """
     namespace = quota["metadata"]["namespace"]
     resource = "core/pods" if limit == _CPU_REQUESTS else _counted_resource(limit)
     objects = [

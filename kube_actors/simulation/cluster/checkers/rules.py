@@ -39,6 +39,7 @@ class RequiredRules:
             self._violations.report("required-rules-kept", f"{context}: {text}")
 
     def _violated_constraints(self, pod: Object, node: Object) -> Iterator[str]:
+        """Describe each node selector, host port or anti-affinity term that rules out ``node``."""
         labels = _labels(node)
         for key, value in (pod["spec"].get("nodeSelector") or {}).items():
             if labels.get(key) != value:

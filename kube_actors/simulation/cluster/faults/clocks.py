@@ -37,6 +37,7 @@ class ClockHistory:
         return read_s
 
     def _record(self, handle: FaultHandle) -> None:
+        """Note the reading and rate of each target's clock when a clock fault begins or ends."""
         faults = self._cluster.faults
         now_s = self._cluster.system.clock.now()
         if handle.fault.spec.group != "clock":

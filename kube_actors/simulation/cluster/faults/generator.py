@@ -81,7 +81,7 @@ class Shape:
 
     @property
     def disks(self) -> tuple[str, ...]:
-        """The disks of the store's members, one a master."""
+        """The disks of the store's members, one per master."""
         return tuple(f"store/{number}" for number in range(1, self.masters + 1))
 
     @property
@@ -118,7 +118,10 @@ def draw_schedule(seed: int, shape: Shape) -> FaultSchedule:
 
 
 def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault]:
-    """End each drift when the clock's next begins: their product could exceed what leases allow."""
+    """End each clock drift when the next drift of the same clock begins.
+
+    The rates of overlapping drifts multiply, and could exceed what leases tolerate.
+    """
     trimmed = list(faults)
     latest_index: dict[tuple[str, ...], int] = {}
     for index, scheduled in enumerate(trimmed):
@@ -132,6 +135,10 @@ def one_drift_at_a_time(faults: Iterable[CatalogueFault]) -> list[CatalogueFault
 
 
 def _majority_losses(random: Random, shape: Shape) -> list[CatalogueFault]:
+    """Generate outages that each kill a bare majority of the masters and restart them together.
+
+    The fault phase is divided into equal periods, with one outage in each.
+    """
     faults = []
     for outage in range(shape.majority_losses):
         period_s = shape.faults_s / shape.majority_losses
@@ -158,6 +165,7 @@ def _permanent_faults(random: Random, shape: Shape) -> list[CatalogueFault]:
 
 
 def _choose_targets(random: Random, name: str, shape: Shape, masters_only: bool) -> tuple[str, ...]:
+    """Draw the targets of pattern ``name``: two ends of a link, or one disk, actor or machine."""
     if name.startswith("disk-"):
         return (random.choice(shape.disks),)
     actors_per_master = 4

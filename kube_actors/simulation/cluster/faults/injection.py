@@ -87,6 +87,11 @@ class ClusterInjector(ScheduleInjector):
         return 2 * len(down - {master}) < len(self._disks)
 
     async def _inject(self, active: ActiveFault) -> None:
+        """Inject a fault, translating simulation-only faults into those of the cluster's injector.
+
+        Destroy becomes a kill that is never healed, ClockReset a kill plus a clock skew, and
+        Isolate a partition that also cuts off the clients.
+        """
         fault = active.fault
         scheduled = active.scheduled
         if isinstance(fault, DAMAGING):
@@ -121,6 +126,7 @@ class ClusterInjector(ScheduleInjector):
                     await self._rebuild(master)
 
     def _select(self, fault: faults.TargetedFault, names: Iterable[str]) -> tuple[str, ...]:
+        """Return the ``names`` that the fault's selectors match, given the store's leader."""
         leader = self._faults.leader()
         targets = []
         for name in names:
@@ -140,6 +146,11 @@ class ClusterInjector(ScheduleInjector):
             raise faults.UnsupportedFault(f"a majority must keep its data{detail}")
 
     async def _damage(self, active: ActiveFault, fault: faults.TargetedFault) -> None:
+        """Corrupt or erase the targets' disks, killing each master for the duration.
+
+        A misdirected write needs no kill: it only arms the disk. Raises UnsupportedFault unless a
+        majority keeps its data.
+        """
         members = [f"{kind}/{number}" for kind in ("master", "store") for number in self._disks]
         names = self._select(fault, members)
         self._check_fault_budget(names)

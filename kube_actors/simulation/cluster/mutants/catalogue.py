@@ -94,6 +94,7 @@ def _mutant(
     seeds_max: int,
     plan: Plan,
 ) -> Mutant:
+    """Define a mutant that must violate one of ``invariants`` within ``seeds_max`` seeds."""
     scenario = ClusterScenario(_SCENARIO_NAMES[plan], "a small cluster", plan, until=invariants)
     return Mutant(name, apply, source, scenario, seeds_max, invariants)
 

@@ -28,6 +28,7 @@ async def claim_and_release(simulation: ClusterSimulation) -> None:
 
 
 async def _run_client(simulation: ClusterSimulation, number: int) -> None:
+    """Make random changes through apiserver ``number`` until cancelled, ignoring rejections."""
     client_name = f"client/claimant-{number}"
     async with simulation.client(client_name, number) as client:
         random = Random(f"{simulation.seed}/{client_name}")
@@ -41,6 +42,7 @@ async def _run_client(simulation: ClusterSimulation, number: int) -> None:
 
 
 async def _step(client: Client, name: str, choice: float) -> None:
+    """Create or delete a claim, pod or service account, as ``choice`` (0 to 1) selects."""
     if choice < 0.25:
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         await client.create(_object("PersistentVolumeClaim", name, spec=spec))
@@ -65,7 +67,7 @@ def _object(kind: str, name: str, **fields: Any) -> Object:
 
 
 def _pod(claim: str) -> Object:
-    """Write a pod that is on its node at once: nothing here provides the volume that it claims."""
+    """Return a pod that uses ``claim``, already bound because nothing provisions its volume."""
     volume = {"name": "v", "persistentVolumeClaim": {"claimName": claim}}
     spec = {"nodeName": "node-1", "containers": [{"name": "c", "image": "any"}]}
     return _object("Pod", claim, spec={**spec, "volumes": [volume]})

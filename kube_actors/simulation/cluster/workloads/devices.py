@@ -17,6 +17,7 @@ GAP_S = 2.0
 
 
 def _driver_objects(nodes: int) -> Iterator[tuple[str, Object, Object]]:
+    """Yield (kind, metadata, spec) of a device class, a claim template and one device per node."""
     request = {"name": "one", "exactly": {"deviceClassName": "any"}}
     yield "DeviceClass", {"name": "any"}, {}
     yield (

@@ -27,6 +27,7 @@ async def churn_nodes(simulation: ClusterSimulation) -> None:
 
 
 async def _churn_node(simulation: ClusterSimulation, name: str, number: int) -> None:
+    """Create and delete one Node at random, through apiserver ``number``, until cancelled."""
     random = Random(f"{simulation.seed}/{name}")
     async with simulation.client(f"client/{name}", number) as client:
         while True:

@@ -35,6 +35,7 @@ async def _run_client(simulation: ClusterSimulation, number: int) -> None:
 
 
 async def _consume_quota(client: Client, client_name: str, random: Random) -> None:
+    """Make one random change per period until cancelled; the first creates namespace and quota."""
     choice = 1.0
     while True:
         try:
@@ -48,6 +49,7 @@ async def _consume_quota(client: Client, client_name: str, random: Random) -> No
 
 
 async def _step(client: Client, name: str, choice: float, random: Random) -> None:
+    """Change a ConfigMap, a pod or the quota itself, as ``choice`` (0 to 1) selects."""
     hard = {"count/configmaps": str(random.randint(_QUOTA_MIN, _QUOTA_MAX)), "requests.cpu": "1"}
     quota = _object("ResourceQuota", "limits", spec={"hard": hard})
     if choice < 0.5:

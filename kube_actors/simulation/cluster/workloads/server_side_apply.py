@@ -31,6 +31,7 @@ async def _run_client(simulation: ClusterSimulation, number: int) -> None:
 
 
 async def _apply(client: Client, manager: str, random: Random) -> None:
+    """Keep applying up to two random fields of the shared ConfigMap, as ``manager``."""
     while True:
         await anyio.sleep(random.uniform(0.05, 0.4))
         names = random.sample(_FIELDS, random.randint(0, 2))

@@ -35,6 +35,7 @@ class Configurations:
         self.chosen.append((index, config))
 
     def _count_coverage(self, before: ConfigState, after: ConfigState) -> None:
+        """Count the kinds of membership change between two consecutive committed configurations."""
         coverage = self.coverage
         if after.voters_outgoing:
             coverage["joint configuration chosen"] += 1

@@ -160,6 +160,11 @@ class Ledger:
         observed.vote = state.vote
 
     def _check_commit(self, state: "RaftState", observed: ObservedState, commit: int) -> None:
+        """Check a member's new commit index against ``chosen``, the terms of all committed entries.
+
+        The first member to commit an index extends ``chosen``; if it leads, a quorum of disks must
+        hold the entry. Later members must have the same term at that index.
+        """
         log = state.log
         if commit < observed.commit:
             self._fail("monotone commit", f"{state.id} at {observed.commit}, then {commit}")
@@ -285,7 +290,11 @@ class Ledger:
         return digest
 
     def _apply_to_model(self, entry: Entry) -> int:
-        """Compute an entry's expected outcome: -1 for none, else 2 * (first execution) + result."""
+        """Apply an entry to the reference model, and return the outcome that members must report.
+
+        That is -1 for an entry without a request. The result of a request is 1 if it wrote and 0
+        if not; 2 is added for its first execution.
+        """
         if entry.type is not EntryType.NORMAL or not entry.data:
             return -1
         operation = self.operations[entry.data]

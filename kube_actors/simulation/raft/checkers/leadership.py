@@ -66,6 +66,7 @@ class Leadership:
             )
 
     def _count_coverage(self, state: RaftState, leader: LeaderState) -> None:
+        """Count transfers, read rounds and lease use since the last tick, and update ``leader``."""
         coverage = self.coverage
         config = state.config
         reads = state.reads

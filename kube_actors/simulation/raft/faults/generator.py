@@ -187,6 +187,7 @@ def draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault:
 
 
 def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueFault | None:
+    """Draw a fault of pattern ``name``; return None if the group has no link for it."""
     pattern = PATTERNS[name]
     at_s = round(random.uniform(0.05, swarm.faults_s * 0.95), 3)
     until_s = None
@@ -198,7 +199,7 @@ def _try_draw_fault(random: Random, swarm: SwarmConfig, name: str) -> CatalogueF
 
 
 def _permanent_faults(random: Random, swarm: SwarmConfig) -> list[CatalogueFault]:
-    """Draw what stays broken for ever: a minority dead, one link slow, one member hard to reach."""
+    """Draw the faults that are never healed: a dead minority, a cut link, or added latency."""
     at_s = swarm.faults_s
     faults: list[CatalogueFault] = []
     if not swarm.quorum.is_majority:

@@ -43,6 +43,10 @@ def check_fault(swarm: SwarmConfig, fault: faults.Fault) -> None:
 
 
 def _check_targets(fault: faults.Fault, swarm: SwarmConfig, leader: int) -> None:
+    """Raise UnsupportedFault if a partition's groups overlap or a network fault has no link.
+
+    Selectors are resolved as if ``leader`` were the leader.
+    """
     select = partial(select_members, swarm=swarm, leader=leader, random=Random(leader))
     if isinstance(fault, faults.Partition):
         for first, second in combinations(map(select, fault.targets), 2):

@@ -26,6 +26,10 @@ def _mutant(
     *,
     harmless: str = "",
 ) -> Mutant:
+    """Define a mutant that the named scenario must find within ``seeds_max`` seeds.
+
+    ``source`` cites the broken rule. ``harmless`` explains why a mutant causes no violation.
+    """
     scenario = SMALL.get(scenario_name) or find_scenario(scenario_name)
     return Mutant(name, apply, source, scenario, seeds_max, harmless=harmless)
 

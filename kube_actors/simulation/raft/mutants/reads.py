@@ -117,6 +117,7 @@ def reapplies_duplicate_request(patch: Patch) -> None:
         *,
         time: int = 0,
     ) -> bytes:
+        """Apply a request, then discard its session's cached replies."""
         reply = apply(self, index, request, perform, time=time)
         self._sessions[request.session].replies.clear()
         return reply
@@ -136,6 +137,7 @@ def reapplies_acknowledged_request(patch: Patch) -> None:
         *,
         time: int = 0,
     ) -> bytes:
+        """Apply a request, executing it again where the session would reject it as answered."""
         try:
             return apply(self, index, request, perform, time=time)
         except AlreadyAnswered:

@@ -47,6 +47,7 @@ def commits_without_majority(patch: Patch) -> None:
     """An entry is committed on one member fewer than a majority."""
 
     def majority_index(voters: tuple[int, ...], progress: Any) -> int:
+        """Return an index that too few voters may have stored to form a majority."""
         matches = sorted(
             progress[voter].match_index if voter in progress else 0 for voter in voters
         )
@@ -207,6 +208,10 @@ def commits_its_own_tail(patch: Patch) -> None:
 
 
 def _commits_too_far(patch: Patch, *, capped: bool) -> None:
+    """Make a follower that accepts an append adopt the leader's commit index.
+
+    With ``capped``, the index is limited to the end of the follower's log.
+    """
     on_append = following.on_append
 
     def on_append_too_far(raft: RaftState, message: Any) -> None:

@@ -31,6 +31,7 @@ from kube_actors.simulation.schedule import FaultSchedule, at
 
 
 def _same_timeouts(random: Random) -> SwarmConfig:
+    """Draw a group that is prone to split votes: aligned ticks, fast links and no pre-vote."""
     return SwarmConfig(
         members=random.choice((3, 5)),
         aligned=True,
@@ -47,6 +48,7 @@ def _leader_dies(random: Random, swarm: SwarmConfig) -> FaultSchedule:
 
 
 def _churn(random: Random) -> SwarmConfig:
+    """Draw a small group with two spare members, for frequent membership changes."""
     return SwarmConfig(
         members=random.choice((2, 3, 4)),
         spare=2,

@@ -32,6 +32,10 @@ def differs_in_files(operations: Sequence[DiskOperation], segment_bytes: int) ->
 
 
 async def _replay(operations: Sequence[DiskOperation], disk: FileDisk) -> str:
+    """Repeat a simulated disk's operations on real files; return the first difference, or "".
+
+    A ``Recovered`` stands for a restart, and holds what reopening the files must return.
+    """
     try:
         for operation in operations:
             if isinstance(operation, Recovered):

@@ -101,6 +101,10 @@ class ResponseChecker:
             self._violations.report("answers-right", text, object=client)
 
     def _check_txn(self, call: _CompletedCall, request: Txn, response: TxnDone) -> None:
+        """Check a transaction's chosen branch, reads and writes against the history.
+
+        One that wrote created its revision, so it is evaluated at the revision before.
+        """
         wrote = wrote_something(response)
         base_revision = call.revision - 1 if wrote else call.revision
         should_succeed = all(
@@ -140,6 +144,7 @@ class ResponseChecker:
         key_range: tuple[bytes, bytes],
         revision: int,
     ) -> None:
+        """Require that the previous values a write returned are those stored at ``revision``."""
         stored = self._history.within(*key_range, revision)
         prev_kvs = tuple(kv for kv in returned if kv is not None)
         if prev_kvs != stored:
@@ -149,6 +154,7 @@ class ResponseChecker:
             )
 
     def _check_written(self, call: _CompletedCall, written: dict[bytes, bytes | None]) -> None:
+        """Require that the call's revision changed exactly ``written``; None means a deletion."""
         events = self._history.events.get(call.revision, ())
         stored = {
             event.kv.key: bytes(event.kv.value) if event.type is EventType.PUT else None
@@ -161,6 +167,7 @@ class ResponseChecker:
             self._violations.report("write-kept", text, object=call.client)
 
     def _evaluate_compare(self, compare: Compare, revision: int) -> bool:
+        """Evaluate a comparison. An absent key has zeros for numbers, and no value."""
         kv = self._history.at(compare.key, revision)
         operator = _OPERATORS[compare.result]
         if compare.target is CompareTarget.VALUE:

@@ -82,6 +82,10 @@ class StoreInjector(ScheduleInjector):
         return faults.select(text, [faults.Target(name) for name in names], self._random)
 
     async def _inject(self, active: ActiveFault) -> None:
+        """Resolve a fault's targets into ``active``, and apply it to links, members or disks.
+
+        Maintenance operations go to the operator. Raises UnknownTarget or UnsupportedFault.
+        """
         fault = active.fault
         group = self._group
         if isinstance(fault, faults.TargetedFault):
@@ -115,6 +119,7 @@ class StoreInjector(ScheduleInjector):
         self._apply_disks()
 
     async def _heal(self, active: ActiveFault) -> None:
+        """Undo a fault, keeping the effects of those still active; rebuild a damaged member."""
         fault = active.fault
         if fault.spec.group == "network":
             self._apply_links()
@@ -156,6 +161,7 @@ class StoreInjector(ScheduleInjector):
         self._network.set_policy(partial(_link_state, network_faults) if network_faults else None)
 
     def _apply_disks(self) -> None:
+        """Derive from the active faults whether each disk is slow, full or failing."""
         for slot in self._slots.values():
             disk = slot.disk
             slowdowns = self._faults_on(slot, faults.DiskSlow)

@@ -92,6 +92,7 @@ def _mutant(
     seeds_max: int,
     invariants: tuple[str, ...] = (),
 ) -> Mutant:
+    """Define a mutant that ``scenario`` must find within ``seeds_max`` seeds."""
     return Mutant(name, apply, source, scenario, seeds_max, invariants)
 
 

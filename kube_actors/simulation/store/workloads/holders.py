@@ -44,6 +44,10 @@ class Holder:
                 continue
 
     async def _hold_one_lease(self) -> None:
+        """Obtain a lease, attach a key, perhaps renew it, then revoke it or let it expire.
+
+        The ``Held`` record tells the checker for how long the key must exist.
+        """
         requested_s = self._now_s()
         granted = await self._client.lease(LeaseGrant(self._random.choice((1, 2, 3))))
         key = LEASES + b"%d" % granted.id

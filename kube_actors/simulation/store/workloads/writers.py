@@ -80,6 +80,7 @@ class Writer:
         return b"r/%d" % self._random.randrange(REGISTERS)
 
     async def _read_register(self) -> None:
+        """Read a random register, record the operation, and keep the result for a later swap."""
         key = self._random_register()
         requests = self._requests
         process = requests.process(self._client_name)
@@ -116,6 +117,10 @@ class Writer:
         )
 
     async def _put(self, request: Txn, function: str, value: object, key: bytes) -> None:
+        """Send a register write or swap, and record it for the linearizability check.
+
+        An unknown outcome is recorded as "info", as in Jepsen, and re-raised.
+        """
         requests = self._requests
         process = requests.process(self._client_name)
         requests.note(process, "invoke", function, value, key)

@@ -105,6 +105,10 @@ class Lessor:
                     self._on_renewal_applied(lease, command.sequence)
 
     def _on_revoke_applied(self, lease: int, result: object) -> None:
+        """Answer the keep-alives that waited for a revocation, and stop timing a revoked lease.
+
+        They get a TTL of -1 if the lease is gone, or the revocation's error if it still exists.
+        """
         pending = self._revokes.pop(lease, None)
         if pending is not None:
             self._proposals.withdraw(pending)
@@ -119,6 +123,10 @@ class Lessor:
             delivery.reply(LeaseState(lease, -1))
 
     def _on_renewal_applied(self, lease: int, sequence: int) -> None:
+        """Restart a lease's TTL after its renewal went through the log as proposal ``sequence``.
+
+        Other renewals in flight stay in ``_renewals``, where they hold off the lease's expiry.
+        """
         self._renew(lease)
         still_pending = [
             pending
