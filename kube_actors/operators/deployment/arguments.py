@@ -3,7 +3,7 @@
 import re
 import shlex
 from collections.abc import Mapping, Sequence
-from itertools import dropwhile
+from itertools import dropwhile, groupby
 from pathlib import PurePosixPath
 
 _SHELLS = ("sh", "bash", "ash", "dash")
@@ -88,14 +88,16 @@ def _strip_wrappers(words: list[str], env: Mapping[str, str]) -> list[str]:
 
 
 def _last_command(script: str) -> list[str]:
-    """Return the words after the last ``;`` or ``&&`` on a script's last line; [] if malformed."""
-    lines = script.replace("\\\n", " ").strip().splitlines()
+    """Return the words of a script's last command; [] if its line is malformed."""
+    lines = script.replace("\\\n", " ").splitlines()
+    lines = [line for line in lines if line.strip() and not line.lstrip().startswith("#")]
     lexer = shlex.shlex("".join(lines[-1:]), posix=True, punctuation_chars=";&")
     lexer.whitespace_split = True
     command: list[str] = []
     try:
-        for word in lexer:
-            command = [] if word in (";", "&&") else [*command, word]
+        for is_separator, words in groupby(lexer, key=lambda word: word in (";", "&&")):
+            if not is_separator:
+                command = list(words)
     except ValueError:
         return []
     return command

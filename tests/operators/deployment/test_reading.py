@@ -151,6 +151,11 @@ def test_an_unknown_field_is_dropped_with_a_note() -> None:
     assert [note.rpartition(": ")[2] for note in deployment.notes] == ["spec.template.spec.restart"]
 
 
+@pytest.mark.parametrize("end", [";", " ; # done", "\n\n  # done\n"])
+def test_a_trailing_separator_or_comment_does_not_hide_the_arguments(end: str) -> None:
+    assert program_arguments(["sh", "-c"], [f"true; exec operator --flag{end}"], {}) == ["--flag"]
+
+
 def test_a_shell_expands_the_containers_variables() -> None:
     line = "kopf run x.py -n \"$NS\" --id=${ID:-one} $UNSET '$NS'"
     assert program_arguments(["sh", "-c"], [line], {"NS": "a"}) == ["-n", "a", "--id=one", "$NS"]
