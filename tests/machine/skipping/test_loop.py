@@ -10,6 +10,7 @@ import threading
 from contextlib import contextmanager
 from pathlib import Path
 
+import anyio.to_thread
 import pytest
 
 from kube_actors.machine.skipping import (
@@ -105,6 +106,15 @@ def test_an_answer_shortly_after_the_timeout_is_too_late(client):
 def test_nothing_is_skipped_while_a_worker_thread_is_busy(client):
     result = request(client, lambda: asyncio.to_thread(threading.Event().wait, 0.5))
     assert result == ("answer", [], 0)
+
+
+def test_an_idle_anyio_worker_does_not_prevent_skipping(client):
+    async def think():
+        await anyio.to_thread.run_sync(int)
+        await wait(9)  # Less than the time after which anyio ends an idle worker.
+
+    _, _, skipped = request(client, think)
+    assert skipped > 0
 
 
 def test_nothing_is_skipped_inside_real_time_only(client):
