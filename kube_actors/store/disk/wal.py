@@ -165,7 +165,7 @@ class WriteAheadLog:
                 break
             obsolete_segments.append(segment)
         for segment in obsolete_segments:
-            segment.path.unlink()
+            self._write_or_fail(segment.path.unlink)
             self._segments.remove(segment)
         if obsolete_segments:
             self._write_or_fail(lambda: sync_directory(self.directory))

@@ -1,8 +1,10 @@
 """The WAL recovers what was saved, and reports corruption instead of skipping it."""
 
+import errno
 import os
 import tempfile
 from collections.abc import Callable
+from contextlib import closing
 from functools import cache
 from pathlib import Path
 
@@ -377,3 +379,18 @@ def test_stale_snapshot_mark_does_not_truncate_the_wal(
 
 def test_frames_are_aligned_so_that_headers_never_straddle_a_sector() -> None:
     assert all(frame_size(length) % 32 == 0 for length in range(200))
+
+
+def test_failure_to_delete_a_segment_is_a_disk_failure(tmp_path, monkeypatch):
+    def unlink(path):
+        raise OSError(errno.EIO, "Input/output error")
+
+    copy_log(tmp_path, 100)
+    with closing(WriteAheadLog(tmp_path, SEGMENT)) as log, monkeypatch.context() as patch:
+        log.recover()
+        log.begin(None)
+        write_snapshot(tmp_path, log.log_id, snapshot(60))
+        patch.setattr(Path, "unlink", unlink)
+        with pytest.raises(DiskFailed, match="Input/output error"):
+            log.mark_snapshot(SnapshotMark(60, 1))
+    assert read_back(tmp_path)[-1].index == 100
