@@ -46,6 +46,7 @@ class _Link:
     """Current fault state of the one-way link between two addresses."""
 
     __slots__ = (
+        "arrived",
         "cut",
         "fault",
         "held",
@@ -66,6 +67,9 @@ class _Link:
         self.in_flight: dict[int, tuple[float, Timer, Envelope]] = {}
         """The delayed envelopes by their numbers, each with its time of arrival."""
         self.queue: deque[Envelope] = deque()
+        """The envelopes that were sent while the link was held."""
+        self.arrived: deque[Envelope] = deque()
+        """Those whose delay ended while it was held. They precede all others on the link."""
 
     @property
     def loses(self) -> bool:
@@ -311,6 +315,8 @@ class MemoryNetwork:
         for link in faster_links:
             self._expedite(link)
         for link in list(self._links.values()):
+            while link.arrived and not link.held:
+                self._finish_transmission(link, link.arrived.popleft())
             while link.queue and not link.held:
                 self._transmit(link, link.queue.popleft())
         self._update_fast_path()
@@ -424,16 +430,20 @@ class MemoryNetwork:
         link.in_flight[envelope_id] = now_s + delay_s, timer, envelope
 
     def _arrive_late(self, link: _Link, envelope_id: int) -> None:
-        """Deliver a delayed envelope, unless its link has since been cut (drop) or held (queue)."""
+        """End the delay of an envelope in flight."""
         self._in_flight_count -= 1
         _, _, envelope = link.in_flight.pop(envelope_id)
+        self._finish_transmission(link, envelope)
+        self._update_fast_path()
+
+    def _finish_transmission(self, link: _Link, envelope: Envelope) -> None:
+        """Deliver a delayed envelope, unless its link has since been cut (drop) or held (keep)."""
         if link.cut:
             self._count(envelope.source, envelope.target, "cut")
         elif link.held:
-            link.queue.append(envelope)
+            link.arrived.append(envelope)
         else:
             self._arrive(envelope)
-        self._update_fast_path()
 
     def _arrive(self, envelope: Envelope) -> None:
         """Hand an envelope to its target, or bounce it if no actor has that address."""

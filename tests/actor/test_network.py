@@ -117,6 +117,23 @@ async def test_held_messages_arrive_in_order_when_released() -> None:
         assert [other.receive_nowait().message.number for _ in range(3)] == [0, 1, 2]
 
 
+@pytest.mark.parametrize("held_s", [0.1, 0.7, 2])
+async def test_hold_keeps_the_order_of_messages_that_are_already_in_flight(held_s) -> None:
+    async with world() as env, env.system.client("client/2") as other:
+        env.network.set_fault("client/1", "client/2", delay_s=(1, 1))
+        env.actor.tell("client/2", Ask(0))
+        await anyio.sleep(0.5)
+        env.actor.tell("client/2", Ask(1))
+        env.network.hold("client/1", "client/2")
+        env.actor.tell("client/2", Ask(2))
+        await anyio.sleep(held_s)
+        with pytest.raises(anyio.WouldBlock):
+            other.receive_nowait()
+        env.network.release("client/1", "client/2")
+        await anyio.sleep(2)
+        assert [other.receive_nowait().message.number for _ in range(3)] == [0, 1, 2]
+
+
 async def test_delayed_messages_arrive_in_order_within_the_delay_range() -> None:
     async with world() as env, env.system.client("client/2") as other:
         env.network.set_fault("client/1", "client/2", delay_s=(0.1, 0.9))
