@@ -23,12 +23,21 @@ class ProgressBar:
         total: The number of steps; it may be changed later.
         unit: The plural noun for the steps, such as ``seeds``.
         clock: Returns the time in seconds.
+        may_stop_early: The command may end before the last step, so the estimate is a maximum.
     """
 
-    def __init__(self, total: int, unit: str, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self,
+        total: int,
+        unit: str,
+        clock: Callable[[], float] = time.monotonic,
+        *,
+        may_stop_early: bool = False,
+    ) -> None:
         self.total = total
         self._unit = unit
         self._clock = clock
+        self._qualifier = "up to" if may_stop_early else "about"
         self._started_s = self._shown_s = clock()
         self._visible = False
 
@@ -41,7 +50,9 @@ class ProgressBar:
     def update(self, done: int, note: str = "") -> None:
         """Show that ``done`` steps are finished; ``note`` follows the count."""
         now_s = self._clock()
-        line = format_progress(done, self.total, self._unit, now_s - self._started_s, note)
+        line = format_progress(
+            done, self.total, self._unit, now_s - self._started_s, note, self._qualifier
+        )
         if is_terminal(err=True):
             if not self._visible or now_s - self._shown_s >= _TERMINAL_INTERVAL_S:
                 self._shown_s, self._visible = now_s, True
@@ -57,14 +68,16 @@ class ProgressBar:
             show_progress("", err=True)
 
 
-def format_progress(done: int, total: int, unit: str, elapsed_s: float, note: str = "") -> str:
+def format_progress(
+    done: int, total: int, unit: str, elapsed_s: float, note: str = "", qualifier: str = "about"
+) -> str:
     """Return a line such as ``[#####     ] 5 of 20 seeds, about 3 min left``."""
     if total >= UNBOUNDED:
         return ", ".join(filter(None, [f"{done} {unit} in {_duration(elapsed_s)}", note]))
     filled = min(_WIDTH, _WIDTH * done // max(total, 1))
     parts = [f"[{'#' * filled:<{_WIDTH}}] {done} of {total} {unit}", note]
     if 0 < done < total:
-        parts.append(f"about {_duration(elapsed_s * (total - done) / done)} left")
+        parts.append(f"{qualifier} {_duration(elapsed_s * (total - done) / done)} left")
     return ", ".join(filter(None, parts))
 
 

@@ -21,6 +21,11 @@ def test_the_estimate_extrapolates_the_finished_steps(done, total, elapsed_s, li
     assert format_progress(done, total, "seeds", elapsed_s) == line
 
 
+def test_the_estimate_is_an_upper_bound_if_the_search_may_stop_early(capsys):
+    ProgressBar(4, "runs", iter([0, 20]).__next__, may_stop_early=True).update(2)
+    assert capsys.readouterr().err.endswith("2 of 4 runs, up to 20 s left\n")
+
+
 def test_a_log_gets_a_line_every_15_seconds(capsys):
     with ProgressBar(4, "runs", iter([0, 10, 20, 30]).__next__) as bar:
         for done in (1, 2, 3):

@@ -86,7 +86,11 @@ def _shrink(trace: "Trace", limit_s: float) -> "Trace":
         return trace
     if shorter is not trace:
         more = "; `lab step --shrink` continues" if time.monotonic() > deadline_s else ""
-        echo(f"Its steps were shrunk from {len(trace.steps):,} to {len(shorter.steps):,}{more}.")
+        before, after = len(trace.steps), len(shorter.steps)
+        if after < before:
+            echo(f"Its steps were shrunk from {before:,} to {after:,}{more}.")
+        else:
+            echo(f"None of its {before:,} steps could be removed{more}.")
     return shorter
 
 

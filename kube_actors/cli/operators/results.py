@@ -37,7 +37,8 @@ class SearchOutput:
 
         ``planned`` is the total number of runs. The time estimate ignores the fault-free runs.
         """
-        self.verdict, self._bar = verdict, self._bar or ProgressBar(planned, "runs")
+        self.verdict = verdict
+        self._bar = self._bar or ProgressBar(planned, "runs", may_stop_early=True)
         self._bar.total = planned
         self._bar.update(verdict.runs, f"{len(verdict.findings)} found")
 
