@@ -38,7 +38,7 @@ class OperatorSearch:
 
     @property
     def folder(self) -> Path | None:
-        """The directory for this test's HTML report; None unless ``--world-report`` was given."""
+        """The directory for this test's HTML report; None without ``--kube-actors-report``."""
         return self.reports and self.reports / re.sub(r"\W+", "-", self.test)
 
     def __call__(
@@ -80,7 +80,7 @@ class OperatorSearch:
                 OperatorTest(who, **options),
                 seeds=seeds,
                 explore=(self.place,) if self.place else explore or self.explore,
-                option=f"python -m pytest {self.test} --world-",
+                option=f"python -m pytest {self.test} --kube-actors-",
                 **limits,
             )
         if self.folder:

@@ -30,7 +30,7 @@ _COMMON_NAMES = {"async_cluster", "cluster", "kubeconfig", "session_cluster", "w
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the options ``--kube-actors`` and ``--world-…``, and the settings."""
+    """Add the options ``--kube-actors`` and ``--kube-actors-…``, and the settings."""
     parser.addini(
         "cluster_scope",
         "how long the cluster of the fixture lives: session, package, module, class or function",
@@ -51,21 +51,49 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--kube-actors-config", type=Path, metavar="FILE", help="the same, from this cluster file"
     )
-    group.addoption("--world-seed", type=int, metavar="N", help="run only this simulation seed")
-    group.addoption("--world-seeds", type=int, metavar="N", help="run the seeds 0 to N-1")
+    _add_search_options(parser.getgroup("kube-actors-test", "the fixture kube_actors_test"))
+
+
+def _add_search_options(group: pytest.OptionGroup) -> None:
     group.addoption(
-        "--world-explore", action="store_true", help="try every fault at every injection point"
+        "--kube-actors-seed",
+        "--world-seed",
+        dest="world_seed",
+        type=int,
+        metavar="N",
+        help="run only this simulation seed",
     )
     group.addoption(
+        "--kube-actors-seeds",
+        "--world-seeds",
+        dest="world_seeds",
+        type=int,
+        metavar="N",
+        help="run the seeds 0 to N-1",
+    )
+    group.addoption(
+        "--kube-actors-explore",
+        "--world-explore",
+        dest="world_explore",
+        action="store_true",
+        help="try every fault at every injection point",
+    )
+    group.addoption(
+        "--kube-actors-point",
         "--world-point",
         "--world-place",
         dest="world_place",
         type=int,
         metavar="N",
-        help="rerun only this run of --world-explore",
+        help="rerun only this run of --kube-actors-explore",
     )
     group.addoption(
-        "--world-report", type=Path, metavar="DIR", help="write an HTML report per test here"
+        "--kube-actors-report",
+        "--world-report",
+        dest="world_report",
+        type=Path,
+        metavar="DIR",
+        help="write an HTML report per test here",
     )
 
 

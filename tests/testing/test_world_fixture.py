@@ -47,7 +47,7 @@ def test_what_is_broken_is_told_with_the_shortest_schedule_and_the_command() -> 
     assert "kube_actors promises" not in text
     assert "it never comes true" in text
     assert "no fault at all" in text
-    assert "python -m pytest tests/test_mine.py::test_it --world-seed 4" in text
+    assert "python -m pytest tests/test_mine.py::test_it --kube-actors-seed 4" in text
     assert broken.value.shrunk.after.faults == ()
 
 
@@ -183,9 +183,10 @@ def test_the_plugin_gives_the_fixture_and_its_options(
     loaded = request.config.pluginmanager.has_plugin("kube_actors")
     plugin = () if loaded else ("-p", "kube_actors.testing.plugin")
     plugin += ("-p", "no:asyncio")  # It warns about its settings, and warnings are errors here.
-    ran = pytester.runpytest(*plugin, "-s", "--world-seed", "7", "-k", "test_it")
-    ran.assert_outcomes(passed=1)
-    ran.stdout.fnmatch_lines(["*seeds [[]7[]]*"])
+    for option in ("--kube-actors-seed", "--world-seed"):
+        ran = pytester.runpytest(*plugin, "-s", option, "7", "-k", "test_it")
+        ran.assert_outcomes(passed=1)
+        ran.stdout.fnmatch_lines(["*seeds [[]7[]]*"])
     broken = pytester.runpytest(*plugin, "-k", "broken")
     broken.assert_outcomes(failed=1)
     broken.stdout.fnmatch_lines(["*WorldBroken: seed 0 breaks crash*KeyError: 'mine'*"])
