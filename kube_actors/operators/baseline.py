@@ -20,7 +20,7 @@ from kube_actors.operators.cache import Cache
 from kube_actors.operators.checks import unknown_resource
 from kube_actors.operators.comparison import Mask
 from kube_actors.operators.definition import InvalidTest, OperatorTest, StepRejected, variant
-from kube_actors.operators.fields import COUNT, Difference, field_rank
+from kube_actors.operators.fields import COUNT, Difference, field_rank, is_annotation
 from kube_actors.operators.goal import unfinished_work
 from kube_actors.operators.paths import ORACLE, compare_paths, direct_steps
 from kube_actors.operators.record import SAFETY, WARNINGS, Key, Record, Timing, is_custom, is_write
@@ -391,7 +391,7 @@ def _is_race(field: Field, values: list[str]) -> bool:
     key, path = field
     # The cluster's own controllers write the status of built-in objects.
     builtin_status = path.startswith(".status.") and not is_custom(key)
-    bookkeeping = "kopf" in path and field_rank(path) == 2
+    bookkeeping = "kopf" in path and is_annotation(path)
     few_outcomes = len(set(values)) <= max(2, len(values) // 2)
     return few_outcomes and len(set(values[1:])) > 1 and not (builtin_status or bookkeeping)
 

@@ -29,9 +29,14 @@ def fields_of(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
         yield path, value
 
 
+def is_annotation(path: str) -> bool:
+    """Check whether a field is an annotation, or the state that kopf keeps in the status."""
+    return ".annotations." in path or path.startswith(".status.kopf.")
+
+
 def field_rank(path: str) -> int:
     """Rank a field for sorting differences: 0 for spec, status etc., 1 metadata, 2 annotations."""
-    if ".annotations." in path or path.startswith(".status.kopf."):
+    if is_annotation(path):
         return 2
     return 1 if path.startswith(".metadata.") else 0
 

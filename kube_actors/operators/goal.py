@@ -110,21 +110,23 @@ def outside_calls(record: Record) -> set[str]:
 
 def _bystanders(record: Record) -> set[Key]:
     """Return the setup's built-in objects that the operator never wrote, and their dependents."""
-    created = {change.key for change in record.changes if change.before is None}
+    created_after_setup = {change.key for change in record.changes if change.before is None}
     by_uid = {obj["metadata"].get("uid"): key for key, obj in record.end.items()}
 
     def root_owner(key: Key) -> Key:
         for _ in range(_OWNERS_MAX):
-            owners = record.end[key]["metadata"].get("ownerReferences") or [{}]
-            key = by_uid.get(owners[0].get("uid", ""), key)
+            owners = record.end[key]["metadata"].get("ownerReferences")
+            if not owners or owners[0].get("uid", "") not in by_uid:
+                break
+            key = by_uid[owners[0]["uid"]]
         return key
 
     roots = {key: root_owner(key) for key in record.end}
-    written = {roots.get(key_of(line)) for line in record.lines if is_write(line)}
+    written_roots = {roots.get(key_of(line)) for line in record.lines if is_write(line)}
     return {
         key
-        for key, owner in roots.items()
-        if not (owner in created or owner in written or is_custom(owner))
+        for key, root in roots.items()
+        if not (root in created_after_setup or root in written_roots or is_custom(root))
     }
 
 

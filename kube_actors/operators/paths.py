@@ -11,7 +11,7 @@ from typing import NamedTuple
 from kube_actors.api import Object
 from kube_actors.operators.comparison import Mask, written
 from kube_actors.operators.definition import Step
-from kube_actors.operators.fields import COUNT, Difference, field_rank
+from kube_actors.operators.fields import COUNT, Difference, is_annotation
 from kube_actors.operators.provenance import past_values
 from kube_actors.operators.record import Change, Record, Remark, is_custom
 
@@ -116,13 +116,20 @@ def has_consumed(changed: Record, direct: Record) -> bool:
 
 def _is_bookkeeping(difference: Difference, record: Record) -> bool:
     """Check for a time or a counter in an annotation or label, such as that of the last restart."""
-    key, path, *values = difference
-    if field_rank(path) != 2 and ".labels." not in path:
+    path = difference.path
+    if not is_annotation(path) and ".labels." not in path:
         return False
+    is_masked_time = "*" in (difference.actual, difference.expected)
+    is_kopf_state = "kopf" in path
+    return is_masked_time or is_kopf_state or _is_advanced_counter(difference, record)
+
+
+def _is_advanced_counter(difference: Difference, record: Record) -> bool:
+    """Check whether a field counted up by ones, past the expected value to the actual one."""
+    key, path, actual, expected = difference
     past = list(dict.fromkeys(value for _, value in past_values(record, key.resource, path)))
     numbers = [value for value in past if value is not None]
     is_counter = any(
         numbers == [str(first + offset) for offset in range(len(numbers))] for first in (0, 1, 2)
     )
-    has_counted = is_counter and difference.expected in past and numbers[-1:] == [difference.actual]
-    return "*" in values or "kopf" in path or has_counted
+    return is_counter and expected in past and numbers[-1:] == [actual]

@@ -260,7 +260,10 @@ class OperatorRun(ClusterRun[Record]):
         return bool(self._pod and self._pod.resume(Path(self._fork_directory)))
 
     def _before_step(self, step: int) -> None:
-        """Offer a checkpoint: nothing so far has depended on the faults from this step on."""
+        """Allow a fork here. A forked run continues with the faults and variant requested for it.
+
+        That is sound because nothing so far has depended on the faults from this step on.
+        """
         if request := self.checkpoint(step):
             self._faults[:], variant = request
             if variant:
@@ -268,7 +271,7 @@ class OperatorRun(ClusterRun[Record]):
                 self.record.timing = self._timing
                 if steps is not None:
                     self._test.steps = steps
-                    self._test.expect = ()
+                    self._test.expect = ()  # They hold only for the original steps.
 
     @property
     def _is_first_run(self) -> bool:

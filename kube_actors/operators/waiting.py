@@ -89,24 +89,28 @@ class Waiter:
         settle_s = self._timing.settle_s * pace
         await self.sleep(at_least_s)
         changed = self._user.changed if self.awaits_polls else ()
-        observer.last_activity_s = began_s = settle_start_s = anyio.current_time()
+        # Waiting for a lease or a poll postpones both deadlines. Being busy postpones only the
+        # deadline for settling, and not beyond the final one.
+        observer.last_activity_s = anyio.current_time()
+        settle_deadline_s = observer.last_activity_s + settle_s
+        final_deadline_s = settle_deadline_s + START_S * pace
+        check_interval_s = quiet_s / 4
         while (now_s := anyio.current_time()) < observer.last_activity_s + quiet_s:
-            poll_s = quiet_s / 4
-            await anyio.sleep(poll_s)
+            await anyio.sleep(check_interval_s)
             slept_s = anyio.current_time() - now_s
             awaits_lease = self._update_pending().awaits_lease(observer.elapsed_s)
             if awaits_lease or self._pending.awaits_poll(observer.elapsed_s, changed):
                 observer.last_activity_s = anyio.current_time()
-                began_s = began_s + slept_s
-                settle_start_s = settle_start_s + slept_s
+                final_deadline_s += slept_s
+                settle_deadline_s += slept_s
             # On an overloaded machine, it may be the cluster that has had no CPU time.
-            elif supervisor.is_busy or slept_s > 2 * poll_s:
+            elif supervisor.is_busy or slept_s > 2 * check_interval_s:
                 observer.last_activity_s = anyio.current_time()
-                settle_start_s += slept_s
-            if now_s > began_s + START_S * pace + settle_s and not supervisor.has_reached_api:
+                settle_deadline_s += slept_s
+            if now_s > final_deadline_s and not supervisor.has_reached_api:
                 observer.violate("alive", "it asks nothing of the API: does it read $KUBECONFIG?")
                 break
-            if now_s > min(settle_start_s, began_s + START_S * pace) + settle_s:
+            if now_s > min(settle_deadline_s, final_deadline_s):
                 last_write = [line.about for line in self._record.lines if is_write(line)][-1:]
                 if not self._may_keep_retrying():
                     observer.on_not_quiescent(

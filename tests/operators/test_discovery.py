@@ -114,7 +114,7 @@ def test_program_is_discovered_from_the_containers_command(
     assert discovered_options() == [*installation, *expected, *scenario]
 
 
-def test_a_webhooks_deployment_is_not_taken_for_the_operator():
+def test_webhook_deployment_is_not_mistaken_for_the_operator():
     workload, binding = manifests({})
     named = [workload | {"metadata": {"name": name}} for name in ("operator-webhook", "operator")]
     bundle = "\n---\n".join([CRD.read_text(), *map(json.dumps, [*named, binding])])
@@ -137,7 +137,7 @@ def test_a_sample_comes_from_the_readme_or_else_from_the_schema() -> None:
         discovered_options()
 
 
-def test_the_sample_goes_to_the_namespace_that_the_operator_watches() -> None:
+def test_example_resource_is_placed_in_the_watched_namespace() -> None:
     repository({"h.py": ""}, command=["kopf", "run", "h.py", "--namespace=events"])
     assert (
         json.loads(discovered_options()[-1].removeprefix("example "))["metadata"]["namespace"]

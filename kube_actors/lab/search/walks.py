@@ -22,6 +22,7 @@ _FAIR_WEIGHTS: Final = {"deliver": 1.0, "sync": 1.0, "timer": 0.01}
 _SLOW_LINK: Final = 0.002
 _STRAGGLER_SHARES: Final = (0.0, 0.15, 0.3)
 _REPARTITION_CHANCE: Final = 0.06
+_NO_NODE: Final = 0
 
 
 def successors(model: Model, state: Any) -> Iterator[tuple[Any, Hashable]]:
@@ -38,26 +39,36 @@ def walk(
     In a protocol, a changing set of nodes is nearly cut off, and some messages straggle. A ``fair``
     walk has neither, and its timers seldom expire while messages are in flight.
     """
-    if not isinstance(model, Space):
-        while steps := list(successors(model, state)):
-            position, state = random.choice(steps)
-            yield position, state
-        return
+    if isinstance(model, Space):
+        return _protocol_walk(model, state, random, fair)
+    return _uniform_walk(model, state, random)
+
+
+def _uniform_walk(model: Model, state: Any, random: Random) -> Iterator[tuple[Any, Hashable]]:
+    while steps := list(successors(model, state)):
+        position, state = random.choice(steps)
+        yield position, state
+
+
+def _protocol_walk(
+    model: Space, state: Any, random: Random, fair: bool
+) -> Iterator[tuple[Any, Hashable]]:
     weights = (
         _FAIR_WEIGHTS
         if fair
         else {kind: random.choice(choices) for kind, choices in _WEIGHTS.items()}
     )
-    isolated: list[int] = []
-    share = 0.0 if fair else random.choice(_STRAGGLER_SHARES)
-    is_straggler: dict[int, bool] = defaultdict(lambda: random.random() < share)
+    isolated: list[int] = []  # Redrawn now and then, in the loop below.
+    straggler_share = 0.0 if fair else random.choice(_STRAGGLER_SHARES)
+    is_straggler: dict[int, bool] = defaultdict(lambda: random.random() < straggler_share)
 
     def weight(label: Label) -> float:
         """Return a step's relative chance, which is tiny for a straggler or across the cut."""
         action, input_id = label
         node, node_input = model.transitions.inputs.values[input_id]
         if action == "local":
-            return weights[node_input[0]]
+            input_kind = node_input[0]
+            return weights[input_kind]
         source = node_input[1]
         is_slow = is_straggler[input_id] or (node in isolated) != (source in isolated)
         if is_slow and action != "drop":
@@ -67,7 +78,7 @@ def walk(
     while True:
         if not fair and random.random() < _REPARTITION_CHANCE:
             ids = model.transitions.driver.ids
-            isolated = sorted({random.choice((0, *ids)) for _ in range(len(ids) // 2)})
+            isolated = sorted({random.choice((_NO_NODE, *ids)) for _ in range(len(ids) // 2)})
         # Sorting by exponential draws is a weighted shuffle.
         for label in sorted(model.labels(state), key=lambda step: random.expovariate(weight(step))):
             if (successor := model.apply(state, label)) is not None:

@@ -195,7 +195,10 @@ class PeerHandshakes:
         # During bootstrap only the initial members count, and each must reply to this run.
         for member_id in missing or self._peers.due_for_probe():
             self._replica.actor.tell(self._addresses.address(member_id), self._greeting())
-        if missing and 0 <= self._peers.ticks - config.election_ticks < config.heartbeat_ticks:
+        is_bootstrapping = bool(missing)
+        # Warn once, at the first heartbeat after the first election timeout.
+        ticks_overdue = self._peers.ticks - config.election_ticks
+        if is_bootstrapping and 0 <= ticks_overdue < config.heartbeat_ticks:
             names = ", ".join(f"store/{member_id}" for member_id in missing)
             logger.warning(
                 "%s is waiting for %s to bootstrap the group: all initial members must be "

@@ -155,13 +155,16 @@ class Keyspace:
         return self._changes.first
 
     def _event(self, kv: KeyValue, with_previous: bool) -> Event:
-        """Build the event for a version. ``prev_kv`` is omitted if it was compacted."""
+        """Build the event for a version. ``prev_kv`` is omitted if it was compacted.
+
+        A deletion is stored as a tombstone, whose ``version`` is 0.
+        """
         previous: KeyValue | None = None
         history = self._history.get(kv.key) if with_previous else None
         if history is not None:
-            position = count_up_to(history, kv.mod_revision) - 1
-            if position > 0:
-                older = history[position - 1]
+            own_position = count_up_to(history, kv.mod_revision) - 1
+            if own_position > 0:
+                older = history[own_position - 1]
                 previous = older if older.version else None
         return Event(_PUT if kv.version else _DELETE, kv, previous)
 

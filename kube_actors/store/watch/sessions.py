@@ -192,7 +192,9 @@ class Session:
         """Send queued items and missed events until none are left."""
         try:
             while True:
-                is_catching_up = not self.controls and bool(self._unsynced or self._large_revision)
+                # Look first, since _next_items empties these queues. Control items precede events.
+                has_missed_events = bool(self._unsynced or self._large_revision)
+                is_catching_up = has_missed_events and not self.controls
                 items = self._next_items()
                 if items is None:
                     break

@@ -61,7 +61,7 @@ class Timers(Node):
             out.reply(self.request, len(name))
 
 
-async def test_served_node_resets_and_cancels_timers_and_returns_rejections(tmp_path):
+async def test_driver_applies_timer_changes_and_reports_rejected_requests(tmp_path):
     peers = [f"127.0.0.1:{port}" for port in free_ports(2)]
     async with (
         serve(load_protocol(Timers), node=1, peers=peers, data_dir=tmp_path),

@@ -71,7 +71,7 @@ async def test_kr8s_reaches_the_api_through_the_kubeconfig(tmp_path: Path) -> No
 
 
 @pytest.mark.virtual_time(check=True)
-async def test_kubernetes_asyncio_watches_and_aiohttp_reaches_a_service() -> None:
+async def test_kubernetes_asyncio_gets_watch_events_and_aiohttp_reaches_a_service() -> None:
     async with Cluster(1, 1, images={"web": web}) as cluster:
         await cluster.client.apply(WEB)
         async with await config.new_client_from_config_dict(cluster.kubeconfig) as api:
