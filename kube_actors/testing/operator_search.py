@@ -80,7 +80,7 @@ class OperatorSearch:
                 OperatorTest(who, **options),
                 seeds=seeds,
                 explore=(self.place,) if self.place else explore or self.explore,
-                option=f"python -m pytest {self.test} --kube-actors-",
+                option=f"python -m pytest {self.test} --world-",
                 **limits,
             )
         if self.folder:

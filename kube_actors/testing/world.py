@@ -206,7 +206,7 @@ class World:
             runs_max=SHRINK_RUNS_MAX,
         )
         finding = run.findings[0]
-        again = f"python -m pytest {self._test} --kube-actors-seed {run.seed}"
+        again = f"python -m pytest {self._test} --world-seed {run.seed}"
         faults = [f"    {fault.to_json()}" for fault in shrunk.after.faults]
         lines = [
             f"seed {run.seed} breaks {finding.property} at {finding.time_s:.1f} s: {finding.text}",

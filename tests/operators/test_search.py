@@ -185,7 +185,7 @@ def test_world_fixture_runs_an_operator_file(world: World) -> None:
     )
     assert len(set(world.digests.values())) == 2
     with pytest.raises(
-        OperatorBroken, match=r"test_world_fixture_runs_an_operator_file --kube-actors-point 1"
+        OperatorBroken, match=r"test_world_fixture_runs_an_operator_file --world-point 1"
     ):
         world.run_operator(
             FOLDER / "kopf_twice.py",

@@ -47,7 +47,7 @@ def test_what_is_broken_is_told_with_the_shortest_schedule_and_the_command() -> 
     assert "kube_actors promises" not in text
     assert "it never comes true" in text
     assert "no fault at all" in text
-    assert "python -m pytest tests/test_mine.py::test_it --kube-actors-seed 4" in text
+    assert "python -m pytest tests/test_mine.py::test_it --world-seed 4" in text
     assert broken.value.shrunk.after.faults == ()
 
 
