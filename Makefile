@@ -5,16 +5,15 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
-QUICK := tests/test_structure.py tests/test_conventions.py tests/test_architecture.py tests/compat/test_surface.py \
-  tests/actor tests/serialization tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
 BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
 PLATFORMS ?= newest windows
 # One more than there are cores, because many tests wait for real processes.
 WORKERS ?= $(shell $(PYTHON) -c 'import os; print(os.cpu_count() + 1)')
+PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # Otherwise each pytest that a test starts compiles its plugins and test files again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo quick wheel lowest platforms test lint types layers docs bench-smoke bench soak check clean setup
+.PHONY: demo wheel lowest platforms test test-system lint types layers docs bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -32,14 +31,11 @@ demo: $(STAMP)
 	$(BIN)/kube-actors demo
 
 test: $(STAMP)
-	@.ci/debian
-	@.ci/conda $(VENV)
-	@.ci/cel-spec $(BIN)/python
-	$(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -m "not soak" $(ARGS)
+	$(PYTEST) -m "not system and not soak" $(ARGS)
 
-# About two minutes: the structure of the code, the pure cores, and a cluster of simulated pods.
-quick: lint layers
-	$(BIN)/python -m pytest -q -n logical --dist worksteal -m "not soak and not real_time" $(QUICK) $(ARGS)
+test-system: $(STAMP)
+	.ci/programs $(VENV)
+	$(PYTEST) -m "system and not soak" $(ARGS)
 
 wheel: $(STAMP)
 	.ci/installed git $(BIN)/python $(ARGS)
@@ -52,9 +48,8 @@ platforms: $(STAMP)
 	  .ci/platforms $$platform $(BIN)/python $(ARGS) || status=1; done; exit $$status
 
 soak: $(STAMP)
-	$(BIN)/python -m pytest -m soak $(ARGS)
-	HYPOTHESIS_PROFILE=explore $(BIN)/python -m pytest -m "not soak and not kubectl" $(ARGS)
-	.ci/installed git $(BIN)/python --soak
+	$(PYTEST) -m soak $(ARGS)
+	HYPOTHESIS_PROFILE=explore $(PYTEST) -m "hypothesis and not system" $(ARGS)
 
 lint: $(STAMP)
 	$(BIN)/ruff check .

@@ -1,10 +1,9 @@
-"""Every async test runs on asyncio and on trio, on virtual time unless it is marked real_time."""
+"""Async tests run on asyncio and virtual time, unless marked ``both_loops`` or ``real_time``."""
 
 import gc
 import logging
 import os
-import zlib
-from collections import defaultdict
+import signal
 from typing import Any
 
 import pytest
@@ -22,12 +21,23 @@ settings.register_profile(
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "fixed"))
 # No test may depend on what `kube-actors test` has kept from another.
 os.environ["KUBE_ACTORS_NO_CACHE"] = "1"
+# A shell starts a background job with SIGINT ignored, and children would inherit that.
+if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+
+pytest_plugins = ["tests.suites"]
 
 
-@pytest.fixture(params=["asyncio", "trio"])
+def pytest_generate_tests(metafunc):
+    is_marked = metafunc.definition.get_closest_marker("both_loops") is not None
+    if is_marked and "anyio_backend" in metafunc.fixturenames:
+        metafunc.parametrize("anyio_backend", ["asyncio", "trio"], indirect=True)
+
+
+@pytest.fixture
 def anyio_backend(request: pytest.FixtureRequest) -> tuple[str, dict[str, Any]]:
     real_time = request.node.get_closest_marker("real_time") is not None
-    return backend_options(request.param, real_time=real_time)
+    return backend_options(getattr(request, "param", "asyncio"), real_time=real_time)
 
 
 @pytest.fixture
@@ -53,18 +63,6 @@ def pytest_collection():
         return (yield)
     finally:
         gc.enable()
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(items):
-    """Mark as ``soak`` all but n cases of a test with ``sample(n)``, always the same ones."""
-    campaigns = defaultdict(list)
-    for item in items:
-        if (sample := item.get_closest_marker("sample")) and not item.get_closest_marker("soak"):
-            campaigns[item.path, item.originalname, sample.args[0]].append(item)
-    for (*_, kept), cases in campaigns.items():
-        for case in sorted(cases, key=lambda case: zlib.crc32(case.name.encode()))[kept:]:
-            case.add_marker(pytest.mark.soak)
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -33,6 +33,7 @@ import httpx
 import yaml
 
 from benchmarks.apiserver.https import load
+from benchmarks.harness.peers import find_etcd
 from benchmarks.harness.report import Row, median, publish
 from kube_actors import Cluster
 from kube_actors.actor.loop import short_collections
@@ -134,7 +135,7 @@ async def theirs(program: Path, directory: Path, poll_s: float = 0.5) -> AsyncIt
     write_keys(directory)
     at = "http://127.0.0.1"
     commands = {
-        Path(sys.executable).with_name("etcd"): f"""--listen-client-urls={at}:{store}
+        find_etcd() or "etcd": f"""--listen-client-urls={at}:{store}
             --advertise-client-urls={at}:{store} --listen-peer-urls={at}:{peer}""",
         program: f"""--etcd-servers={at}:{store} --secure-port={port} --bind-address=127.0.0.1
             --advertise-address=192.0.2.1 --client-ca-file=ca.pem --tls-cert-file=server.pem

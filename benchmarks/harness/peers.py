@@ -49,10 +49,14 @@ def free_ports(count: int) -> list[int]:
         return [each.getsockname()[1] for each in sockets]
 
 
+def find_program(name: str) -> str | None:
+    """Return the path of a program, preferring one that ``.ci/programs`` installed."""
+    return shutil.which(name, path=f"{sys.prefix}/programs/bin") or shutil.which(name)
+
+
 def find_etcd() -> str | None:
-    """Return the path of an etcd, that of this virtual environment first."""
-    beside = Path(sys.executable).with_name("etcd")
-    return str(beside) if beside.exists() else shutil.which("etcd")
+    """Return the path of an etcd."""
+    return find_program("etcd")
 
 
 class Etcd:

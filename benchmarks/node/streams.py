@@ -7,7 +7,6 @@ And by how much the cluster's process grows meanwhile: it must not depend on how
 import argparse
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -15,6 +14,7 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.harness.memory import forget_peak, held_bytes, peak_bytes
+from benchmarks.harness.peers import find_program
 from benchmarks.harness.report import Row, median, publish
 from kube_actors.testing import BlockingCluster
 
@@ -86,7 +86,7 @@ def main() -> None:
         cluster.apply(POD)
         cluster.wait_for("pod/a", "Ready")
         kubectl = [
-            str(Path(sys.executable).with_name("kubectl")),
+            find_program("kubectl") or "kubectl",
             f"--kubeconfig={cluster.write_kubeconfig(Path(home, 'kubeconfig'))}",
             f"--cache-dir={home}",
         ]

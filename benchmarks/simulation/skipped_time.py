@@ -18,6 +18,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from benchmarks.harness.peers import find_program
 from benchmarks.harness.report import Row, median, publish
 
 ROOT = Path(__file__).parents[2]
@@ -40,7 +41,7 @@ def timed(checkout: Path, directory: Path, options: list[str]) -> tuple[float, s
 
 def watcher(directory: str) -> list[str]:
     """Return the options for an operator that does nothing."""
-    program = shutil.copy(Path(sys.executable).with_name("kubectl"), f"{directory}/watcher")
+    program = shutil.copy(find_program("kubectl") or "kubectl", f"{directory}/watcher")
     line = f"{program} get --raw '/api/v1/pods?watch=1'"
     return ["--operator", line, "--seeds", "0", "--schedules", "1"]
 

@@ -10,7 +10,7 @@ from kube_actors.actor.messaging import Port
 from tests.actor.messaging.worlds import run_echo
 from tests.actor.supervision.worlds import Ask
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 async def test_killing_a_paused_actor_fails_its_callers_at_once() -> None:

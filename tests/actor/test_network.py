@@ -16,7 +16,7 @@ from kube_actors.actor import (
 )
 from tests.actor.messaging.worlds import Item, Items, run_echo
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 @message("network.ask")
@@ -262,7 +262,6 @@ async def run_numbers(actor: Actor) -> None:
         actor.spawn(feed, delivery, delivery.message.count)
 
 
-@pytest.mark.sample(5)
 @pytest.mark.parametrize("seed", range(5))
 async def test_stream_over_a_faulty_link_delivers_once_and_in_order(seed: int) -> None:
     async with world(seed) as env:

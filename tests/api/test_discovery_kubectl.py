@@ -2,36 +2,27 @@
 
 import os
 import pathlib
-import shutil
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
 
 import pytest
 
 from kube_actors.api import BUILTIN
 from tests.api.discovery_server import serving
+from tests.programs import KUBECTL
 
-pytestmark = [pytest.mark.kubectl, pytest.mark.real_time]
+pytestmark = [pytest.mark.system("kubectl"), pytest.mark.real_time]
 Kubectl = Callable[..., str]
-
-
-def _binary() -> str | None:
-    beside = pathlib.Path(sys.executable).parent / "kubectl"
-    return str(beside) if beside.exists() else shutil.which("kubectl")
 
 
 @pytest.fixture(params=[True, False], ids=["aggregated", "one-by-one"])
 def kubectl(request: pytest.FixtureRequest, tmp_path: pathlib.Path) -> Iterator[Kubectl]:
-    binary = _binary()
-    if binary is None:
-        pytest.skip("kubectl is not installed")
     environment = {**os.environ, "HOME": str(tmp_path), "KUBECONFIG": os.devnull}
     with serving(BUILTIN, allow_aggregated=request.param) as (address, asked):
 
         def run(*arguments: str) -> str:
             done = subprocess.run(
-                [binary, "--server", address, *arguments],
+                [KUBECTL, "--server", address, *arguments],
                 env=environment,
                 capture_output=True,
                 text=True,

@@ -2,9 +2,7 @@
 
 import os
 import random
-import shutil
 import ssl
-import sys
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -33,6 +31,7 @@ from kube_actors.apiserver.auth import (
 from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.apiserver.http import serve
 from tests.apiserver.world import World, world
+from tests.programs import KUBECTL
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
@@ -66,15 +65,13 @@ class Site:
     world: World
 
     async def run(self, *arguments: str, stdin: str = "") -> tuple[int, str, str]:
-        binary = shutil.which("kubectl", path=str(Path(sys.executable).parent))
-        assert binary, "kubectl comes with the development dependencies"
         environment = {
             **os.environ,
             "KUBECONFIG": str(self.config),
             "HOME": str(self.config.parent),
         }
         done = await anyio.run_process(
-            [binary, *arguments], input=stdin.encode(), check=False, env=environment
+            [KUBECTL, *arguments], input=stdin.encode(), check=False, env=environment
         )
         return done.returncode, done.stdout.decode(), done.stderr.decode()
 
@@ -192,8 +189,7 @@ async def test_bad_peers_never_take_the_listener_down(tmp_path: Path) -> None:
         assert (await s.get("/api/v1/pods", client=s.admin))[0] == 200
 
 
-@pytest.mark.sample(1)
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 async def test_kubectl_applies_diffs_and_edits(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         kubectl = s.kubectl
@@ -218,8 +214,7 @@ async def test_kubectl_applies_diffs_and_edits(tmp_path: Path) -> None:
         assert "deleted" in await kubectl("delete", "deployment", "web", "--cascade=background")
 
 
-@pytest.mark.sample(1)
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 async def test_kubectl_creates_with_protobuf_and_learns_what_is_served(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         kubectl = s.kubectl
@@ -244,7 +239,7 @@ async def test_kubectl_creates_with_protobuf_and_learns_what_is_served(tmp_path:
         await kubectl("wait", "--for=delete", "pod/p", "--timeout=120s")
 
 
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 async def test_kubectl_acts_as_somebody_else(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         who = ("auth", "whoami", "-o", "json", "--as=jane")
@@ -264,7 +259,7 @@ async def test_kubectl_acts_as_somebody_else(tmp_path: Path) -> None:
         assert "No resources found" in await s.kubectl("get", "pods", robot)
 
 
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 async def test_kubectl_tells_what_is_wrong_in_kubernetes_words(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         bad = WEB.replace("replicas: %d", "replicas: -1")
@@ -278,7 +273,7 @@ async def test_kubectl_tells_what_is_wrong_in_kubernetes_words(tmp_path: Path) -
         assert "the server doesn't have a resource type" in text
 
 
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 async def test_kubectl_cordons_taints_and_drains(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}}

@@ -115,7 +115,6 @@ CASES: dict[str, tuple[Any, Callable[[Any], Any], Any, bool]] = {
 }
 
 
-@pytest.mark.sample(18)
 @pytest.mark.parametrize("case", CASES)
 async def test_both_ways_lead_to_the_same(
     case: str, short: list[Plan], monkeypatch: pytest.MonkeyPatch

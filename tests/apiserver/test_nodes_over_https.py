@@ -64,7 +64,7 @@ def config_of(tmp_path: Path) -> Callable[[Site, str], str]:
     return write
 
 
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 async def test_kubectl_as_a_node_writes_its_own_only(
     tmp_path: Path, config_of: Callable[[Site, str], str]
 ) -> None:

@@ -27,10 +27,9 @@ def test_the_manual_names_benchmarks_that_exist() -> None:
     assert named <= set(NAMES)
 
 
-@pytest.mark.sample(4)
 @pytest.mark.real_time
 @pytest.mark.parametrize(
-    "name", [pytest.param(n, marks=pytest.mark.soak) if CAMPAIGNS.search(n) else n for n in NAMES]
+    "name", [pytest.param(n, marks=pytest.mark.system) if CAMPAIGNS.search(n) else n for n in NAMES]
 )
 def test_a_benchmark_reports_its_figures(name: str) -> None:
     command = [sys.executable, "-m", name, "--smoke", "--json"]

@@ -67,7 +67,6 @@ def test_a_pass_ends_with_its_evidence(command, tmp_path):
     assert closing[0] in (tmp_path / "report.html").read_text("utf-8")
 
 
-@pytest.mark.sample(1)
 @pytest.mark.real_time
 @pytest.mark.parametrize(
     "command",

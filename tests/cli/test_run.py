@@ -9,6 +9,7 @@ import psutil
 import pytest
 
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
+from tests.programs import KUBECTL
 
 RUN = (sys.executable, "-m", "kube_actors", "run")
 SIMULATED = ("--runtime", "simulated")
@@ -19,13 +20,12 @@ def run(*arguments, prefix=(), **options):
     return subprocess.run(command, capture_output=True, text=True, check=False, **options)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.system("kubectl")
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_command_gets_the_cluster_and_its_streams_and_leaves_nothing(tmp_path, backend):
-    kubectl = os.path.join(os.path.dirname(sys.executable), "kubectl")
     script = f"""
-        {kubectl} get nodes,serviceaccounts -o name; cat; echo "[$KUBERNETES_SERVICE_HOST]"
-        {kubectl} wait -n kube-system pods --all --for condition=Ready >&2 || exit
+        {KUBECTL} get nodes,serviceaccounts -o name; cat; echo "[$KUBERNETES_SERVICE_HOST]"
+        {KUBECTL} wait -n kube-system pods --all --for condition=Ready >&2 || exit
         (trap '' TERM; setsid sleep 600 & echo $!); exit 7
     """
     environment = {**os.environ, "TMPDIR": str(tmp_path), "KUBERNETES_SERVICE_HOST": "127.0.0.9"}
@@ -135,7 +135,6 @@ def project(tmp_path):
     return ("--config", str(tmp_path / "cluster.yaml"))
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize("user", [(), UNPRIVILEGED], ids=["root", "unprivileged"])
 def test_command_reaches_pods_and_services_that_share_a_port(project, user):
     done = run(*project, "--", sys.executable, "-c", CLIENT, prefix=(*offline(), *user))

@@ -93,8 +93,7 @@ def test_a_jsonpath_is_met_unmet_or_an_error(expression: str, expected: str) -> 
     assert outcome(expression) == expected
 
 
-@pytest.mark.kubectl
-@pytest.mark.soak
+@pytest.mark.system("kubectl")
 def test_kubectl_agrees(tmp_path: Path) -> None:
     with BlockingCluster(masters=1, nodes=0, dns=False) as cluster:
         cluster.apply(OBJECT)

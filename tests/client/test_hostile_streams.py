@@ -62,7 +62,6 @@ def liar() -> str:
     return f"open(PEM := 'pem', 'wb').write({pair.key_pem + pair.certificate_pem!r})\n{LIAR}"
 
 
-@pytest.mark.sample(2)
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("way", ["channel", "kubeconfig"])
@@ -105,7 +104,6 @@ async def test_what_is_for_a_pod_is_not_for_the_server_of_a_kubeconfig(tmp_path:
             assert said == (200, f"POST / hi {heard, None}")
 
 
-@pytest.mark.sample(2)
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("way", ["channel", "kubeconfig"])
@@ -137,7 +135,6 @@ async def run(client: Client, name: str) -> None:
         await anyio.sleep_forever()
 
 
-@pytest.mark.sample(1)
 @pytest.mark.anyio
 async def test_a_pod_goes_with_who_leaves_while_it_is_made() -> None:
     async with Cluster(1, 0, runtime="simulated") as cluster:

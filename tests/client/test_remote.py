@@ -11,7 +11,7 @@ from kube_actors import Cluster, FaultRule
 from kube_actors.api import StatusError
 from kube_actors.client.remote import BadKubeconfig, connect
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: c, image: i}]}"
 EXEC = """{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}],
 clusters: [{name: a, cluster: {server: 'https://127.0.0.1:1'}}],

@@ -35,7 +35,7 @@ WATCH_LIST = "--feature-gates=WatchList="
 
 @pytest.fixture(
     scope="module",
-    params=["ours", "false", pytest.param("true", marks=pytest.mark.soak)],
+    params=["ours", "false", pytest.param("true", marks=pytest.mark.system)],
     ids=["kube-actors", "kube-apiserver", "kube-apiserver-watchlist"],
 )
 def server(
@@ -192,7 +192,6 @@ async def test_the_client_works(server: Path) -> None:
             await client.wait_for("cm/a", "create")
 
 
-@pytest.mark.sample(2)
 async def test_a_custom_controller_runs_through_connect(server: Path) -> None:
     async with in_new_namespace(server) as client, anyio.create_task_group() as tasks:
         tasks.start_soon(attrs.evolve(SHELVES, namespace=client.namespace).run, client)

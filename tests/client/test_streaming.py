@@ -17,6 +17,8 @@ from kube_actors.client.remote import connect
 from kube_actors.client.streaming.archives import unpack
 from tests.node.real.archives import tar
 
+pytestmark = pytest.mark.both_loops
+
 MIRROR = """
 import http.server, os
 

@@ -6,6 +6,8 @@ from hypothesis import strategies as st
 from kube_actors.actor import Clock
 from kube_actors.client import WorkQueue
 
+pytestmark = pytest.mark.both_loops
+
 
 def queue() -> WorkQueue:
     return WorkQueue(Clock(0))

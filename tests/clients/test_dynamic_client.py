@@ -9,7 +9,7 @@ from kubernetes.dynamic.exceptions import ConflictError, NotFoundError
 
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = [pytest.mark.real_time, pytest.mark.kubectl]
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 @pytest.fixture

@@ -6,13 +6,11 @@ from pathlib import Path
 import pytest
 
 from tests.kubectl.conftest import Kubectl
-from tests.programs import find_program
+from tests.programs import HELM
 
-HELM = find_program("helm")
 pytestmark = [
     pytest.mark.real_time,
-    pytest.mark.kubectl,
-    pytest.mark.skipif(HELM is None, reason="no helm on this machine: run .ci/conda"),
+    pytest.mark.system("kubectl", "helm"),
 ]
 
 MIGRATION = """

@@ -14,7 +14,7 @@ import pytest
 from kube_actors.apiserver.auth import create_authority, issue_server
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = [pytest.mark.real_time, pytest.mark.kubectl]
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1

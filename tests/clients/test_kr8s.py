@@ -8,7 +8,7 @@ from tests.kubectl.conftest import Kubectl
 
 pytestmark = [
     pytest.mark.real_time,
-    pytest.mark.kubectl,
+    pytest.mark.system("kubectl"),
     pytest.mark.filterwarnings("ignore:Kubernetes version .* is not supported"),
 ]
 

@@ -5,7 +5,7 @@ from kubernetes_asyncio import client, config, watch
 
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = [pytest.mark.real_time, pytest.mark.kubectl]
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from lightkube.types import PatchType
 
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = [pytest.mark.real_time, pytest.mark.kubectl]
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 Widget = create_namespaced_resource("clients.example.com", "v1", "Widget", "widgets")
 
 

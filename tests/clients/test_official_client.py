@@ -64,7 +64,6 @@ class Calls:
         return self.function(verb)(name, *self._where, *body)
 
 
-@pytest.mark.sample(27)
 @pytest.mark.parametrize("kind", IDLE, ids=lambda kind: f"{kind.group_resource}-{kind.version}")
 def test_a_kind_lives_through_the_typed_client(api: client.ApiClient, kind: Any) -> None:
     calls, body = Calls(api, kind), sample(kind)

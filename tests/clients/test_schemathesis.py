@@ -23,12 +23,12 @@ CONFIG = """
 """
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("group", "examples"),
     [
         ("apis/coordination.k8s.io/v1", 10),
-        *(pytest.param(group, 20, marks=pytest.mark.soak) for group in GROUPS),
+        *(pytest.param(group, 20, marks=pytest.mark.system) for group in GROUPS),
     ],
 )
 def test_no_request_fails_the_server(group: str, examples: int, tmp_path: Path) -> None:

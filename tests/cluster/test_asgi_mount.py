@@ -9,6 +9,8 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.cluster.mounted import is_endless
 
+pytestmark = pytest.mark.both_loops
+
 
 @pytest.mark.parametrize(
     ("target", "endless"),

@@ -3,7 +3,6 @@
 import base64
 import json
 import subprocess
-import sys
 from functools import partial
 from pathlib import Path
 
@@ -14,12 +13,13 @@ from kube_actors import Cluster
 from kube_actors.apiserver.auth import KeyPair, encode_key, kubeconfig
 from tests.controllers.certificates.test_requests import CLIENT, KEY, request
 from tests.polling import NotYet, eventually
+from tests.programs import KUBECTL
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.kubectl]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 async def kubectl(config: Path, *arguments: str, text: str = "") -> str:
-    command = [str(Path(sys.executable).parent / "kubectl"), "--kubeconfig", str(config)]
+    command = [KUBECTL, "--kubeconfig", str(config)]
     run = partial(subprocess.run, input=text, capture_output=True, text=True, check=True)
     return str((await anyio.to_thread.run_sync(run, [*command, *arguments])).stdout)
 

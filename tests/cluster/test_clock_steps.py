@@ -14,7 +14,7 @@ from kube_actors import Cluster
 from kube_actors.actor.loop import HostClock
 from kube_actors.host import real_monotonic
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 HOURS_S = 3 * 3600
 
 

@@ -40,7 +40,6 @@ def pod(name: str, script: str = "", policy: str = "Always", **container: Any) -
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("nodes", [2, 1])
 async def test_nothing_is_ready_on_the_strength_of_the_previous_run(nodes: int) -> None:
     async with Cluster(1, 2, runtime="simulated") as cluster:

@@ -9,7 +9,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.cluster import NotReady, readiness
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 def simulated(nodes: int) -> Cluster:

@@ -63,9 +63,8 @@ async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list
         return await cluster.store.current_revision() - before, await story(cluster)
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 5))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(1, 5))]
 )
 @pytest.mark.parametrize(
     ("story", "backend"),
@@ -73,7 +72,7 @@ async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list
         (eviction, "asyncio"),
         (partial(eviction, read=True), "trio"),
         (failover, "asyncio"),
-        pytest.param(partial(failover, part="master"), "trio", marks=pytest.mark.soak),
+        pytest.param(partial(failover, part="master"), "trio", marks=pytest.mark.system),
         (reading, "trio"),
     ],
 )

@@ -22,7 +22,7 @@ from kube_actors.cluster.addresses import reclaim_block
 from tests.cluster.leftovers import nothing_left, traces
 from tests.polling import NotYet, eventually, turns
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 QUICK = Timings.quick()
 
@@ -92,14 +92,12 @@ def _is_rolling_out(found: dict[str, Any] | None) -> bool:
     return found is not None and found["status"].get("observedGeneration") == 2
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("moment", range(5))
 async def test_leaving_the_block_at_any_moment_leaves_nothing(scratch: Path, moment: int) -> None:
     async with nothing_left(scratch), Cluster(masters=3, nodes=2, timings=QUICK) as cluster:
         await _use(cluster, moment)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("moment", [0, 2, 4])
 async def test_an_error_in_the_block_comes_out_as_it_is(scratch: Path, moment: int) -> None:
     class Mine(Exception):
@@ -228,7 +226,6 @@ async def test_nodes_of_processes_and_simulated_ones_mix(scratch: Path) -> None:
         assert placed == {("real", "127"), ("dream", "10")}
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize("violent", [False, True])
 async def test_what_was_acknowledged_is_found_by_a_second_cluster(
     scratch: Path, tmp_path: Path, violent: bool

@@ -11,7 +11,7 @@ from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.debug import REQUESTS, ChaosVerb
 from kube_actors.store import MemberStatus
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 Message = dict[str, Any]
 SCOPE = {"type": "http", "method": "GET", "path": "/api", "headers": [], "extensions": {}}

@@ -16,6 +16,7 @@ import psutil
 import yaml
 
 from tests.cluster.test_up import Up, ups
+from tests.programs import KUBECTL
 
 __all__ = ["ups"]
 
@@ -86,7 +87,7 @@ def test_without_memory_it_ends_with_one_line(ups: Any) -> None:
     up = ups(*ONE_MASTER).ready()
     # Not in the midst of its start: orjson dies when the very first refusal meets it.
     kubectl = [
-        Path(sys.executable).with_name("kubectl"),
+        KUBECTL,
         "--kubeconfig",
         str(kubeconfig(up.cwd)),
         "wait",

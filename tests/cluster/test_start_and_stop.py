@@ -11,7 +11,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.cluster import AlreadyRunning, NotReady, NotRunning
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 def small(**options: Any) -> Cluster:

@@ -15,6 +15,7 @@ import psutil
 import pytest
 
 from tests.cluster.leftovers import processes_below
+from tests.programs import KUBECTL
 
 MANIFEST = """
 apiVersion: apps/v1
@@ -182,7 +183,7 @@ def test_killed_it_leaves_no_process_and_a_second_one_finds_everything(
 def kubectl(up: Up, *arguments: str) -> str:
     kubeconfig = next(p for p in up.cwd.rglob("kubeconfig") if p.is_file())
     done = subprocess.run(
-        [str(Path(sys.executable).parent / "kubectl"), "--kubeconfig", str(kubeconfig), *arguments],
+        [KUBECTL, "--kubeconfig", str(kubeconfig), *arguments],
         capture_output=True,
         text=True,
         timeout=120,
@@ -230,7 +231,6 @@ def test_what_was_asked_wrongly_is_said_and_exits_with_2(
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("manifest", "says"),
     [

@@ -71,7 +71,6 @@ async def until(condition: Any, timeout_s: float) -> float:
             await anyio.sleep(0.5)
 
 
-@pytest.mark.sample(1)
 async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
     async with simulated() as cluster:
         await cluster.client.apply(deployment(6))
@@ -106,7 +105,6 @@ async def test_a_dead_nodes_pods_move_after_kubernetes_own_patience() -> None:
         await until(settled, 120)
 
 
-@pytest.mark.sample(1)
 async def test_a_short_absence_moves_nothing() -> None:
     async with simulated() as cluster:
         await cluster.client.apply(deployment(3))
@@ -159,7 +157,6 @@ async def test_without_a_majority_it_is_read_only_and_heals() -> None:
         await until(three, 90)
 
 
-@pytest.mark.sample(1)
 async def test_ten_minutes_pass_and_everything_is_still_well() -> None:
     async with simulated(nodes=1, masters=1) as cluster:
         await cluster.client.apply(deployment(1))

@@ -71,7 +71,6 @@ async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
             assert {key: new["status"].get(key) for key in counts} == counts, old["metadata"]
 
 
-@pytest.mark.sample(1)
 async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_change_does(stored):
     before = json.loads((stored / "objects.json").read_text())
     unchanged = [
@@ -102,7 +101,6 @@ async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_chan
         assert canary["spec"]["containers"][0]["image"] == "example/main:1"
 
 
-@pytest.mark.sample(1)
 async def test_a_data_directory_keeps_its_keys_and_opens_a_second_time(stored):
     keys = stored / "data" / "pki"
     async with opened(stored, "data") as cluster:
@@ -126,7 +124,7 @@ def test_a_pki_directory_serves_its_processes_and_issues_more(stored):
     assert old.admin_token == (pki.path / "admin.token").read_text()
 
 
-@pytest.mark.parametrize("scenario", ["raft-5", pytest.param("cluster", marks=pytest.mark.soak)])
+@pytest.mark.parametrize("scenario", ["raft-5", pytest.param("cluster", marks=pytest.mark.system)])
 def test_a_schedule_is_read_whole_and_runs(stored, scenario):
     text = (stored / f"{scenario}.schedule").read_text()
     schedule = FaultSchedule.from_json_lines(text)

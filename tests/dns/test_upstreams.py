@@ -13,7 +13,7 @@ from anyio.abc import SocketAttribute
 from kube_actors.dns.upstreams import Upstreams, machine_servers
 
 QUERY = dns.message.make_query("Example.org", "A", id=7).to_wire()
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 
 def answer_to(packet: bytes) -> bytes:

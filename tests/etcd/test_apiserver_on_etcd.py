@@ -67,7 +67,7 @@ def _borrowed(*modules: ModuleType) -> Iterator[tuple[str, Any]]:
     for module in modules:
         for name, found in vars(module).items():
             if _asks_an_etcd(name, found):
-                yield name, pytest.mark.soak(_copy(found)) if module in SOAK else found
+                yield name, pytest.mark.system(_copy(found)) if module in SOAK else found
 
 
 globals().update(

@@ -241,7 +241,7 @@ def _scripts() -> list[Any]:
     """Waiting for silence takes long: the two that ask most go always, the others with soak."""
     often = ("ids are given", "from the past")
     return [
-        pytest.param(name, marks=() if name.startswith(often) else pytest.mark.soak)
+        pytest.param(name, marks=() if name.startswith(often) else pytest.mark.system)
         for name in SCRIPTS
     ]
 

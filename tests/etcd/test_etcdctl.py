@@ -15,7 +15,8 @@ import pytest
 from attrs import frozen
 
 from tests.cluster.test_up import Up, kube_actors
-from tests.etcd.real_etcd import BIN, PATIENT, etcdctl
+from tests.etcd.real_etcd import PATIENT, etcdctl
+from tests.programs import ETCDCTL
 
 pytestmark = pytest.mark.real_time
 
@@ -64,7 +65,7 @@ class Ctl:
         """Start a command that does not end by itself."""
         return subprocess.Popen(
             [
-                str(BIN / "etcdctl"),
+                ETCDCTL,
                 f"--endpoints={self.endpoints[0]}",
                 *PATIENT,
                 *self.certificates,

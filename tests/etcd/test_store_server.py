@@ -21,8 +21,9 @@ from kube_actors.cluster.etcd import StoreServer
 from kube_actors.grpc.sniffing import sniff
 from kube_actors.store import Range
 from tests.etcd.json_client import JsonClient, b64
-from tests.etcd.real_etcd import BIN, PATIENT, etcdctl
+from tests.etcd.real_etcd import PATIENT, etcdctl
 from tests.etcd.wires import pipe
+from tests.programs import ETCDCTL
 
 pytestmark = pytest.mark.real_time
 
@@ -178,7 +179,7 @@ def test_the_command_survives_kill_9_and_shares_locks_with_etcdctl(tmp_path: Pat
         assert server.stdout.readline() == greeting
         assert etcdctl(urls, "get", "a").stdout == "a\nb\n"
         client, lock = client_of(urls.split(",")[0]), {"name": b64("n")}
-        locking = (str(BIN / "etcdctl"), f"--endpoints={urls}", *PATIENT, "lock", "--ttl=600", "n")
+        locking = (ETCDCTL, f"--endpoints={urls}", *PATIENT, "lock", "--ttl=600", "n")
         with running(*locking, cwd=tmp_path) as holder:
             assert holder.stdout.readline().startswith("n/")
             impatient = client.with_headers(grpc_timeout="200m")

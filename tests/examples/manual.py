@@ -12,6 +12,7 @@ from typing import NamedTuple
 import anyio
 
 from tests.polling import until
+from tests.programs import SEARCH_PATH
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT_S = 500
@@ -24,7 +25,7 @@ TUTORIALS = (
     "lab.md",
 )
 """The pages that ``tutorials.py`` runs from the wheel; ``test_recipes.py`` runs the others."""
-_PATH = (str(Path(sys.executable).parent), *os.get_exec_path(), f"{sys.prefix}/conda/helm/bin")
+_PATH = (str(Path(sys.executable).parent), *SEARCH_PATH)
 _BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 _NOTE = re.compile(r"|soak|(soak, )?exit \d+|parse; .+")
 _SERVER = re.compile(r"kube-actors (up|master|node|store serve)\b")

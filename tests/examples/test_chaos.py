@@ -21,11 +21,10 @@ OUTPUT = {
 }
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=[pytest.mark.soak] * (name == "zone-outage"))
+        pytest.param(name, marks=[pytest.mark.system] * (name == "zone-outage"))
         for name in COMMANDS | OUTPUT
     ],
 )

@@ -28,7 +28,6 @@ def run(*command: str) -> str:
     return done.stdout
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 @pytest.mark.parametrize("name", sorted(SAYS))
 def test_a_program_says_what_it_promises(name: str, backend: str) -> None:
@@ -41,7 +40,7 @@ def test_the_chaos_test_passes_on_both_loops() -> None:
     assert "2 passed" in said
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_an_outage_tells_two_operators_apart() -> None:
     said = run("-m", "pytest", "-q", "-p", "no:cacheprovider", str(EXAMPLES / "operator_test.py"))
     assert "2 passed" in said

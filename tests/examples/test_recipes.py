@@ -95,7 +95,7 @@ def test_no_block_escapes_these_tests() -> None:
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize("tier", ["default", pytest.param("soak", marks=pytest.mark.soak)])
+@pytest.mark.parametrize("tier", ["default", pytest.param("soak", marks=pytest.mark.system)])
 def test_every_python_file_runs(tier: str, tmp_path: Path) -> None:
     files = [block for block in GUIDES if block in PYTHON and block.tier == tier]
     programs = []
@@ -116,7 +116,7 @@ def test_every_python_file_runs(tier: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.real_time
-@pytest.mark.kubectl
+@pytest.mark.system("kubectl")
 def test_the_cheap_commands_run_on_one_cluster(tmp_path: Path) -> None:
     def injects_faults(page: str) -> bool:
         return any("$ kube-actors chaos" in block.text for block in blocks_of(page))
@@ -127,7 +127,7 @@ def test_the_cheap_commands_run_on_one_cluster(tmp_path: Path) -> None:
             follow_page(page, {"default"}, tmp_path, kubeconfig)
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.real_time
 @pytest.mark.parametrize("page", pages_with_commands("soak"))
 def test_a_page_runs_from_top_to_bottom(page: str, tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 SHOP = Path(__file__).parents[2] / "examples" / "shop"
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs fork and namespaces")
-LONG = [pytest.mark.soak, pytest.mark.timeout(3600)]
+LONG = [pytest.mark.system, pytest.mark.timeout(3600)]
 
 
 def search(*arguments):
@@ -32,7 +32,7 @@ def test_a_bug_is_found_and_its_seed_passes_without_it(bug, broken):
     assert (fixed.returncode, broken in fixed.stdout) == (0, True), fixed.stderr
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.timeout(3600)
 def test_the_fixed_shop_passes_100_seeds_and_needs_its_fixes():
     done = search("--runs", "100")

@@ -8,7 +8,7 @@ from kube_actors.grpc import Channel, Code, Endpoint, GrpcError
 from tests.etcd.wires import HERE, PipeEnd, wired
 from tests.grpc.echo import Echo
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 async def test_a_unary_call_is_answered() -> None:
@@ -26,7 +26,6 @@ async def test_answers_larger_than_any_window_and_frame_arrive_whole(size: int) 
         assert await channel.unary("/t.Echo/Say", b"y" * size, 5) == b"y" * size
 
 
-@pytest.mark.sample(1)
 async def test_many_calls_share_one_connection() -> None:
     async with wired(Echo().server()) as wires:
         channel, found = wires.channel(), []

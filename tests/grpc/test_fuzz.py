@@ -22,6 +22,8 @@ from kube_actors.simulation import backend_options
 from tests.etcd.wires import pipe, wired
 from tests.grpc.echo import Echo
 
+pytestmark = pytest.mark.both_loops
+
 HEADERS = [
     (b":method", b"POST"),
     (b":scheme", b"http"),

@@ -114,7 +114,7 @@ def test_run_falls_back_to_simulated_pods_and_returns_the_exit_code() -> None:
     assert "pods are simulated, because real ones need Linux" in done.stderr
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_the_demo_passes_with_coroutine_pods(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

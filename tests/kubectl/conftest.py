@@ -2,7 +2,6 @@
 
 import itertools
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -14,6 +13,8 @@ from typing import Any
 import orjson
 import pytest
 
+from tests.programs import KUBECTL
+
 _NUMBERS = itertools.count(1)
 
 
@@ -21,9 +22,7 @@ class Kubectl:
     """Runs the real kubectl against one cluster, in one namespace."""
 
     def __init__(self, kubeconfig: Path, namespace: str = "default") -> None:
-        found = shutil.which("kubectl", path=str(Path(sys.executable).parent))
-        assert found, "kubectl comes with the development dependencies: run make setup"
-        self.binary = found
+        self.binary = KUBECTL
         self.kubeconfig = kubeconfig
         self.namespace = namespace
 

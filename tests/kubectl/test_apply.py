@@ -4,7 +4,7 @@ import pytest
 
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 SETTINGS = """
 apiVersion: v1

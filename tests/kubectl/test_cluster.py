@@ -4,7 +4,7 @@ import pytest
 
 from tests.kubectl.conftest import Kubectl, Up
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 PODS = """
 apiVersion: apps/v1

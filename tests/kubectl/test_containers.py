@@ -11,7 +11,7 @@ from kube_actors.api import Object
 from tests.kubectl.conftest import Kubectl, Up
 from tests.node.whole import container, pod
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 SANDBOXED = """
 apiVersion: node.k8s.io/v1

@@ -4,7 +4,7 @@ import pytest
 
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 NAME = "kubernetes.io/metadata.name"
 GROUP = "admissionregistration.k8s.io/v1"

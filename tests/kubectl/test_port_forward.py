@@ -13,7 +13,7 @@ from tests.kubectl.conftest import Kubectl
 from tests.kubectl.test_containers import create
 from tests.node.whole import container
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 ECHO = """
 import os, socketserver

@@ -15,7 +15,7 @@ import websocket
 from tests.kubectl.conftest import Kubectl
 from tests.polling import until
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 MIRROR = """
 import gzip, http.server, os

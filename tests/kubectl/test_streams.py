@@ -7,7 +7,7 @@ import pytest
 from tests.kubectl.conftest import Kubectl, Up
 from tests.kubectl.terminal import Terminal
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 
 @pytest.fixture(autouse=True, params=["websocket", "spdy"])

@@ -9,7 +9,7 @@ import pytest
 from tests.kubectl.conftest import Kubectl
 from tests.polling import until
 
-pytestmark = pytest.mark.kubectl
+pytestmark = pytest.mark.system("kubectl")
 
 WEB = (Path(__file__).parents[2] / "examples" / "web" / "web.yaml").read_text()
 SLEEPER = """

@@ -162,13 +162,13 @@ def test_command_writes_every_format_and_reports_violations(tmp_path: Path) -> N
     assert {"<b>$x^$", "abd"} <= set(ElementTree.parse(tmp_path / "out.svg").getroot().itertext())
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_wan_elections_are_within_a_tenth_of_the_published_means() -> None:
     means = [row.metrics["election_ms"].value for row in compare("wan-elections").rows]
     assert means == [pytest.approx(475, rel=0.1), pytest.approx(650, rel=0.1)]
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_kubernetes_experiment_shows_that_pre_vote_keeps_the_term() -> None:
     script = Path(__file__).parents[2] / "examples" / "lab" / "consensus_to_kubernetes.py"
     example = runpy.run_path(str(script))

@@ -42,7 +42,7 @@ def test_mutant_is_found_in_a_seed_that_its_protocol_survives(name: str) -> None
 @pytest.mark.parametrize(
     "name",
     [
-        name if name == "primary-backup" else pytest.param(name, marks=pytest.mark.soak)
+        name if name == "primary-backup" else pytest.param(name, marks=pytest.mark.system)
         for name in FIRST_SEED
     ],
 )
@@ -73,7 +73,7 @@ def test_only_quorums_that_do_not_intersect_are_a_violation() -> None:
     assert unsafe == "election_safety"
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.parametrize("nodes", [1, 2, 3, 5])
 @pytest.mark.parametrize("name", CORRECT)
 def test_correct_protocol_survives_a_campaign(name: str, nodes: int) -> None:

@@ -42,7 +42,7 @@ subjects: [{kind: ServiceAccount, name: default, namespace: default}]
 """
 
 
-@pytest.fixture(params=["asyncio", pytest.param("trio", marks=pytest.mark.soak)])
+@pytest.fixture(params=["asyncio", pytest.param("trio", marks=pytest.mark.system)])
 def replayed(request):
     """Run commands as StatefulSets twice with one seed, and return the logs, which must match."""
 

@@ -10,7 +10,7 @@ from kube_actors.machine.network import ANY_PORT, Fabric, Network, connect, list
 from kube_actors.machine.network.tcp import BUFFER_BYTES
 from tests.machine.harness import FaultyFabric, running_timers
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 @pytest.fixture

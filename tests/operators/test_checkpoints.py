@@ -113,7 +113,7 @@ def test_a_forked_run_equals_the_run_from_boot(from_boot: list[object]) -> None:
     assert "final-state" in records[1].violations
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.parametrize("name", sorted(set(NAMES) - {"hot_loop"}))
 def test_every_explored_run_equals_the_run_from_boot(name: str, from_boot: list[object]) -> None:
     records, expected, _ = run_forked_and_from_boot(example_test(name, settle_s=10))
@@ -121,7 +121,7 @@ def test_every_explored_run_equals_the_run_from_boot(name: str, from_boot: list[
     assert not from_boot
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.parametrize("masters", [1, 3])
 def test_forked_run_with_a_pod_threads_and_webhooks_equals_the_run_from_boot(
     masters: int, from_boot: list[object], monkeypatch: pytest.MonkeyPatch
@@ -159,7 +159,7 @@ def test_forks_do_not_share_temporary_files(folder: Path, from_boot: list[object
     [
         ("", "config_map['metadata']['labels'] = {'pid': str(os.getpid())}"),
         pytest.param(
-            "if time.monotonic() % 4096 < 0.1: raise SystemExit", "", marks=pytest.mark.soak
+            "if time.monotonic() % 4096 < 0.1: raise SystemExit", "", marks=pytest.mark.system
         ),
     ],
     ids=["does not repeat itself", "has restarted"],
@@ -262,8 +262,8 @@ def processes_with(marker: bytes) -> Iterator[int]:
     ("jobs", "number"),
     [
         (1, signal.SIGINT),
-        pytest.param(2, signal.SIGINT, marks=pytest.mark.soak),
-        pytest.param(2, signal.SIGKILL, marks=pytest.mark.soak),
+        pytest.param(2, signal.SIGINT, marks=pytest.mark.system),
+        pytest.param(2, signal.SIGKILL, marks=pytest.mark.system),
     ],
 )
 def test_signal_during_a_forked_run_leaves_no_processes_or_files(

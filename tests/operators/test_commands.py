@@ -12,11 +12,12 @@ import pytest
 from kube_actors.operators import Command, OperatorBroken, OperatorTest, run_once
 from tests.cluster.test_up import kube_actors
 from tests.operators.corpus import FOLDER, SETUP
+from tests.programs import KUBECTL
 
-KUBECTL = f"{Path(sys.executable).with_name('kubectl')} --cache-dir=$KUBECONFIG.cache"
+CLIENT = f"{KUBECTL} --cache-dir=$KUBECONFIG.cache"
 HALF_DONE = f"""
-{KUBECTL} get databases --watch -o name | while read -r _; do
-  {KUBECTL} create configmap first && {KUBECTL} create configmap second
+{CLIENT} get databases --watch -o name | while read -r _; do
+  {CLIENT} create configmap first && {CLIENT} create configmap second
 done
 """
 

@@ -16,7 +16,6 @@ TABLE = {
 }
 
 
-@pytest.mark.sample(6)
 @pytest.mark.parametrize("name", NAMES)
 def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: str) -> None:
     fault, invariant, run = TABLE[name]
@@ -35,7 +34,7 @@ def test_example_bug_is_found_at_the_documented_point_and_its_fix_passes(name: s
     assert (injected.violations, len(injected.happened)) == ({}, len(faults))
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.parametrize("name", NAMES)
 def test_fixed_example_survives_every_injection_point_and_200_seeds(name: str) -> None:
     verdict = search(example_test(name, fixed=True, schedules=5), explore=True, seeds=range(200))

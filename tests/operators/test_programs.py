@@ -99,7 +99,7 @@ for name in ("kopf_twice", "kr8s_missed_deletion", "client_half_done"):
 """
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_seed_gives_the_same_digest_in_another_process_and_after_other_seeds() -> None:
     env = os.environ | {"PYTHONHASHSEED": "0"}
     digests = {

@@ -1,8 +1,6 @@
 """Operators that are Go programs: when their idle time is skipped, and what the result says."""
 
-import shutil
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -11,9 +9,8 @@ from kube_actors.operators import Command, OperatorTest, run_once
 from kube_actors.operators.record import Remark
 from kube_actors.operators.runners import skipping
 from kube_actors.operators.runners.skipping import Choice, choose_time
-from tests.programs import find_program
+from tests.programs import KUBECTL, find_program
 
-KUBECTL = Path(sys.executable).with_name("kubectl")
 LEASE = "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: lock}, spec: %s}"
 
 
@@ -21,10 +18,7 @@ LEASE = "{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: lock
 def scheduler():
     if obstacle := skipping_obstacle():
         pytest.skip(obstacle)
-    server = find_program("kube-apiserver")
-    if not (server and (path := shutil.which("kube-scheduler", path=Path(server).parent))):
-        pytest.skip("no kube-scheduler on this machine: run .ci/conda")
-    return path
+    return find_program("kube-scheduler") or pytest.skip("kube-scheduler is not installed")
 
 
 def remarks(record, source):

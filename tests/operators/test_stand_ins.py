@@ -95,7 +95,7 @@ async def database(scope: Any, receive: Any, send: Any) -> None:
         await send({"type": "http.response.body", "body": b"primary"})
 
 
-@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
 def test_an_operator_reaches_stand_ins_and_operands_only(tmp_path: Path, real_time: bool) -> None:
     text = """
 while call("http://db/role") != "primary":

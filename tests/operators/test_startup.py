@@ -29,7 +29,7 @@ time.sleep(999)
 """
 
 
-@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.system)])
 def test_users_kubeconfig_is_shadowed_by_one_with_the_operators_client_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, real_time: bool
 ) -> None:

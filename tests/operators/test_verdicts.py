@@ -140,7 +140,7 @@ def test_race_is_reported_without_blaming_a_fault() -> None:
     assert [difference.path for difference in race.differences] == [".data.by"]
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_path_dependence_revealed_by_a_fault_is_blamed_on_the_fault_free_run() -> None:
     async def reconcile(client: Client, database: Object) -> None:
         size = str(database["spec"]["size"])

@@ -155,7 +155,6 @@ async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reas
     assert "default/s" in line
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     ("result", "cause"),
     [

@@ -273,7 +273,6 @@ async def rollout_under_a_partition():
     return outcomes[:calm], outcomes[calm:]
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_a_rollout_under_a_partition_fails_the_same_requests_for_the_same_seed(backend):
     first, second = (

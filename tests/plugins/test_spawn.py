@@ -7,7 +7,7 @@ from kube_actors import Cluster
 from kube_actors.actor import ActorError
 from kube_actors.plugins import message
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 @message("tests.plugins.divide")

@@ -4,7 +4,6 @@ import base64
 import http.client
 import json
 import os
-import shutil
 import signal
 import ssl
 import subprocess
@@ -24,9 +23,9 @@ from attrs import evolve, frozen
 from kube_actors.cluster import claim_block
 from kube_actors.cluster.processes import PkiDirectory
 from tests.ports import free_ports
+from tests.programs import KUBECTL
 
 PROGRAM = str(Path(sys.executable).with_name("kube-actors"))
-KUBECTL = shutil.which("kubectl", path=str(Path(sys.executable).parent)) or "kubectl"
 PATIENCE_S = 120.0
 BUSY = (OSError, http.client.HTTPException, ssl.SSLError)
 

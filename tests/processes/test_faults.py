@@ -112,7 +112,6 @@ async def test_faults_reach_other_masters_and_heal_through_any(tmp_path: Path) -
         await cluster.heal()
 
 
-@pytest.mark.sample(1)
 async def test_faults_reach_a_node_and_its_pods_and_survive_its_restart(tmp_path: Path) -> None:
     cluster = Processes(tmp_path)
 

@@ -68,7 +68,7 @@ def wait_members(api: Api, wanted: list[tuple[int, str, bool]]) -> None:
     raise AssertionError(found)
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_a_master_joins_and_takes_the_place_of_one_that_is_removed(tmp_path: Path) -> None:
     with Growing(tmp_path) as masters:
         leader = masters.leader()

@@ -30,7 +30,6 @@ def check_all_stored(masters: Masters, writing: Writing, prefix: str) -> None:
         assert missing == [], f"{name} lost acknowledged writes"
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize("victim", ["leader", "follower"])
 def test_a_killed_master_costs_no_acknowledged_write(masters: Masters, victim: str) -> None:
     leader = masters.leader()

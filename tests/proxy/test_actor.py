@@ -18,7 +18,7 @@ from tests.controllers.plane import Plane, plane
 from tests.polling import NotYet, eventually
 from tests.proxy.sockets import free_port, greeter, open_sockets, talk, until
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 Object = dict[str, Any]
 

@@ -55,7 +55,7 @@ def two_nodes() -> Snapshot:
     return cluster(node("n1", labels={ZONE: "a"}), node("n2", labels={ZONE: "b"}))
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_a_pod_goes_where_its_volume_is() -> None:
     snapshot = two_nodes()
     add_volume(snapshot, "v", on="n2")

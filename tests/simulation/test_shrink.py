@@ -23,7 +23,6 @@ FAULTS_MAX = {
 }
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", FAULTS_MAX)
 def test_failing_schedule_of_a_mutant_shrinks_to_a_few_faults(name: str) -> None:
     mutant = next(mutant for mutant in MUTANTS if mutant.name == name)

@@ -12,6 +12,8 @@ import pytest
 
 from kube_actors.simulation import backend_options
 
+pytestmark = pytest.mark.both_loops
+
 SCRIPT = """
 import sys, anyio
 from kube_actors.simulation import backend_options

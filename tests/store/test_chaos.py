@@ -90,7 +90,6 @@ class Client:
             await anyio.sleep(0.03)
 
 
-@pytest.mark.sample(2)
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_faults_lose_no_acknowledged_write_and_members_agree(seed: int) -> None:

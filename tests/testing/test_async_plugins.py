@@ -49,7 +49,7 @@ async def test_pytest_trio_gets_a_running_cluster(async_cluster: Cluster) -> Non
 
 
 @pytest.mark.skipif(find_spec("pytest_asyncio") is None, reason="there is no pytest-asyncio")
-@pytest.mark.parametrize("mode", ["strict", pytest.param("auto", marks=pytest.mark.soak)])
+@pytest.mark.parametrize("mode", ["strict", pytest.param("auto", marks=pytest.mark.system)])
 def test_pytest_asyncio_gets_a_cluster_and_virtual_time(mode: str, tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(WITH_PYTEST_ASYNCIO)
     command = [sys.executable, "-m", "pytest", "-q", f"--asyncio-mode={mode}", "--timeout=300"]

@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +11,7 @@ from kubernetes import client, config
 from kube_actors.api import StatusError
 from kube_actors.cluster import AlreadyRunning, NotRunning
 from kube_actors.testing import BlockingCluster
+from tests.programs import KUBECTL
 
 pytestmark = pytest.mark.real_time
 pytest_plugins = ["pytester"]
@@ -110,7 +110,7 @@ def test_scope_and_marker_choose(pytester: pytest.Pytester) -> None:
 
 
 def test_kubectl_finds_it(kubeconfig: Path) -> None:
-    kubectl = Path(sys.executable).with_name("kubectl")
+    kubectl = KUBECTL
     done = subprocess.run(
         [kubectl, "get", "nodes", "-o", "name"], stdout=subprocess.PIPE, check=True
     )

@@ -35,8 +35,9 @@ def cached_by_kr8s():
     kr8s.objects.Secret(SECRET).create()
 
 def copied_environment():
-    kubectl = os.path.join(os.path.dirname(sys.executable), "kubectl")
-    subprocess.run([kubectl, "create", "secret", "generic", "leak"], env=ENVIRONMENT, check=True)
+    script = "import lightkube, lightkube.resources.core_v1 as v1; "
+    script += f"lightkube.Client().create(v1.Secret.from_dict({SECRET}))"
+    subprocess.run([sys.executable, "-c", script], env=ENVIRONMENT, check=True)
 
 @pytest.mark.parametrize(
     "create",

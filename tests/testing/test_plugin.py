@@ -80,7 +80,7 @@ def test_async_cluster_runs_on_a_loop_of_any_scope(tmp_path):
 @pytest.mark.parametrize(
     ("pytest_version", "asyncio_version", "keyword"),
     [
-        pytest.param(*versions, marks=pytest.mark.soak)
+        pytest.param(*versions, marks=pytest.mark.system)
         for versions in [
             ("7.0.0", "0.16.0", ""),
             ("7.1.3", "0.18.3", ""),

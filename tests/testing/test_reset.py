@@ -109,10 +109,9 @@ async def next_test(cluster):
     return before, await observe(cluster)
 
 
-@pytest.mark.sample(1)
 @pytest.mark.anyio
 @pytest.mark.parametrize("kept", [[], APPLICATION[:3]], ids=["empty", "kept"])
-@pytest.mark.parametrize("seeds", [[0, 33], pytest.param(range(40), marks=pytest.mark.soak)])
+@pytest.mark.parametrize("seeds", [[0, 33], pytest.param(range(40), marks=pytest.mark.system)])
 async def test_a_reset_cluster_behaves_like_a_new_one(kept, seeds):
     async with Cluster(1, 2, runtime="simulated", listen=None, seed=1) as cluster:
         for document in kept:

@@ -37,7 +37,6 @@ def test_it(web, cluster, session_cluster, again):
 """
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("arguments", "user"),
     [("", ()), ("--kube-actors", UNPRIVILEGED), ("--kube-actors -p xdist -n 2 test_it.py", ())],
@@ -103,7 +102,6 @@ def test_unmodified():
 """
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("command", "arguments", "failures"),
     [

@@ -6,6 +6,8 @@ import pytest
 from kube_actors.actor import Clock
 from kube_actors.actor.loop.clock import loop_time
 
+pytestmark = pytest.mark.both_loops
+
 
 @pytest.mark.anyio
 async def test_clocks_follow_the_running_event_loop() -> None:

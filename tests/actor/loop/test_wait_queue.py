@@ -4,6 +4,8 @@ import pytest
 
 from kube_actors.actor.loop import running_library
 
+pytestmark = pytest.mark.both_loops
+
 
 @pytest.mark.anyio
 async def test_wakeup_of_a_task_cancelled_afterwards_passes_to_the_next_waiter(

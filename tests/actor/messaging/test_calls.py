@@ -21,7 +21,7 @@ from kube_actors.actor import (
 )
 from tests.actor.messaging.worlds import Ask, No, drain, keep, run_echo, run_silent, world
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 async def test_concurrent_calls_get_their_own_replies() -> None:

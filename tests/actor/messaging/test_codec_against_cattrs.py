@@ -84,7 +84,6 @@ def check_encoders_agree(codec: Codec, cls: type, examples: settings) -> None:
     check()
 
 
-@pytest.mark.sample(92)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
 def test_codec_and_cattrs_agree_on_valid_messages(cls: type) -> None:
     @few
@@ -97,13 +96,11 @@ def test_codec_and_cattrs_agree_on_valid_messages(cls: type) -> None:
     check()
 
 
-@pytest.mark.sample(46)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
 def test_codec_and_cattrs_agree_when_decoding_mutated_messages(cls: type) -> None:
     check_decoders_agree(wire._codec, cls, few)
 
 
-@pytest.mark.sample(46)
 @pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
 def test_codec_and_cattrs_agree_when_encoding_mutated_messages(cls: type) -> None:
     check_encoders_agree(wire._codec, cls, few)
@@ -125,7 +122,6 @@ Agree = Callable[[Codec, type, settings], None]
 many = settings(few, max_examples=1000, phases=[Phase.generate], database=None)
 
 
-@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("forgotten", "agree"),
     [

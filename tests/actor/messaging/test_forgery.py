@@ -26,7 +26,7 @@ from kube_actors.actor.messaging.requests import DONE_MAX
 from kube_actors.actor.messaging.window import KEPT_MAX, RESEND_MIN
 from tests.actor.messaging.worlds import Ask, Item, Items, No, keep
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 FORGED = {REPLY: Item(666), FAIL: No("forged"), ITEM: Item(666), END: No("forged")}
 

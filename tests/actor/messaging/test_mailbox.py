@@ -16,7 +16,7 @@ from kube_actors.actor import (
 from kube_actors.actor.messaging import CALL, TELL, Envelope, Frame
 from tests.actor.messaging.worlds import Ask, keep, world
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 async def test_tell_delivers_in_order_with_the_source_address() -> None:

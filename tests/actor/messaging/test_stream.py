@@ -4,7 +4,7 @@ import pytest
 from kube_actors.actor import Actor, ActorCrashed, Child, Delivery, Restart, StreamWriter
 from tests.actor.messaging.worlds import Item, Items, No, world
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 class Source:
@@ -179,7 +179,6 @@ async def test_credit_must_be_positive() -> None:
             actor.stream("a", Items(), credit=0)
 
 
-@pytest.mark.sample(1)
 async def test_idle_stream_on_a_reliable_network_never_times_out() -> None:
     source = Source()
     async with (

@@ -18,7 +18,7 @@ from kube_actors.actor import (
 from kube_actors.actor.messaging import END, FAIL, ITEM, KEEPALIVE, KINDS, STREAM, Envelope
 from tests.actor.messaging.worlds import Item, Items, No
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 class RecordingNetwork(MemoryNetwork):

@@ -16,7 +16,7 @@ from kube_actors.actor import (
 from tests.actor.messaging.worlds import run_echo
 from tests.actor.supervision.worlds import Ask, LifecycleLog, state
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 async def test_killed_actor_is_unreachable_until_revived() -> None:

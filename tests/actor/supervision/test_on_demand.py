@@ -14,7 +14,7 @@ from kube_actors.actor import (
 )
 from tests.actor.supervision.worlds import Ask
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 def echo(delivery: Delivery) -> None:

@@ -11,7 +11,7 @@ import pytest
 from kube_actors.actor import Actor, ActorSystem, Child, Escalated, State, Supervisor
 from tests.actor.supervision.worlds import Ask, LifecycleLog, state
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 class Machine:

@@ -22,7 +22,7 @@ from kube_actors.actor.supervision.actor import Runtime
 from tests.actor.messaging.worlds import run_echo
 from tests.actor.supervision.worlds import Ask, LifecycleLog, state
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 @pytest.mark.parametrize(

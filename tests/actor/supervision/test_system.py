@@ -6,6 +6,8 @@ import pytest
 from kube_actors.actor import Actor, ActorSystem, Child, Supervisor, Unreachable, message
 from tests.actor.messaging.worlds import Ask, run_echo, world
 
+pytestmark = pytest.mark.both_loops
+
 
 @message("test.ping")
 class Ping:

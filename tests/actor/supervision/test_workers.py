@@ -6,7 +6,7 @@ import pytest
 from kube_actors.actor import ActorSystem, Workers
 from kube_actors.actor.supervision.workers import IDLE_TIMEOUT_S
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 class Jobs:

@@ -12,6 +12,8 @@ import pytest
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 
+pytestmark = pytest.mark.both_loops
+
 
 def flood(library: str, sock: socket.socket) -> bytes:
     """Do a handshake; return many KeyUpdates, data and close_notify. Python's ssl cannot."""

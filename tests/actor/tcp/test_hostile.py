@@ -21,7 +21,7 @@ from kube_actors.actor.tcp.schema import schema_digests
 from tests.actor.messaging.wire_messages import Leaf, Node
 from tests.actor.tcp.worlds import PATIENT, Certificates, End, answer_of, process, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 QUICK = TcpConfig(ping_s=0.05, silence_s=0.3, handshake_s=0.2, backoff_s=(0.01, 0.05))
 HASTY = attrs.evolve(PATIENT, handshake_s=0.2, ping_s=0.05)

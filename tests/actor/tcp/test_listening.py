@@ -11,7 +11,7 @@ from anyio.abc import SocketAttribute, SocketStream, TaskGroup
 from kube_actors.actor.tcp import accept_stream
 from kube_actors.actor.tcp.listening import secure, serve
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 HOST = "127.0.0.1"
 

@@ -9,7 +9,7 @@ from kube_actors.actor.tcp.frames import to_bytes
 from tests.actor.tcp.test_hostile import HASTY, lines, peer
 from tests.actor.tcp.worlds import process
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 
 @pytest.mark.parametrize("kind", [CALL, STREAM])

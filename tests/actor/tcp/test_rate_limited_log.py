@@ -5,6 +5,8 @@ import pytest
 
 from kube_actors.actor.tcp import rate_limited
 
+pytestmark = pytest.mark.both_loops
+
 
 @pytest.mark.anyio
 async def test_repeated_warning_is_logged_once_a_minute() -> None:

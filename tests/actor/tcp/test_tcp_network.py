@@ -15,7 +15,7 @@ from tests.actor.tcp.worlds import PATIENT, Certificates, End, process, until
 from tests.polling import eventually
 from tests.proxy.sockets import open_sockets
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 
 async def echo(actor: Actor) -> None:

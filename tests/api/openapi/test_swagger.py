@@ -31,7 +31,7 @@ def source_of_call(group: str, name: str) -> str:
     return inspect.getsource(getattr(getattr(client, f"{group}Api"), name))
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_every_operation_is_a_method_of_the_official_client() -> None:
     count = 0
     for path, operations in document()["paths"].items():

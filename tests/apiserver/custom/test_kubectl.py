@@ -9,7 +9,7 @@ from kube_actors.controllers import ControllersConfig, run_controllers
 from tests.apiserver.custom.kinds import CONTROLLERS
 from tests.apiserver.test_kubectl import site
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.kubectl]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
@@ -49,7 +49,6 @@ spec: {cronSpec: "0 3 * * *"%s}
 """
 
 
-@pytest.mark.sample(1)
 async def test_kubectl_takes_a_custom_kind_for_one_of_its_own(tmp_path: Path) -> None:
     async with site(tmp_path) as s:
         config = ControllersConfig(master=1, apiservers=(Address("apiserver/1"),), only=CONTROLLERS)

@@ -86,7 +86,6 @@ async def test_a_long_list_in_yaml_is_one_document() -> None:
         assert decode_yaml(b"".join(unchunked(found))).value == await s.world.ok("GET", MAPS)
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize("accept", ["Accept: application/json", TABLE, BINARY, YAML])
 async def test_readers_who_stall_have_no_list_of_their_own_in_any_syntax(
     accept: str, monkeypatch: pytest.MonkeyPatch

@@ -14,7 +14,7 @@ from kube_actors.apiserver.auth import create_authority, issue_server, server_co
 from kube_actors.apiserver.endpoints.disconnect import DisconnectScope
 from tests.apiserver.http.loopback import dial, served, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 GET = b"GET / HTTP/1.1\r\nHost: h\r\n\r\n"
 

@@ -12,6 +12,8 @@ from kube_actors.apiserver.http.parsing import BadRequest, RequestReader
 from tests.apiserver.http.loopback import converse, served
 from tests.apiserver.http.test_http import App
 
+pytestmark = pytest.mark.both_loops
+
 GET = b"GET / HTTP/1.1\r\n"
 POST = b"POST / HTTP/1.1\r\nHost: h\r\n"
 CHUNKED = POST + b"Transfer-Encoding: chunked\r\n\r\n"

@@ -12,6 +12,8 @@ import pytest
 from kube_actors.apiserver.http import ClientGone, Limits, serve, serve_connection
 from tests.apiserver.pipe import PipeEnd, pipe
 
+pytestmark = pytest.mark.both_loops
+
 
 class App:
     """Echoes method, path and body; special paths misbehave. Remembers what it saw."""

@@ -19,7 +19,7 @@ from kube_actors.apiserver.http import Drain, server
 from tests.apiserver.http.loopback import converse, dial, served, until
 from tests.apiserver.http.test_http import App
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 POST = b"POST / HTTP/1.1\r\nHost: h\r\n"
 STREAM = b"GET /stream HTTP/1.1\r\nHost: h\r\n\r\n"

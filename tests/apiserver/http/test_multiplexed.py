@@ -22,7 +22,7 @@ from kube_actors.apiserver.http import Endpoint, Limits
 from kube_actors.apiserver.http.multiplexed import serve_connection
 from tests.apiserver.http.loopback import GONE, served
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
 
 
 class App:

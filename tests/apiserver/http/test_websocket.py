@@ -25,7 +25,7 @@ from kube_actors.apiserver.http.exchange import ClientGone
 from kube_actors.apiserver.http.websocket import WebSocket
 from tests.apiserver.http.loopback import converse, dial, served, until
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
 HEAD = b"GET /x HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
 

@@ -17,7 +17,6 @@ from tests.apiserver.world import PODS, World, world
 
 pytestmark = [
     pytest.mark.anyio,
-    pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True),
 ]
 REVIEWS = "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 

@@ -31,9 +31,7 @@ def known_differences() -> dict[str, str]:
     return dict(line.rsplit(" -> ", 1) for line in lines if line and line[0] != "#")
 
 
-@pytest.mark.sample(10)
 @pytest.mark.anyio
-@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("name", OBJECTS)
 async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name: str) -> None:
     asked, known = recorded(name), known_differences()
@@ -65,9 +63,7 @@ def known_outcomes() -> re.Pattern[str]:
     return re.compile("|".join(f"(?:{line})" for line in lines if line and line[0] != "#"))
 
 
-@pytest.mark.sample(8)
 @pytest.mark.anyio
-@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("kind", SUBJECTS)
 async def test_a_request_in_any_way_has_the_outcome_that_it_had_there(kind: str) -> None:
     wanted, known = orjson.loads(lzma.decompress(OUTCOMES.read_bytes()))[kind], known_outcomes()
@@ -95,9 +91,7 @@ still somebody's, or is null in a custom object; `$patch: delete` in what is new
 place of a custom object's replicas is refused twice."""
 
 
-@pytest.mark.sample(1)
 @pytest.mark.anyio
-@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("collection", CHOICES, ids=lambda path: path.rpartition("/")[2])
 async def test_managers_hold_after_each_write_what_they_held_there(collection: str) -> None:
     wanted = orjson.loads(lzma.decompress(HISTORIES.read_bytes()))[collection]

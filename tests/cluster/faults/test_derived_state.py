@@ -144,7 +144,9 @@ def change(cluster: Cluster, handles: list[FaultHandle], random: Random) -> None
         handles[:] = [each for each in handles if each.fault != Kill(machine)]
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.soak) for n in (1, 2, 3))])
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.system) for n in (1, 2, 3))]
+)
 async def test_links_disks_clocks_and_processes_follow_the_active_faults(seed: int) -> None:
     random, handles = Random(seed), []
     async with simulated() as cluster, AsyncExitStack() as stack:

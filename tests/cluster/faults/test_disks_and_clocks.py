@@ -44,7 +44,6 @@ async def break_and_heal(cluster: Cluster, name: str, caplog: pytest.LogCaptureF
         await cluster.client.get("configmaps", f"during-{name}", "default")
 
 
-@pytest.mark.sample(5)
 @pytest.mark.parametrize(
     "name", ["disk-full", "disk-failure", "torn-write", "bit-rot", "disk-loss"]
 )
@@ -57,7 +56,7 @@ async def test_a_disk_fault_stops_its_member_until_it_is_healed(
 
 @pytest.mark.real_time
 @pytest.mark.parametrize(
-    "name", ["torn-write", "bit-rot", pytest.param("disk-loss", marks=pytest.mark.soak)]
+    "name", ["torn-write", "bit-rot", pytest.param("disk-loss", marks=pytest.mark.system)]
 )
 async def test_disk_faults_work_on_a_data_directory(
     name: str, tmp_path: Path, caplog: pytest.LogCaptureFixture
@@ -75,7 +74,7 @@ async def test_a_rebuilt_member_can_lose_its_disk_again(caplog: pytest.LogCaptur
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize("name", [pytest.param("bit-rot", marks=pytest.mark.soak), "disk-loss"])
+@pytest.mark.parametrize("name", [pytest.param("bit-rot", marks=pytest.mark.system), "disk-loss"])
 async def test_damage_outlasts_the_cluster_and_still_counts_against_the_majority(
     name: str, tmp_path: Path
 ) -> None:

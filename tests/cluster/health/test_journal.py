@@ -74,7 +74,6 @@ def test_alarms_are_told_once(caplog: pytest.LogCaptureFixture) -> None:
     ]
 
 
-@pytest.mark.sample(1)
 @pytest.mark.anyio
 async def test_a_cluster_tells_what_becomes_of_it_and_else_nothing(
     caplog: pytest.LogCaptureFixture,

@@ -39,7 +39,6 @@ def known_differences(story: str) -> list[str]:
     return [pattern for stories, _, pattern in rows if story in stories.split()]
 
 
-@pytest.mark.sample(2)
 @pytest.mark.anyio
 @pytest.mark.parametrize("story", STORIES)
 async def test_a_story_ends_as_it_did_in_kubernetes(story: str) -> None:
@@ -56,9 +55,7 @@ async def test_a_story_ends_as_it_did_in_kubernetes(story: str) -> None:
     assert [each for each in known if not any(re.search(each, line) for line in found)] == []
 
 
-@pytest.mark.sample(1)
 @pytest.mark.anyio
-@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("subject", SUBJECTS)
 async def test_a_workload_stands_after_each_round_as_it_did_in_kubernetes(subject: str) -> None:
     async with Cluster(

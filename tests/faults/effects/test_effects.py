@@ -17,7 +17,7 @@ TARGETED = [name for name in SUPPORTED if CATALOGUE[name].group != "api"]
 ERASING = ("bit-rot", "disk-loss")
 
 
-@pytest.fixture(params=["asyncio", pytest.param("trio", marks=pytest.mark.soak)])
+@pytest.fixture(params=["asyncio", pytest.param("trio", marks=pytest.mark.system)])
 def anyio_backend(request):
     real_time = request.node.get_closest_marker("real_time") is not None
     return backend_options(request.param, real_time=real_time)
@@ -89,7 +89,7 @@ async def test_faults_on_pods_and_nodes_have_their_effect(kind):
     "part",
     [
         "unreached",
-        *(pytest.param(kind, marks=pytest.mark.soak) for kind in ("pod", "node", "deployment")),
+        *(pytest.param(kind, marks=pytest.mark.system) for kind in ("pod", "node", "deployment")),
     ],
 )
 async def test_faults_on_real_pods_have_their_effect(part):

@@ -84,7 +84,7 @@ class Group:
 
 
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(1, 40))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(1, 40))]
 )
 async def test_commands_apply_once_and_reads_are_never_stale(seed):
     random = Random(seed)

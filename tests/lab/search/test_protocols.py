@@ -140,7 +140,7 @@ def test_the_bound_on_terms_ends_a_search_of_endless_elections() -> None:
         ("a quorum is one less", "agreement"),
         ("takes appends of an older term", "exception"),
         ("votes for any log", "agreement"),
-        pytest.param("appends without a match", "agreement", marks=pytest.mark.soak),
+        pytest.param("appends without a match", "agreement", marks=pytest.mark.system),
     ],
 )
 def test_a_mutant_of_raft_is_found_without_a_seed(mutant: str, invariant: str) -> None:

@@ -13,7 +13,9 @@ NAMES = ("raft", "viewstamped", "multi-paxos", "abd")
 @pytest.mark.parametrize(
     ("name", "seed"),
     [
-        pytest.param(name, seed, marks=() if seed == 0 and name in NAMES[:2] else pytest.mark.soak)
+        pytest.param(
+            name, seed, marks=() if seed == 0 and name in NAMES[:2] else pytest.mark.system
+        )
         for name in NAMES
         for seed in range(8)
     ],

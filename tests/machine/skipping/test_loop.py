@@ -22,8 +22,8 @@ from kube_actors.machine.skipping import (
     skipping_obstacle,
     traced,
 )
+from tests.programs import KUBECTL
 
-KUBECTL = Path(sys.executable).with_name("kubectl")
 TIMEOUT_S = 900
 
 

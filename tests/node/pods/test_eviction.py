@@ -89,7 +89,6 @@ def doing(name: str, script: str, **spec: Any) -> Any:
     return pod(name, container(command=command, volumeMounts=mounts), volumes=volumes, **spec)
 
 
-@pytest.mark.sample(3)
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize(

@@ -23,7 +23,6 @@ EXITS: dict[str, tuple[Object, Callable[[Cluster], object]]] = {
 }
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize("cause", EXITS)
 async def test_a_pod_is_not_ready_between_an_exit_and_the_restart(cause: str) -> None:
     manifest, inject = EXITS[cause]

@@ -48,7 +48,7 @@ def stock(site: Site) -> dict[str, int]:
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
-    ("pods", "rounds"), [(6, 2), pytest.param(200, 20, marks=pytest.mark.soak)]
+    ("pods", "rounds"), [(6, 2), pytest.param(200, 20, marks=pytest.mark.system)]
 )
 def test_pods_come_and_go_and_nothing_stays(site: Site, pods: int, rounds: int) -> None:
     # Each node has its launcher and its keeper from its first pod on, and its rules a moment later.

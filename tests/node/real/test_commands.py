@@ -23,7 +23,6 @@ def mode(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
-@pytest.mark.sample(1)
 def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
     site.running("a")
     apart = "setsid sh -c 'touch /tmp/apart; exec sleep 777'"
@@ -56,7 +55,6 @@ def test_a_command_ends_with_its_client(site: Site) -> None:
     site.comes(lambda: site.exec("a", SLEEPERS), "")
 
 
-@pytest.mark.sample(1)
 def test_a_command_ends_with_a_client_that_leaves_as_it_begins(site: Site) -> None:
     site.running("a")
     run = partial(site.client.exec, site.namespace, "a")

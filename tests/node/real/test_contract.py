@@ -3,7 +3,6 @@
 import os
 import shutil
 import subprocess
-import sys
 from functools import partial
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.serialization import remove_tree
 from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_network import node_address
+from tests.programs import KUBECTL
 
 CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
 MODES = (
@@ -33,7 +33,6 @@ def mode(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 
 
-@pytest.mark.sample(2)
 def test_it_has_its_name_its_files_and_its_last_words(site: Site) -> None:
     site.make("ConfigMap", "m", "data: {k: text}")
     script = (
@@ -231,7 +230,7 @@ def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> 
             site.cluster.run(site.client.exec, site.namespace, "a", ["nothing"])
     config = site.cluster.write_kubeconfig(tmp_path / "config")
     kubectl = [
-        Path(sys.executable).with_name("kubectl"),
+        KUBECTL,
         "--kubeconfig",
         config,
         "--cache-dir",
@@ -335,7 +334,6 @@ def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
 
 
-@pytest.mark.sample(2)
 def test_it_reaches_services_and_the_api_by_their_names(site: Site) -> None:
     script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
     site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")
@@ -393,7 +391,6 @@ def test_what_cannot_start_says_why_and_what_is_large_or_deep_does_no_harm(site:
     assert (site.ended("b")["exitCode"], site.log("b")) == (0, "80000")
 
 
-@pytest.mark.sample(2)
 def test_many_rules_reach_the_kernel(site: Site) -> None:
     if "namespaces" not in site.mode:
         pytest.skip("there are no rules on loopback")
@@ -412,7 +409,6 @@ def test_many_rules_reach_the_kernel(site: Site) -> None:
     site.comes(lambda: site.fetch("b", "s4:100"), "a")
 
 
-@pytest.mark.sample(2)
 def test_the_demos_application_runs(site: Site) -> None:
     site.cluster.run(
         site.client.apply, Path(__file__).parents[3] / "examples/web", namespace=site.namespace

@@ -17,7 +17,7 @@ from tests.polling import NotYet, eventually
 
 pytestmark = [
     pytest.mark.anyio,
-    pytest.mark.soak,
+    pytest.mark.system,
     pytest.mark.real_time,
     pytest.mark.timeout(900),
     pytest.mark.skipif(os.geteuid() != 0, reason="it takes root"),

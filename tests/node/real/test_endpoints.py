@@ -183,7 +183,7 @@ def test_the_api_passes_every_method_on_to_pods_and_services(site: Site) -> None
                 )
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_a_hundred_services_get_their_endpoints(site: Site) -> None:
     address, names = site.running("a")["status"]["podIP"], [f"s{n}" for n in range(100)]
     for name in names:

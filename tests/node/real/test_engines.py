@@ -22,7 +22,7 @@ NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 @pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
 @pytest.mark.parametrize(
     "suite",
-    [pytest.param(test_contract, marks=pytest.mark.soak), test_disk_usage],
+    [pytest.param(test_contract, marks=pytest.mark.system), test_disk_usage],
     ids=["contract", "stock"],
 )
 def test_the_contract_with_containerd_and_without_root(

@@ -105,7 +105,6 @@ def discovered(https: httpx.Client, kind: Kind) -> str:
     return f"{root}/{found['name']}"
 
 
-@pytest.mark.sample(13)
 @pytest.mark.parametrize("kind", CHANGES)
 def test_a_kind_takes_every_verb(site: Site, https: httpx.Client, kind: str) -> None:
     known, ours = site.client.kinds.find(kind), f"of={site.namespace}"

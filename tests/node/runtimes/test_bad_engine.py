@@ -98,7 +98,6 @@ def lines(caplog: pytest.LogCaptureFixture) -> list[str]:
     return [e.getMessage() for e in caplog.records if e.levelno >= logging.WARNING]
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("version", "why"),
     [
@@ -132,7 +131,6 @@ async def test_a_node_is_not_ready_while_its_engine_hangs(
         assert sum("runtime-down" in each for each in lines(caplog)) == 1
 
 
-@pytest.mark.sample(6)
 @pytest.mark.parametrize(
     "lie",
     [
@@ -160,7 +158,6 @@ async def test_nonsense_about_a_pod_is_its_event(
     assert all("cannot reach Services" in each for each in lines(caplog))
 
 
-@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     ("said", "code"),
     [

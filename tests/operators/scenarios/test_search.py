@@ -63,7 +63,6 @@ def test_a_removed_field_that_stays_violates_path_independence() -> None:
     assert 'scenarios="remove:spec.colour"' in regression_tests(test, [finding])
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("bug", "counts"),
     [("creates-only", (0, 1)), ("skips-colour", (1, 0)), ("asks-database", (0, 1))],
@@ -76,7 +75,7 @@ def test_ignored_update_is_a_finding_unless_all_are_ignored_or_a_server_is_neede
     assert (len(verdict.findings), len(verdict.warnings)) == counts
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_a_fault_that_hides_an_ignored_update_does_not_turn_its_warning_into_a_finding() -> None:
     async def create_pods() -> None:
         async with connect() as client:
@@ -153,7 +152,7 @@ def test_finalizer_blocked_by_an_unreachable_server_is_only_a_warning(
 
 
 @pytest.mark.parametrize(
-    ("bug", "found"), [("gives-up", 1), pytest.param("", 0, marks=pytest.mark.soak)]
+    ("bug", "found"), [("gives-up", 1), pytest.param("", 0, marks=pytest.mark.system)]
 )
 def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None:
     test = widgets(bug, example=widget(size=3, colour="red"))
@@ -162,7 +161,7 @@ def test_an_operator_must_recover_after_a_rollback(bug: str, found: int) -> None
     assert "scenarios: 1 of 1 (rollback 1)" in verdict.coverage
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_delete_during_reconcile_finds_a_leaked_object_without_an_owner() -> None:
     verdict = search_scenarios(widgets("adopts-late"), scenarios="delete-mid-*", findings_max=1)
     (finding,) = verdict.findings
@@ -185,7 +184,7 @@ def test_time_budget_stops_the_search_and_coverage_reports_it() -> None:
     assert "stopped early, by --time" in verdict.coverage
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_a_correct_operator_passes_every_scenario_with_faults() -> None:
     verdict = search_scenarios(widgets(), time_s=3000, budget=80)
     assert (verdict.findings, verdict.warnings, verdict.runs) == ([], [], 80)

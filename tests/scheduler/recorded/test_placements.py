@@ -9,9 +9,8 @@ from kube_actors import Cluster
 from tests.scheduler.recorded.playing import OUTCOMES, play
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.anyio
-@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 async def test_a_pod_goes_where_kube_scheduler_might_have_put_it() -> None:
     async with Cluster(1, 0, runtime="simulated", dns=False, listen=None, seed=1) as cluster:
         cluster.chaos("kill", "controllers/1")

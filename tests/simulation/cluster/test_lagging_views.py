@@ -71,7 +71,6 @@ async def calls_while_stalled(seed: int) -> Counter[str]:
     return network.calls
 
 
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("backend", determinism.BACKENDS)
 @pytest.mark.parametrize("seed", range(5, 12))
 def test_components_with_stale_caches_do_not_hot_loop_on_deleted_objects(

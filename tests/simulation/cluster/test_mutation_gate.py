@@ -8,14 +8,13 @@ from kube_actors.simulation.cluster import ClusterScenario, ClusterSimulation, P
 from kube_actors.simulation.cluster.mutants import MUTANTS
 
 
-@pytest.mark.sample(6)
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[mutant.name for mutant in MUTANTS])
 def test_mutant_is_detected_within_its_seed_budget(mutant: Mutant) -> None:
     caught = mutant.search()
     assert caught.finding is not None, f"{mutant.name}: not found in {caught.seeds} seeds"
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[mutant.name for mutant in MUTANTS])
 def test_mutant_scenario_passes_without_the_mutant(mutant: Mutant) -> None:

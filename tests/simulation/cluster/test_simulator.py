@@ -44,7 +44,6 @@ def baseline_run(backend: str = "asyncio") -> ClusterSimulation:
     return simulation
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_same_seed_gives_the_same_digest_and_no_violations(backend: str) -> None:
     first = baseline_run(backend)
@@ -57,7 +56,7 @@ def test_same_seed_gives_the_same_digest_and_no_violations(backend: str) -> None
     assert len(first.registers.events) > 30
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_general_scenario_passes_and_reaches_the_common_coverage_points() -> None:
     run = find_scenario("cluster").run(10)
     assert run.findings == ()
@@ -178,7 +177,7 @@ def test_scenarios_and_invariants_have_descriptions() -> None:
     assert all(sentence.endswith(".") for sentence in INVARIANTS.values())
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     "name",
@@ -192,7 +191,7 @@ def test_invariants_hold_for_many_seeds(name: str) -> None:
     assert {seed: findings for seed, findings in findings_by_seed.items() if findings} == {}
 
 
-@pytest.mark.soak
+@pytest.mark.system
 def test_seeds_reach_all_but_two_rare_coverage_points() -> None:
     counts: Counter[str] = Counter()
     for name in ("cluster", "cluster-crowded", "cluster-full"):

@@ -28,7 +28,6 @@ BUILT_IN_SCENARIOS = {
 }
 
 
-@pytest.mark.sample(13)
 @pytest.mark.parametrize("mutant", HARMFUL, ids=lambda mutant: mutant.name)
 def test_mutant_is_found(mutant: Mutant) -> None:
     caught = mutant.search()
@@ -38,7 +37,7 @@ def test_mutant_is_found(mutant: Mutant) -> None:
     print(f"    {finding.text[:160]}")
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("name", BUILT_IN_SCENARIOS)
 def test_mutant_is_found_by_a_built_in_scenario(name: str) -> None:
@@ -46,7 +45,7 @@ def test_mutant_is_found_by_a_built_in_scenario(name: str) -> None:
     test_mutant_is_found(mutant)
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.parametrize("name", ["raft-elections", "raft-storage"])
 @pytest.mark.parametrize(
     "mutant", [mutant for mutant in MUTANTS if mutant.harmless], ids=lambda mutant: mutant.name
@@ -56,7 +55,6 @@ def test_harmless_mutant_survives(mutant: Mutant, name: str) -> None:
 
 
 # test_simulator.py runs the built-in scenarios without mutants.
-@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", SMALL)
 def test_correct_raft_passes_the_mutants_scenarios(name: str) -> None:
     for seed in range(3):

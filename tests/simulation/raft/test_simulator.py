@@ -118,7 +118,7 @@ def test_invariants_and_coverage_points_have_descriptions() -> None:
         assert all(text and not text.endswith(".") for text in table.values())
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_invariants_hold_in_thousands_of_seeds(name: str) -> None:

@@ -20,11 +20,12 @@ RARE = {
 """Those that take more than a second or two to find."""
 
 
-@pytest.mark.sample(5)
 @pytest.mark.parametrize(
     "mutant",
     [
-        pytest.param(mutant, id=mutant.name, marks=pytest.mark.soak if mutant.name in RARE else ())
+        pytest.param(
+            mutant, id=mutant.name, marks=pytest.mark.system if mutant.name in RARE else ()
+        )
         for mutant in MUTANTS
     ],
 )
@@ -42,7 +43,7 @@ def test_mutant_scenario_passes_without_the_mutant(scenario: StoreScenario) -> N
     assert scenario.run(0).findings == ()
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("mutant", MUTANTS, ids=[mutant.name for mutant in MUTANTS])
 def test_every_seed_of_a_mutant_scenario_passes_without_the_mutant(mutant: Mutant) -> None:

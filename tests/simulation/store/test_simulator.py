@@ -63,7 +63,6 @@ def test_schedule_with_an_unknown_target_is_rejected() -> None:
         find_scenario("store").run(1, schedule=FaultSchedule((Fault(0.1, "crash", ("store/9",)),)))
 
 
-@pytest.mark.sample(14)
 @pytest.mark.parametrize("verb", RULES["store"])
 def test_store_survives_each_legacy_fault_verb(verb: str) -> None:
     rule = RULES["store"][verb]

@@ -16,6 +16,8 @@ from kube_actors.store import CorruptLog, DiskFailed, FileDisk, OutcomeUnknown, 
 from kube_actors.store.disk import Disk
 from tests.store.groups import open_group, put, write_until_it_works
 
+pytestmark = pytest.mark.both_loops
+
 TESTS = Path(__file__).parents[2]
 
 

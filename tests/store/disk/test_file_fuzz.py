@@ -204,7 +204,7 @@ def test_corrupted_directory_is_rejected_or_recovered_intact(damage: Damage, see
     assert check(files) in ("refused", "torn", "whole", "empty")
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @given(seed=st.integers(0, 1 << 48), count=st.integers(1, 4))
 @settings(max_examples=3000, deadline=None)
 def test_directory_with_several_corruptions_is_rejected_or_recovered_intact(

@@ -14,6 +14,8 @@ from kube_actors.store.disk.sync_policy import (
     SyncPolicy,
 )
 
+pytestmark = pytest.mark.both_loops
+
 
 def test_saves_use_a_thread_unless_inline_sync_is_allowed() -> None:
     assert not SyncPolicy(0.0).should_run_inline(1, 10.0)

@@ -330,7 +330,7 @@ async def test_changes_under_crashes_leave_one_consistent_configuration(seed: in
     await survive_changes(seed, 1, crash_at_random)
 
 
-@pytest.mark.soak
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", range(100, 160))
 async def test_membership_stays_consistent_under_crashes_partitions_and_message_loss(

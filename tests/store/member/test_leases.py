@@ -122,7 +122,6 @@ async def inject_leader_faults(
         group.revive(leader)
 
 
-@pytest.mark.sample(4)
 @pytest.mark.anyio
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_lease_expires_neither_early_nor_late_across_leaders(seed: int) -> None:

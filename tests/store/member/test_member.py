@@ -22,6 +22,8 @@ from kube_actors.store import (
 )
 from tests.store.groups import create, open_group, put
 
+pytestmark = pytest.mark.both_loops
+
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("members", [1, 3, 5])

@@ -12,9 +12,7 @@ from tests.apiserver.recorded.scenes.playing import SUBJECTS, outcomes_of, play
 from tests.apiserver.recorded.test_recorded import asker
 
 
-@pytest.mark.sample(2)
 @pytest.mark.anyio
-@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
 @pytest.mark.parametrize("subject", SUBJECTS)
 async def test_a_scene_goes_as_it_did_there(subject: str) -> None:
     recorded = orjson.loads(lzma.decompress(outcomes_of(subject).read_bytes()))

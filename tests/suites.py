@@ -1,0 +1,76 @@
+"""The rules of the three suites, as a pytest plugin.
+
+A test belongs to ``make test`` unless it is marked ``system`` or ``soak``. A skip hides a check, so
+on Linux it is a failure in ``make test``, and under ``CI=true`` in the system tests too.
+"""
+
+import os
+import secrets
+import sys
+
+import pytest
+
+from tests.programs import find_program
+
+ALLOWED_SKIPS = (
+    "this machine gives no cgroups",
+    "this machine has cgroups of version 1",
+    "this kernel takes no long message without root",
+)
+"""Reasons for a system test to skip in CI. Each is a property of the kernel, not of the set-up."""
+
+# Workers inherit the variable, so they agree on it.
+FIRST_SEED = int(os.environ.setdefault("SOAK_SEED", str(secrets.randbelow(1 << 31))))
+
+
+@pytest.fixture
+def first_seed() -> int:
+    """The start of a range of seeds that differs in each run, unless ``SOAK_SEED`` is set."""
+    return FIRST_SEED
+
+
+def pytest_report_header(config):
+    return f"SOAK_SEED={FIRST_SEED}" if config.option.markexpr == "soak" else []
+
+
+def pytest_itemcollected(item):
+    if item.get_closest_marker("soak") and "first_seed" not in item.fixturenames:
+        raise pytest.UsageError(
+            f"{item.nodeid} is marked soak, but does not use the fixture first_seed. "
+            "A test with a fixed result belongs in make test or make test-system."
+        )
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    for marker in item.iter_markers("system"):
+        for name in marker.args:
+            if find_program(name) is None:
+                pytest.skip(f"{name} is not installed: see .ci/programs")
+
+
+def _reject_skip(report, is_system: bool) -> None:
+    if not report.skipped or hasattr(report, "wasxfail") or sys.platform != "linux":
+        return
+    reason = report.longrepr[2].removeprefix("Skipped: ")
+    if not is_system:
+        advice = "make test skips nothing: mark the test as system, or do not generate the case"
+    elif os.environ.get("CI") == "true" and reason not in ALLOWED_SKIPS:
+        advice = "under CI=true only the reasons in ALLOWED_SKIPS of tests/suites.py may skip"
+    else:
+        return
+    report.outcome, report.longrepr = "failed", f"skipped because {reason}; {advice}"
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    _reject_skip(report, is_system=any(map(item.get_closest_marker, ("system", "soak"))))
+    return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report():
+    report = yield
+    _reject_skip(report, is_system=False)
+    return report
