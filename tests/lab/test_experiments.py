@@ -162,10 +162,20 @@ def test_command_writes_every_format_and_reports_violations(tmp_path: Path) -> N
     assert {"<b>$x^$", "abd"} <= set(ElementTree.parse(tmp_path / "out.svg").getroot().itertext())
 
 
+def assert_published_wan_means(seeds: range) -> None:
+    rows = compare("wan-elections", seeds=seeds).rows
+    means = [row.metrics["election_ms"].value for row in rows]
+    assert means == [pytest.approx(475, rel=0.1), pytest.approx(650, rel=0.1)], seeds
+
+
 @pytest.mark.system
 def test_wan_elections_are_within_a_tenth_of_the_published_means() -> None:
-    means = [row.metrics["election_ms"].value for row in compare("wan-elections").rows]
-    assert means == [pytest.approx(475, rel=0.1), pytest.approx(650, rel=0.1)]
+    assert_published_wan_means(range(500))
+
+
+@pytest.mark.soak
+def test_wan_elections_match_the_published_means_in_new_seeds(first_seed: int) -> None:
+    assert_published_wan_means(range(first_seed, first_seed + 10_000))
 
 
 @pytest.mark.system

@@ -4,6 +4,7 @@ import pytest
 
 from kube_actors.lab import Setup, Stepper, load_protocol, random_schedule, run_seeds, simulate
 from kube_actors.lab.loader import SHIPPED
+from kube_actors.lab.seeded import Counterexample
 
 CORRECT = ["abd", "epaxos", "multi-paxos", "raft", "viewstamped"]
 FIRST_SEED = {
@@ -18,6 +19,20 @@ FIRST_SEED = {
     "viewstamped/keeps-own-log": (9, "agreement"),
     "viewstamped/no-recovery": (0, "agreement"),
 }
+"""For each mutant, a seed whose ``random_schedule`` kills it, and the violated invariant."""
+CAMPAIGN_SEED = {
+    "abd/no-write-back": 13,
+    "abd/no-recovery": 1,
+    "multi-paxos/ignores-promises": 0,
+    "multi-paxos/forgets-accepted": 0,
+    "primary-backup": 1,
+    "primary-backup/backup-reads": 1,
+    "raft/local-reads": 3,
+    "raft/no-sync": 4,
+    "viewstamped/keeps-own-log": 0,
+    "viewstamped/no-recovery": 0,
+}
+"""The seed at which ``kube-actors lab run NAME`` finds each mutant, with the same invariant."""
 
 
 def violated(name: str, seed: int, nodes: int = 3, **options: object) -> str | None:
@@ -29,29 +44,50 @@ def violated(name: str, seed: int, nodes: int = 3, **options: object) -> str | N
 
 def test_every_shipped_protocol_is_tested() -> None:
     assert {*CORRECT, *FIRST_SEED} == set(SHIPPED)
+    assert CAMPAIGN_SEED.keys() == FIRST_SEED.keys()
 
 
 @pytest.mark.parametrize("name", FIRST_SEED)
 def test_mutant_is_found_in_a_seed_that_its_protocol_survives(name: str) -> None:
     seed, invariant = FIRST_SEED[name]
-    assert violated(name, seed) == invariant
+    assert violated(name, seed) == invariant, (
+        f"If a change has only moved the seed, take the first for which violated({name!r}, seed) "
+        "returns the invariant, and write it into FIRST_SEED."
+    )
     if (original := name.partition("/")[0]) in CORRECT:
         assert violated(original, seed) is None
+
+
+def assert_replays(finding: Counterexample) -> None:
+    violation = Stepper.replay(finding.trace).violation
+    assert violation is not None, f"seed {finding.seed}"
+    assert violation.invariant == finding.violation.invariant, f"seed {finding.seed}"
 
 
 @pytest.mark.parametrize(
     "name",
     [
         name if name == "primary-backup" else pytest.param(name, marks=pytest.mark.system)
-        for name in FIRST_SEED
+        for name in CAMPAIGN_SEED
     ],
 )
 def test_finding_replays_in_the_stepper(name: str) -> None:
-    finding = run_seeds(load_protocol(name), range(200), shrink_s=0.5).finding
-    assert finding is not None
-    violation = Stepper.replay(finding.trace).violation
-    assert violation is not None
-    assert violation.invariant == finding.violation.invariant
+    finding = run_seeds(load_protocol(name), [CAMPAIGN_SEED[name]], shrink_s=0.5).finding
+    assert finding is not None, (
+        f"If a change has only moved the seed, find a new one with `kube-actors lab run {name}` "
+        "and write it into CAMPAIGN_SEED."
+    )
+    assert finding.violation.invariant == FIRST_SEED[name][1]
+    assert_replays(finding)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("name", CAMPAIGN_SEED)
+def test_campaign_from_new_seeds_finds_the_mutant(name: str, first_seed: int) -> None:
+    seeds = range(first_seed, first_seed + 1000)
+    finding = run_seeds(load_protocol(name), seeds, shrink_s=0.5).finding
+    assert finding is not None, f"it survives {seeds}"
+    assert_replays(finding)
 
 
 def test_primary_backup_is_safe_without_faults() -> None:
@@ -73,10 +109,27 @@ def test_only_quorums_that_do_not_intersect_are_a_violation() -> None:
     assert unsafe == "election_safety"
 
 
+def assert_survives(name: str, nodes: int, seeds: range) -> None:
+    summary = run_seeds(load_protocol(name), seeds, Setup(nodes, keys=2))
+    assert (finding := summary.finding) is None, f"seed {finding.seed}: {finding.violation}"
+    assert summary.completed > 10 * len(seeds)
+
+
 @pytest.mark.system
 @pytest.mark.parametrize("nodes", [1, 2, 3, 5])
 @pytest.mark.parametrize("name", CORRECT)
 def test_correct_protocol_survives_a_campaign(name: str, nodes: int) -> None:
-    summary = run_seeds(load_protocol(name), range(100), Setup(nodes, keys=2))
-    assert summary.finding is None
-    assert summary.completed > 1000
+    assert_survives(name, nodes, range(2))
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("name", [name for name in CAMPAIGN_SEED if name.split("/")[0] in CORRECT])
+def test_correct_protocol_survives_the_campaign_seed_of_its_mutant(name: str) -> None:
+    assert run_seeds(load_protocol(name.split("/")[0]), [CAMPAIGN_SEED[name]]).finding is None
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("nodes", [1, 2, 3, 5])
+@pytest.mark.parametrize("name", CORRECT)
+def test_correct_protocol_survives_new_seeds(name: str, nodes: int, first_seed: int) -> None:
+    assert_survives(name, nodes, range(first_seed, first_seed + 100))

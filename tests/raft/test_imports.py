@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from functools import cache
 
 PROBE = """
 import sys
@@ -11,6 +12,7 @@ print(*sorted(set(sys.modules) - before))
 """
 
 
+@cache
 def loaded() -> set[str]:
     process = subprocess.run(
         [sys.executable, "-c", PROBE], capture_output=True, text=True, check=True, timeout=60

@@ -152,6 +152,7 @@ def canary(backend: str, ballast: int, hash_seed: str) -> list[str]:
     return process.stdout.splitlines()
 
 
+@pytest.mark.system
 def test_a_cluster_sends_the_same_bytes_in_every_run_of_one_seed(backend: str) -> None:
     # Twice in one process, once in another, whose heap and hashes differ.
     digests = [*canary(backend, 0, "1"), *canary(backend, 54_321, "2")]

@@ -12,6 +12,7 @@ from kube_actors.simulation import (
     shrink_schedule,
 )
 from kube_actors.simulation.raft.mutants import MUTANTS
+from tests.simulation.killing_seeds import RAFT
 
 # Bug: how many faults may be left of its schedule.
 FAULTS_MAX = {
@@ -23,7 +24,13 @@ FAULTS_MAX = {
 }
 
 
-@pytest.mark.parametrize("name", FAULTS_MAX)
+@pytest.mark.parametrize(
+    "name",
+    [
+        name if name == "a quorum is one less" else pytest.param(name, marks=pytest.mark.system)
+        for name in FAULTS_MAX
+    ],
+)
 def test_failing_schedule_of_a_mutant_shrinks_to_a_few_faults(name: str) -> None:
     mutant = next(mutant for mutant in MUTANTS if mutant.name == name)
     with mutant.injected():
@@ -33,7 +40,7 @@ def test_failing_schedule_of_a_mutant_shrinks_to_a_few_faults(name: str) -> None
 def _assert_shrinks(mutant: Mutant) -> None:
     name = mutant.name
     scenario = mutant.scenario
-    run = next(run for run in map(scenario.run, range(mutant.seeds_max)) if run.findings)
+    run = scenario.run(RAFT[name][0])
     shrunk = shrink_schedule(
         run, lambda other: scenario.run(run.seed, schedule=other), runs_max=150
     )

@@ -194,6 +194,9 @@ def parts(txn: Txn) -> tuple[tuple[Any, ...], ...]:
     return txn.compare, txn.success, txn.failure
 
 
+pytestmark = pytest.mark.system("etcd", "etcdctl")
+
+
 def comparable(response: Any) -> Any:
     """Leave out what etcd does not say: details of errors, the revision of a nested answer."""
     if isinstance(response, ActorError):

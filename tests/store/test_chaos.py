@@ -9,7 +9,7 @@ from kube_actors.actor import ActorError
 from kube_actors.store import MemoryDisk, Range, StoreClient, Watch
 from tests.store.groups import Group, WatchLog, create, open_group, write_until_it_works
 
-SEEDS = range(4)
+SEEDS = [1, *(pytest.param(seed, marks=pytest.mark.system) for seed in (0, 2, 3))]
 
 
 class Nemesis:
@@ -91,6 +91,7 @@ class Client:
 
 
 @pytest.mark.anyio
+@pytest.mark.both_loops
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_faults_lose_no_acknowledged_write_and_members_agree(seed: int) -> None:
     rng = random.Random(seed)

@@ -1,7 +1,6 @@
 """The stepper's page in a real browser, and its server's checks."""
 
 import runpy
-import shutil
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,6 +14,7 @@ from kube_actors.faults import Schedule
 from kube_actors.lab import Effects, Node, Setup, Status, Stepper, explore, load_protocol, replay
 from kube_actors.lab.page import StepperServer
 from kube_actors.simulation.report import html
+from tests.programs import find_program
 
 TIMEOUT_MS = 120_000
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -52,13 +52,13 @@ def serve() -> Iterator[Serve]:
         server.server_close()
 
 
-@pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
+@pytest.mark.system("chromium")
 def test_stepper_page_steps_branches_saves_and_escapes_markup_in_a_browser(
     serve: Serve, tmp_path: Path
 ) -> None:
     expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as driver:
-        browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
+        browser = driver.chromium.launch(executable_path=find_program("chromium"))
         page = browser.new_page(viewport={"width": 375, "height": 900})
         errors = []
         page.set_default_timeout(TIMEOUT_MS)

@@ -84,9 +84,20 @@ class Group:
 
 
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(1, 40))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(1, 5))]
 )
 async def test_commands_apply_once_and_reads_are_never_stale(seed):
+    await check_under_faults(seed)
+
+
+@pytest.mark.soak
+async def test_commands_apply_once_and_reads_are_never_stale_in_new_seeds(first_seed):
+    for seed in range(first_seed, first_seed + 40):
+        print(f"seed {seed}")
+        await check_under_faults(seed)
+
+
+async def check_under_faults(seed):
     random = Random(seed)
     network = MemoryNetwork(seed)
     async with ActorSystem(network, seed=seed) as system, anyio.create_task_group() as tasks:

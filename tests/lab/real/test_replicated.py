@@ -165,6 +165,7 @@ async def read_from_two(peers, directory):
             return await items.read(lambda state: state.items)
 
 
+@pytest.mark.system
 def test_nothing_acknowledged_is_lost_when_all_three_processes_are_killed(tmp_path):
     peers = addresses(3)
     acknowledged = write_until_killed(peers, tmp_path)

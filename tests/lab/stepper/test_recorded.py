@@ -11,16 +11,22 @@ NAMES = ("raft", "viewstamped", "multi-paxos", "abd")
 
 
 @pytest.mark.parametrize(
-    ("name", "seed"),
-    [
-        pytest.param(
-            name, seed, marks=() if seed == 0 and name in NAMES[:2] else pytest.mark.system
-        )
-        for name in NAMES
-        for seed in range(8)
-    ],
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in (1, 2))]
 )
+@pytest.mark.parametrize("name", NAMES)
 def test_stepper_replay_of_a_seeded_run_reaches_the_same_statuses(name: str, seed: int) -> None:
+    check_replay(name, seed)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("name", NAMES)
+def test_stepper_replays_new_seeds(name: str, first_seed: int) -> None:
+    for seed in range(first_seed, first_seed + 8):
+        print(f"seed {seed}")
+        check_replay(name, seed)
+
+
+def check_replay(name: str, seed: int) -> None:
     run = replay(load_protocol(name), seed, random_schedule(seed, SETUP), SETUP)
     group = Stepper.replay(Trace(Subject(name, slow_disks=True, recorded=True), run.steps))
     for node, expected in run.outcome.statuses.items():

@@ -23,6 +23,7 @@ from kube_actors.raft import (
     SnapshotReceiving,
     SnapshotSending,
 )
+from tests.property_examples import examples
 
 DATA = bytes(range(256)) * 4
 METADATA = SnapshotMetadata(9, 2, ConfigState((1, 2, 3)))
@@ -332,7 +333,7 @@ def test_out_of_order_buffer_is_bounded_by_the_window() -> None:
 # -- under everything that a network does --------------------------------------------------
 
 
-@settings(max_examples=60)
+@settings(max_examples=examples(60))
 @given(
     size=st.integers(0, 2000),
     chunk=st.integers(50, 300),

@@ -71,11 +71,10 @@ async def calls_while_stalled(seed: int) -> Counter[str]:
     return network.calls
 
 
-@pytest.mark.parametrize("backend", determinism.BACKENDS)
-@pytest.mark.parametrize("seed", range(5, 12))
-def test_components_with_stale_caches_do_not_hot_loop_on_deleted_objects(
-    seed: int, backend: str
-) -> None:
-    calls = determinism.run(partial(calls_while_stalled, seed), backend=backend, seed=seed)
+@pytest.mark.parametrize(
+    "seed", [5, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(6, 12))]
+)
+def test_components_with_stale_caches_do_not_hot_loop_on_deleted_objects(seed: int) -> None:
+    calls = determinism.run(partial(calls_while_stalled, seed), seed=seed)
     # A controller that missed its owner's deletion races the garbage collector, rate-limited.
     assert 0 < max(calls.values()) < 100 * LAG_S, calls

@@ -13,10 +13,10 @@ from kube_actors.simulation.cluster import read_only as cluster_read_only
 from kube_actors.simulation.cluster.coverage_points import COVERAGE_POINTS
 from kube_actors.simulation.cluster.faults import PATTERNS, Shape, draw_schedule
 from kube_actors.simulation.cluster.scenarios import FULL, GENERAL
-from kube_actors.simulation.determinism import BACKENDS
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import find_scenario, load_scenarios
 from kube_actors.simulation.schedule import Fault, FaultSchedule, ScheduleError
+from tests.simulation.runs import assert_seeds_pass, shared_run
 
 SMALL = Plan(shape=Shape(nodes=3, faults_s=6.0))
 SHORT = FaultSchedule.of(
@@ -29,7 +29,7 @@ SHORT = FaultSchedule.of(
 
 
 ALWAYS = ("store: leader elected", "store: write passed on", "lease of a leader taken", "pod bound")
-"""The coverage points that every run reaches; ``make soak`` checks the rest."""
+"""The coverage points that every run reaches."""
 
 
 def violations_found(simulation: ClusterSimulation) -> dict[str, str]:
@@ -37,28 +37,26 @@ def violations_found(simulation: ClusterSimulation) -> dict[str, str]:
 
 
 @cache
-def baseline_run(backend: str = "asyncio") -> ClusterSimulation:
+def baseline_run(backend: str) -> ClusterSimulation:
     """Run one short seed, which several tests compare their runs with."""
     simulation = ClusterSimulation(5, backend=backend, schedule=SHORT, plan=SMALL)
     simulation.run()
     return simulation
 
 
-@pytest.mark.parametrize("backend", BACKENDS)
-def test_same_seed_gives_the_same_digest_and_no_violations(backend: str) -> None:
-    first = baseline_run(backend)
-    second = ClusterSimulation(5, backend=backend, schedule=SHORT, plan=SMALL)
-    second.run()
-    assert violations_found(first) == {}
-    assert first.digest == second.digest
-    assert first.network.steps > 2000
-    assert first.acknowledged.count > 5
-    assert len(first.registers.events) > 30
+@pytest.mark.parametrize("backend", ["asyncio", pytest.param("trio", marks=pytest.mark.system)])
+def test_short_run_under_faults_has_no_violations(backend: str) -> None:
+    run = baseline_run(backend)
+    assert violations_found(run) == {}
+    assert run.network.steps > 2000
+    assert run.acknowledged.count > 5
+    assert len(run.registers.events) > 30
+    assert [name for name in ALWAYS if not run.coverage[name]] == []
 
 
 @pytest.mark.system
 def test_general_scenario_passes_and_reaches_the_common_coverage_points() -> None:
-    run = find_scenario("cluster").run(10)
+    run = shared_run("cluster", 10)
     assert run.findings == ()
     assert run.schedule == draw_schedule(10, GENERAL.shape)
     assert run.simulated_s > 25
@@ -67,6 +65,7 @@ def test_general_scenario_passes_and_reaches_the_common_coverage_points() -> Non
     assert [name for name in ALWAYS if not counts[name]] == []
 
 
+@pytest.mark.system
 def test_cluster_recovers_after_the_store_exceeds_its_quota() -> None:
     simulation = ClusterSimulation(0, schedule=SHORT, plan=evolve(FULL, shape=SMALL.shape))
     simulation.run()
@@ -75,6 +74,7 @@ def test_cluster_recovers_after_the_store_exceeds_its_quota() -> None:
     assert [name for name in reached if not simulation.coverage[f"store: {name}"]] == []
 
 
+@pytest.mark.system
 def test_cluster_is_read_only_after_quorum_loss(monkeypatch: pytest.MonkeyPatch) -> None:
     checked_masters: list[int] = []
     checker = cluster_read_only.check_responses
@@ -88,8 +88,9 @@ def test_cluster_is_read_only_after_quorum_loss(monkeypatch: pytest.MonkeyPatch)
     assert len(checked_masters) > 5
 
 
+@pytest.mark.system
 def test_fork_matches_its_origin_until_the_fork_point_and_then_diverges() -> None:
-    origin = baseline_run()
+    origin = baseline_run("asyncio")
     calls: list[str] = []
 
     async def crash_scheduler(simulation: ClusterSimulation) -> None:
@@ -104,11 +105,15 @@ def test_fork_matches_its_origin_until_the_fork_point_and_then_diverges() -> Non
     assert violations_found(forked) == {}
 
 
-def test_recording_captures_faults_and_messages_without_changing_the_run() -> None:
+@pytest.mark.system
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_same_seed_gives_the_same_digest_while_it_is_recorded(backend: str) -> None:
     recording = Recording("cluster", 5)
-    recorded = ClusterSimulation(5, schedule=SHORT, plan=SMALL, recording=recording)
+    recorded = ClusterSimulation(
+        5, backend=backend, schedule=SHORT, plan=SMALL, recording=recording
+    )
     recorded.run()
-    assert recorded.digest == baseline_run().digest
+    assert recorded.digest == baseline_run(backend).digest
     assert {window.verb for window in recording.windows} == {"kill", "loss", "crash"}
     assert all(
         (window.end_s == window.begin_s) == (window.verb == "crash") for window in recording.windows
@@ -177,7 +182,7 @@ def test_scenarios_and_invariants_have_descriptions() -> None:
     assert all(sentence.endswith(".") for sentence in INVARIANTS.values())
 
 
-@pytest.mark.system
+@pytest.mark.soak
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     "name",
@@ -186,9 +191,8 @@ def test_scenarios_and_invariants_have_descriptions() -> None:
         *(f"cluster-{suffix}" for suffix in ("crowded", "trio", "rollout", "readonly", "full")),
     ],
 )
-def test_invariants_hold_for_many_seeds(name: str) -> None:
-    findings_by_seed = {seed: find_scenario(name).run(seed).findings for seed in range(1000, 1050)}
-    assert {seed: findings for seed, findings in findings_by_seed.items() if findings} == {}
+def test_invariants_hold_in_new_seeds(name: str, first_seed: int) -> None:
+    assert_seeds_pass(name, range(first_seed, first_seed + 50))
 
 
 @pytest.mark.system
@@ -196,7 +200,7 @@ def test_seeds_reach_all_but_two_rare_coverage_points() -> None:
     counts: Counter[str] = Counter()
     for name in ("cluster", "cluster-crowded", "cluster-full"):
         for seed in (10, 11, 12):
-            counts.update(dict(find_scenario(name).run(seed).events))
+            counts.update(dict(shared_run(name, seed).events))
     never = {name for name in COVERAGE_POINTS if not counts[name]}
     # These need a precisely timed leader change or a very slow watch. The store simulation
     # reaches both.

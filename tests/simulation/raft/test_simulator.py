@@ -1,6 +1,5 @@
 """Bulk simulation: many seeds of every scenario, with every invariant checked at each step."""
 
-import functools
 import os
 import subprocess
 import sys
@@ -9,11 +8,12 @@ from collections import Counter
 import pytest
 from attrs import evolve
 
-from kube_actors.simulation import FaultSchedule, Run, find_scenario, load_scenarios
+from kube_actors.simulation import FaultSchedule, find_scenario, load_scenarios
 from kube_actors.simulation.coverage import Coverage
 from kube_actors.simulation.raft import RaftScenario, RaftSimulation, SwarmConfig
 from kube_actors.simulation.raft.checkers import INVARIANTS
 from kube_actors.simulation.raft.coverage_points import COVERAGE_POINTS
+from tests.simulation.runs import assert_seeds_pass, shared_run
 
 SCENARIOS = [name for name in load_scenarios() if name.startswith("raft-")]
 
@@ -24,23 +24,20 @@ def raft_scenario(name: str) -> RaftScenario:
     return scenario
 
 
-@functools.cache
-def cached_run(name: str, seed: int) -> Run:
-    return find_scenario(name).run(seed)
-
-
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_invariants_hold_in_every_scenario(name: str) -> None:
-    for seed in range(8):
-        assert cached_run(name, seed).findings == ()
+    assert shared_run(name, 0).findings == ()
 
 
-def test_first_seeds_reach_every_coverage_point() -> None:
+@pytest.mark.system
+def test_first_seeds_reach_every_coverage_point_without_violations() -> None:
     counts: Counter[str] = Counter()
     for name in SCENARIOS:
         # Storage faults and sequences are many, so each of them is rare.
         for seed in range(20 if name in ("raft-storage", "raft-stories") else 8):
-            counts.update(dict(cached_run(name, seed).events))
+            run = shared_run(name, seed)
+            assert run.findings == ()
+            counts.update(dict(run.events))
     assert sorted(counts) == sorted(COVERAGE_POINTS)
     assert [name for name, count in counts.items() if not count] == []
 
@@ -53,11 +50,18 @@ def test_unknown_coverage_point_is_an_error() -> None:
         coverage["a crash"] += 1
 
 
-def test_same_seed_gives_the_same_run() -> None:
-    for name in SCENARIOS:
-        assert find_scenario(name).run(7) == find_scenario(name).run(7)
+@pytest.mark.parametrize(
+    "name",
+    [
+        name if name == "raft-5" else pytest.param(name, marks=pytest.mark.system)
+        for name in SCENARIOS
+    ],
+)
+def test_same_seed_gives_the_same_run(name: str) -> None:
+    assert shared_run(name, 0) == find_scenario(name).run(0)
 
 
+@pytest.mark.system
 def test_another_process_with_another_hash_seed_repeats_the_run() -> None:
     program = (
         "from kube_actors.simulation import find_scenario as find\n"
@@ -75,7 +79,7 @@ def test_another_process_with_another_hash_seed_repeats_the_run() -> None:
         for hash_seed in ("1", "4242")
     }
     local_digests = "".join(
-        find_scenario(name).run(seed).digest + "\n" for name in SCENARIOS for seed in (1, 2, 3)
+        shared_run(name, seed).digest + "\n" for name in SCENARIOS for seed in (1, 2, 3)
     )
     assert digests == {local_digests}
 
@@ -118,9 +122,8 @@ def test_invariants_and_coverage_points_have_descriptions() -> None:
         assert all(text and not text.endswith(".") for text in table.values())
 
 
-@pytest.mark.system
+@pytest.mark.soak
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_invariants_hold_in_thousands_of_seeds(name: str) -> None:
-    for seed in range(2_000):
-        assert find_scenario(name).run(seed).findings == ()
+def test_invariants_hold_in_thousands_of_new_seeds(name: str, first_seed: int) -> None:
+    assert_seeds_pass(name, range(first_seed, first_seed + 2_000))

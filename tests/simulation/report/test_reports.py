@@ -2,9 +2,7 @@
 
 import json
 import re
-import shutil
 import subprocess
-import sys
 from collections import Counter
 from html.parser import HTMLParser
 from pathlib import Path
@@ -34,8 +32,8 @@ from kube_actors.simulation.report import (
 )
 from kube_actors.simulation.report.campaign import SeedResult
 from kube_actors.simulation.report.spans import Span, lanes_in_order, spans
+from tests.programs import find_program
 
-CHROMIUM = shutil.which("chromium")
 NASTY = "</script><script>throw 1</script><!-- ' \" & $data ${x} \u2028 é"
 
 
@@ -228,7 +226,7 @@ def test_report_rejects_links_that_are_not_relative() -> None:
 def in_chromium(path: Path, tmp_path: Path, fragment: str = "", size: str = "1200,900") -> str:
     """Open a page without a network and return its document when it has drawn."""
     command = [
-        CHROMIUM or "",
+        find_program("chromium") or "chromium",
         "--headless",
         "--no-sandbox",
         "--disable-gpu",
@@ -258,12 +256,7 @@ def drawn(document: str) -> dict[str, int]:
     return counts
 
 
-needs_chromium = pytest.mark.skipif(
-    CHROMIUM is None or sys.platform != "linux", reason="no chromium on this machine"
-)
-
-
-@needs_chromium
+@pytest.mark.system("chromium")
 @pytest.mark.real_time
 def test_chromium_draws_the_timeline_and_its_violation(tmp_path: Path) -> None:
     path = tmp_path / "run.html"
@@ -282,7 +275,7 @@ def test_chromium_draws_the_timeline_and_its_violation(tmp_path: Path) -> None:
     assert 'class="row violation' in document
 
 
-@needs_chromium
+@pytest.mark.system("chromium")
 @pytest.mark.real_time
 def test_chromium_draws_only_what_is_in_view(tmp_path: Path) -> None:
     path = tmp_path / "run.html"
@@ -295,7 +288,7 @@ def test_chromium_draws_only_what_is_in_view(tmp_path: Path) -> None:
 HAND = Path(__file__).parent / "hand.js"
 
 
-@needs_chromium
+@pytest.mark.system("chromium")
 @pytest.mark.real_time
 def test_timeline_responds_to_keyboard_wheel_pointer_and_filters(tmp_path: Path) -> None:
     path = tmp_path / "run.html"

@@ -1,5 +1,7 @@
 """The cluster runner: its phases, its record of faults, and forks of the ready cluster."""
 
+import sys
+
 import anyio
 import pytest
 
@@ -56,10 +58,11 @@ def test_setup_error_is_not_wrapped_in_an_exception_group():
 
 
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+@pytest.mark.skipif(sys.platform != "linux", reason="runs are forked only on Linux")
 def test_a_fork_has_the_outcome_of_a_run_from_boot(monkeypatch):
     monkeypatch.setattr("kube_actors.simulation.runner.forks._has_threads", lambda: False)
-    if not can_fork():
-        pytest.skip("coverage or a debugger is running")
+    assert can_fork() or "coverage" in sys.modules or sys.gettrace()
+    monkeypatch.setattr("kube_actors.simulation.runner.forks.can_fork", lambda: True)
     with Forks(ScheduledRun) as forks:
         forked = [forks.fork(KILL), forks.fork(ENDLESS)]
         assert forks.fork("not a schedule") is None

@@ -11,11 +11,12 @@ from kube_actors.simulation import (
     Recording,
     ScheduleError,
     find_scenario,
-    load_mutants,
+    load_scenarios,
 )
 from kube_actors.simulation.harness import STORE_COVERAGE_POINTS
 from kube_actors.simulation.store import INVARIANTS, StoreSimulation, SwarmConfig
 from kube_actors.store.state import Keyspace
+from tests.simulation.runs import assert_seeds_pass, shared_run
 
 REACHED_BY = {
     "store": (0, 2, 6),
@@ -38,17 +39,18 @@ def test_serving_a_compacted_revision_is_a_violation(monkeypatch: pytest.MonkeyP
     assert any(finding.property == "compaction-honest" for run in runs for finding in run.findings)
 
 
+@pytest.mark.system
 def test_seeds_reach_every_coverage_point_without_violations() -> None:
     counts: Counter[str] = Counter(dict.fromkeys(STORE_COVERAGE_POINTS, 0))
     for name, seeds in REACHED_BY.items():
         for seed in seeds:
-            run = find_scenario(name).run(seed)
+            run = shared_run(name, seed)
             assert run.findings == (), (name, seed)
             counts.update(dict(run.events))
     assert [name for name, count in counts.items() if not count] == []
 
 
-@pytest.mark.parametrize("name", ["store", "store-trio"])
+@pytest.mark.parametrize("name", ["store", pytest.param("store-trio", marks=pytest.mark.system)])
 def test_recording_does_not_change_the_run(name: str) -> None:
     scenario = find_scenario(name)
     recording = Recording(name, 3)
@@ -101,12 +103,14 @@ def test_seed_selects_the_wal_segment_size() -> None:
     assert sizes == {0, 4 << 10, 8 << 10, 32 << 10}
 
 
-def test_wal_checker_detects_premature_segment_deletion() -> None:
-    with load_mutants()["segments go too early"].injected():
-        (finding,) = find_scenario("store-crowded").run(7).findings
-    assert finding.property == "files-faithful"
-
-
+@pytest.mark.system
 @pytest.mark.parametrize("seed", [83, 121])
 def test_watch_checker_accepts_fragmented_catch_up_events(seed: int) -> None:
     assert find_scenario("store-crowded").run(seed).findings == ()
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("name", [name for name in load_scenarios() if name.startswith("store")])
+def test_invariants_hold_in_new_seeds(name: str, first_seed: int) -> None:
+    assert_seeds_pass(name, range(first_seed, first_seed + 100))

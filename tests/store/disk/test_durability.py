@@ -144,6 +144,7 @@ def run_until_killed(directory: Path, start: int, backend: str, acknowledgements
     return acknowledged | {int(line) for line in lines if line.endswith("\n")}
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_nothing_acknowledged_is_lost_when_the_process_is_killed(

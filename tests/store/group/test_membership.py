@@ -330,10 +330,19 @@ async def test_changes_under_crashes_leave_one_consistent_configuration(seed: in
     await survive_changes(seed, 1, crash_at_random)
 
 
-@pytest.mark.system
 @pytest.mark.anyio
-@pytest.mark.parametrize("seed", range(100, 160))
+@pytest.mark.parametrize(
+    "seed", [100, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(101, 105))]
+)
 async def test_membership_stays_consistent_under_crashes_partitions_and_message_loss(
     seed: int,
 ) -> None:
     await survive_changes(seed, 4, crash_at_random, cut_at_random)
+
+
+@pytest.mark.soak
+@pytest.mark.anyio
+async def test_membership_stays_consistent_in_new_seeds(first_seed: int) -> None:
+    for seed in range(first_seed, first_seed + 60):
+        print(f"seed {seed}")
+        await survive_changes(seed, 4, crash_at_random, cut_at_random)

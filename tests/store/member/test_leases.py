@@ -25,7 +25,7 @@ from kube_actors.store.messages import Command, LeaseCheckpoint
 from kube_actors.store.state import State, decode_state, encode_state
 from tests.store.groups import Group, open_group, put
 
-SEEDS = range(4)
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in (1, 2, 3))]
 TTL_S = 2
 
 

@@ -17,6 +17,7 @@ from kube_actors.store.state import (
     read_page,
     read_range,
 )
+from tests.property_examples import examples
 from tests.store.state.keyspace_model import Model, drive, ends, keys, txns
 
 requests = st.builds(
@@ -46,7 +47,9 @@ def read_in_pages(keyspace: Keyspace, request: Range) -> Ranged:
 
 
 @settings(
-    max_examples=250, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture]
+    max_examples=examples(250),
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
 @given(st.lists(txns, min_size=4, max_size=15), requests, st.integers(1, 3), st.integers(0, 3))
 def test_range_result_is_independent_of_the_page_size(

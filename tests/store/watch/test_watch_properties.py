@@ -27,6 +27,7 @@ from kube_actors.store import (
     Watch,
     WatchSessionClient,
 )
+from tests.property_examples import examples
 from tests.store.groups import Group, open_group
 
 Keys = dict[bytes, KeyValue]
@@ -277,15 +278,15 @@ def distinct(txn: Txn) -> bool:
     return len(puts) == len(set(puts)) and not clash
 
 
-@settings(max_examples=40, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=examples(40), suppress_health_check=[HealthCheck.too_slow])
 @given(
     st.lists(st.tuples(actions, txns.filter(distinct)), min_size=5, max_size=30),
     st.lists(watches, min_size=1, max_size=4),
     st.integers(0, 1000),
+    st.sampled_from(["asyncio", "trio"]),
 )
 def test_watch_guarantees_hold_across_crashes_and_reconnects(
-    script: list[tuple[str, Txn]], wanted: list[Watch], seed: int
+    script: list[tuple[str, Txn]], wanted: list[Watch], seed: int, library: str
 ) -> None:
-    for library in ("asyncio", "trio"):
-        backend, options = backend_options(library)
-        anyio.run(follow, script, wanted, seed, backend=backend, backend_options=options)
+    backend, options = backend_options(library)
+    anyio.run(follow, script, wanted, seed, backend=backend, backend_options=options)

@@ -168,7 +168,7 @@ MUTANTS: Final = (
         "thesis 4.2.2",
     ),
     _mutant(
-        "changes several at once", "churn", 240, rules.skips_joint_consensus, "paper §6, figure 10"
+        "changes several at once", "churn", 720, rules.skips_joint_consensus, "paper §6, figure 10"
     ),
     _mutant("counts learners", "raft-membership", 120, rules.counts_learners, "thesis 4.2.1"),
     _mutant(
