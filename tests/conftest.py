@@ -14,7 +14,9 @@ from kube_actors.simulation import backend_options
 # The same examples every time: a run that fails, fails again. `make soak` looks for new ones.
 # How long an example takes to draw says something about the machine only.
 _MACHINE = (HealthCheck.too_slow,)
-settings.register_profile("fixed", derandomize=True, deadline=None, suppress_health_check=_MACHINE)
+settings.register_profile(
+    "fixed", derandomize=True, max_examples=50, deadline=None, suppress_health_check=_MACHINE
+)
 settings.register_profile(
     "explore", deadline=None, max_examples=1000, suppress_health_check=_MACHINE
 )

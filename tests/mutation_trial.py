@@ -142,7 +142,7 @@ def run_pytest(*arguments: str) -> tuple[Counter[str], list[str]]:
 
 
 def reaching_tests(changes: list[Change], suite: str) -> dict[int, dict[str, float]]:
-    """Run a suite with probes. Return the passing tests that reach each change, with their times."""
+    """Run a suite with probes. Return the passing tests that reach each change, with times."""
     (reached := RECORDS / "reached").write_text("")
     with ExitStack() as stack:
         for number, change in enumerate(changes):

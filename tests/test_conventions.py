@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.system
+
 ROOT = Path(__file__).parent.parent
 LIBRARY = sorted((ROOT / "kube_actors").rglob("*.py"))
 TESTS = sorted((ROOT / "tests").rglob("*.py"))
@@ -131,7 +133,7 @@ SLEEPING = {
     "tests/machine/programs/visitor.py": {"time.sleep"},
     "tests/simulation/ambient/test_sockets.py": {"time.sleep"},
     "tests/simulation/ambient/test_threads.py": {"time.sleep"},
-    # Real pods share the virtual-time procedure; only their soak cases reach its sleeps.
+    # Real pods share the virtual-time procedure; only their cases reach its sleeps.
     "tests/faults/effects/test_effects.py": {"anyio.sleep"},
     # One of its tests checks whether the host's clock advances.
     "tests/simulation/test_virtual_time.py": {"anyio.sleep"},
@@ -147,6 +149,7 @@ def _release_trees():
     """Syntax trees that stayed cached would slow every later garbage collection."""
     yield
     parsed.cache_clear()
+    nodes.cache_clear()
 
 
 @functools.cache
@@ -154,6 +157,11 @@ def parsed(path: Path) -> ast.Module:
     tree = ast.parse(path.read_text(encoding="utf-8"), str(path))
     gc.freeze()  # Otherwise the collector scans all cached trees again and again.
     return tree
+
+
+@functools.cache
+def nodes(tree: ast.AST) -> list[ast.AST]:
+    return list(ast.walk(tree))
 
 
 def dotted(node: ast.expr) -> str:
@@ -168,7 +176,7 @@ def dotted(node: ast.expr) -> str:
 
 def ambient_uses(tree: ast.Module) -> Iterator[tuple[int, str]]:
     """Find every use of the machine's clock and randomness, imported by name or by module."""
-    for node in ast.walk(tree):
+    for node in nodes(tree):
         if isinstance(node, ast.ImportFrom) and node.module in ("time", "uuid", "os", "random"):
             for alias in node.names:
                 name = f"{node.module}.{alias.name}"
@@ -195,13 +203,13 @@ def real_sleeps(tree: ast.Module) -> list[tuple[int, str]]:
     """
     renamed = {
         alias.asname or alias.name: f"{node.module}.{alias.name}"
-        for node in ast.walk(tree)
+        for node in nodes(tree)
         if isinstance(node, ast.ImportFrom)
         for alias in node.names
     }
     found = set()
     for scope in (tree, *_on_the_machines_clock(tree)):
-        for node in ast.walk(scope):
+        for node in nodes(scope):
             name = dotted(node) if isinstance(node, ast.Name | ast.Attribute) else ""
             name = renamed.get(name, name)
             if name in SLEEPS and (scope is not tree or name == "time.sleep"):
@@ -214,7 +222,7 @@ def _on_the_machines_clock(tree: ast.Module) -> list[Function | ast.stmt]:
         targets = [dotted(each) for each in getattr(node, "targets", ())]
         if isinstance(node, ast.Assign) and targets == ["pytestmark"] and _is_marked(node.value):
             return list(tree.body)
-    functions = [node for node in ast.walk(tree) if isinstance(node, Function)]
+    functions = [node for node in nodes(tree) if isinstance(node, Function)]
     reached = [each for each in functions if any(_is_marked(mark) for mark in each.decorator_list)]
     for function in reached:
         named = {
@@ -235,7 +243,7 @@ def _is_marked(mark: ast.expr) -> bool:
 def imports_random(tree: ast.Module) -> bool:
     return any(
         alias.name == "random"
-        for node in ast.walk(tree)
+        for node in nodes(tree)
         if isinstance(node, ast.Import)
         for alias in node.names
     )
@@ -245,7 +253,7 @@ def test_no_function_is_longer_than_a_page() -> None:
     long = [
         f"{relative(path)}:{node.lineno} {node.name} {node.end_lineno - node.lineno + 1} lines"
         for path in (*LIBRARY, *TESTS, *OTHERS)
-        for node in ast.walk(parsed(path))
+        for node in nodes(parsed(path))
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         and node.end_lineno is not None
         and node.end_lineno - node.lineno + 1 > FUNCTION_LINES_MAX
@@ -293,7 +301,7 @@ def test_the_list_of_exceptions_names_only_what_is_used() -> None:
 def imported(tree: ast.Module) -> set[str]:
     """Return the packages from which a module imports, the first part of each name."""
     found = set()
-    for node in ast.walk(tree):
+    for node in nodes(tree):
         if isinstance(node, ast.Import):
             found |= {alias.name.partition(".")[0] for alias in node.names}
         elif isinstance(node, ast.ImportFrom) and node.module:

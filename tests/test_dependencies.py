@@ -49,6 +49,7 @@ def python(*args, site=None):
     )
 
 
+@pytest.mark.system
 def test_a_package_that_needs_an_extra_names_it():
     done = python("-c", IMPORT_EVERYTHING)
     assert done.returncode == 0, done.stderr
@@ -80,6 +81,7 @@ def moved(tmp_path):
     return tmp_path
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "command", ["run --seeds 0..3 --jobs 1 --scenario cluster", "replay 0 --scenario store"]
 )
@@ -92,6 +94,7 @@ def test_moved_hooks_are_one_error_of_a_simulation_and_no_finding(moved, command
     assert "crash" not in done.stdout
 
 
+@pytest.mark.system
 def test_moved_hooks_break_nothing_else(moved):
     program = """
 import anyio

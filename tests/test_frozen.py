@@ -233,6 +233,7 @@ assert decode(encode(Put(b"k", b"v"))) == Put(b"k", b"v")
 """
 
 
+@pytest.mark.system
 def test_plain_attrs_is_used_if_the_self_test_fails():
     done = subprocess.run([sys.executable, "-c", FALLBACK], capture_output=True, check=False)
     assert (done.returncode, done.stderr) == (0, b"")

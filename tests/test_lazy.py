@@ -115,6 +115,7 @@ spec: {policyName: any, validationActions: [Deny]}
 """
 
 
+@pytest.mark.system
 def test_slow_modules_are_not_loaded_on_the_event_loop() -> None:
     with BlockingCluster(1, 0) as cluster:
         cluster.apply(POLICY)

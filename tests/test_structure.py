@@ -13,6 +13,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.system
+
 ROOT = Path(__file__).parent.parent
 PACKAGES = sorted(
     each.name for each in (ROOT / "kube_actors").iterdir() if (each / "__init__.py").exists()

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterator
 
 import attrs
+import pytest
 
 from kube_actors import debug, serialization
 from kube_actors.actor.messaging import window
@@ -98,6 +99,7 @@ def test_only_the_reader_parses_yaml() -> None:
     assert parsing == ["kube_actors.serialization.yaml_values"]
 
 
+@pytest.mark.system
 def test_nobody_opens_a_users_file_past_the_reader() -> None:
     reading = {
         name.removeprefix("kube_actors.")

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from kube_actors.cli import main
 from tests.kubectl.conftest import Kubectl
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 def chaos(kubectl: Kubectl, *arguments: str) -> tuple[int, str]:

@@ -8,7 +8,7 @@ import pytest
 from tests.kubectl.conftest import Kubectl
 from tests.node.runtimes.namespaces import namespaces_refused
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 PROGRAM = """
 from kubernetes import client, config
 config.load_incluster_config()

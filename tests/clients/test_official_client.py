@@ -13,7 +13,7 @@ from tests.apiserver.samples import sample
 from tests.apiserver.test_every_kind import STORED
 from tests.kubectl.conftest import Up
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 NAMESPACE = "official"
 # What the cluster's own controllers would change or take away meanwhile.
 BUSY = {"Pod", "Node", "Namespace", "APIService", "CustomResourceDefinition", "Event"}

@@ -1,6 +1,6 @@
 """Schemathesis makes requests from our own OpenAPI documents, fitting ones and others.
 
-None may fail the server, and what succeeds must be what the document says. The seed is fixed.
+None may fail the server, and what succeeds must be what the document says.
 """
 
 import re
@@ -13,6 +13,8 @@ import pytest
 from kube_actors.api import BUILTIN
 from kube_actors.testing import BlockingCluster
 
+pytestmark = pytest.mark.system
+
 GROUPS = sorted({f"apis/{k.group}/{k.version}" if k.group else "api/v1" for k in BUILTIN.all()})
 # Watches do not end, and without roles or namespaces there would be little left to ask.
 CONFIG = """
@@ -23,15 +25,17 @@ CONFIG = """
 """
 
 
-@pytest.mark.system
-@pytest.mark.parametrize(
-    ("group", "examples"),
-    [
-        ("apis/coordination.k8s.io/v1", 10),
-        *(pytest.param(group, 20, marks=pytest.mark.system) for group in GROUPS),
-    ],
-)
-def test_no_request_fails_the_server(group: str, examples: int, tmp_path: Path) -> None:
+def test_no_request_fails_the_server(tmp_path: Path) -> None:
+    fuzz("apis/coordination.k8s.io/v1", 10, 1, tmp_path)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("group", GROUPS)
+def test_no_new_request_fails_the_server(group: str, first_seed: int, tmp_path: Path) -> None:
+    fuzz(group, 20, first_seed, tmp_path)
+
+
+def fuzz(group: str, examples: int, seed: int, tmp_path: Path) -> None:
     (tmp_path / "schemathesis.toml").write_text(CONFIG)
     with BlockingCluster(masters=1, nodes=0) as running:
         command = [
@@ -44,7 +48,12 @@ def test_no_request_fails_the_server(group: str, examples: int, tmp_path: Path) 
             "--exclude-path-regex=/watch/|/proxy",
             "--exclude-name=DELETE /apis/networking.k8s.io/v1/servicecidrs/{name}",
             *("--tls-verify=false", "--phases=fuzzing", "--suppress-health-check=all"),
-            *("--seed=1", "--no-shrink", "--request-timeout=60", f"--max-examples={examples}"),
+            *(
+                f"--seed={seed}",
+                "--no-shrink",
+                "--request-timeout=60",
+                f"--max-examples={examples}",
+            ),
         ]
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

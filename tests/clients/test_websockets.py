@@ -14,6 +14,8 @@ from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.testing import BlockingCluster
 from tests.node.whole import container, pod
 
+pytestmark = pytest.mark.system("kubectl")
+
 WATCH = "namespaces?watch=1&timeoutSeconds=1"
 
 

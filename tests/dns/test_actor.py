@@ -157,6 +157,7 @@ async def test_an_actor_that_died_finds_its_port_and_who_asked_meanwhile() -> No
         assert lives == 2
 
 
+@pytest.mark.system
 def test_a_cluster_that_nobody_asks_loads_no_dns_library() -> None:
     code = "import sys, kube_actors.cluster; sys.exit('dns' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

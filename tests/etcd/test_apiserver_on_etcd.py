@@ -5,7 +5,7 @@ or bring one are left out. Every test begins on an empty etcd whose revisions go
 """
 
 from collections.abc import Iterator
-from types import FunctionType, ModuleType
+from types import ModuleType
 from typing import Any
 
 import pytest
@@ -22,7 +22,7 @@ from tests.apiserver import (
 from tests.apiserver.auth import test_access
 from tests.etcd.real_etcd import RealEtcd, etcdctl
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 LEFT_OUT = (
     # These wait for long.
@@ -35,8 +35,6 @@ LEFT_OUT = (
     "test_a_cut_off_majority_is_noticed_and_heals",
     "test_components_say_how_they_are",
 )
-SOAK = (test_access, test_rejected_requests, test_services)
-"""Those that say least about the store are for ``make soak``."""
 
 
 @pytest.fixture(autouse=True)
@@ -44,17 +42,6 @@ def _on_etcd(etcd: RealEtcd, monkeypatch: pytest.MonkeyPatch) -> None:
     done = etcdctl(etcd.url, "del", "", "--from-key")
     assert done.returncode == 0, done.stderr
     monkeypatch.setattr("tests.apiserver.world.ENGINE", engine(etcd.url))
-
-
-def _copy(found: Any) -> Any:
-    """Return the same function with marks of its own."""
-    copied = FunctionType(
-        found.__code__, found.__globals__, found.__name__, found.__defaults__, found.__closure__
-    )
-    copied.__dict__.update(found.__dict__)
-    copied.pytestmark = list(getattr(found, "pytestmark", ()))  # type: ignore[attr-defined]
-    copied.__kwdefaults__ = found.__kwdefaults__
-    return copied
 
 
 def _asks_an_etcd(name: str, found: Any) -> bool:
@@ -67,7 +54,7 @@ def _borrowed(*modules: ModuleType) -> Iterator[tuple[str, Any]]:
     for module in modules:
         for name, found in vars(module).items():
             if _asks_an_etcd(name, found):
-                yield name, pytest.mark.system(_copy(found)) if module in SOAK else found
+                yield name, found
 
 
 globals().update(

@@ -17,7 +17,7 @@ from tests.cluster.test_engine import DEPLOYMENT
 from tests.etcd.real_etcd import RealEtcd, etcdctl, real_etcd
 from tests.polling import eventually
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 
 def cluster_on(etcd: RealEtcd) -> Cluster:

@@ -18,7 +18,7 @@ from tests.etcd.real_etcd import RealEtcd
 from tests.etcd.requests import ANSWERS, Step, shift, steps
 from tests.etcd.wires import etcd_world
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 _UNTOLD = ("cluster_id", "member_id", "raft_term")
 

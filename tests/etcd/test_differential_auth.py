@@ -22,7 +22,7 @@ from tests.etcd.requests import shift
 from tests.etcd.test_differential import empty
 from tests.etcd.wires import etcd_world
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 READ, WRITE, READWRITE = 0, 1, 2
 ROOT = ("root", "secret")

@@ -19,7 +19,7 @@ from tests.etcd.requests import shift
 from tests.etcd.test_differential import empty
 from tests.etcd.wires import etcd_world
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 PATIENCE_S = 60.0
 QUIET_S = 0.3

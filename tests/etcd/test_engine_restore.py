@@ -233,6 +233,7 @@ def _uids(listed: Any) -> set[str]:
     return {pod["metadata"]["uid"] for pod in listed["items"]}
 
 
+@pytest.mark.system("etcd", "etcdctl")
 @pytest.mark.real_time
 @pytest.mark.parametrize("anyio_backend", ["asyncio"])
 async def test_controllers_scheduler_and_kubelets_go_on_after_a_real_restore(

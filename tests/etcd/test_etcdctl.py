@@ -18,7 +18,7 @@ from tests.cluster.test_up import Up, kube_actors
 from tests.etcd.real_etcd import PATIENT, etcdctl
 from tests.programs import ETCDCTL
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 
 @frozen

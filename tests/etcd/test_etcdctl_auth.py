@@ -11,7 +11,7 @@ from tests.cluster.test_up import kube_actors
 from tests.etcd.test_etcdctl import Ctl, ctl, lines, local, run
 
 __all__ = ["ctl", "local", "run"]
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 DENIED = "etcdserver: permission denied"
 ROOT = "--user=root:secret"

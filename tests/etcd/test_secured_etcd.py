@@ -18,7 +18,7 @@ from kube_actors.store.messages import InvalidRequest, LeaseGrant, Put, Range, T
 from tests.cluster.test_up import Up
 from tests.etcd.real_etcd import RealEtcd, etcdctl, real_etcd
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 ROOT = "--user=root:secret"
 

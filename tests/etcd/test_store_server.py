@@ -66,6 +66,7 @@ async def test_each_member_has_an_endpoint_and_lists_all_of_them() -> None:
     assert not await anyio.Path(server.endpoints[0].removeprefix("unix://")).parent.exists()
 
 
+@pytest.mark.system("etcd", "etcdctl")
 @pytest.mark.anyio
 async def test_one_tls_port_serves_grpc_and_json_to_clients_with_a_certificate() -> None:
     async with StoreServer(listen="https://127.0.0.1:0") as server:
@@ -168,6 +169,7 @@ def running(*command: str, cwd: Path) -> Iterator[Any]:
             process.kill()
 
 
+@pytest.mark.system("etcd", "etcdctl")
 def test_the_command_survives_kill_9_and_shares_locks_with_etcdctl(tmp_path: Path) -> None:
     serve = (sys.executable, "-m", "kube_actors", "store", "serve", "--data-dir", "d")
     with running(*serve, "--members", "3", cwd=tmp_path) as server:

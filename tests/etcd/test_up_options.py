@@ -75,6 +75,7 @@ def test_what_cannot_be_is_refused_in_one_line(arguments: tuple[str, ...], said:
     assert done.output.startswith("error: ")
 
 
+@pytest.mark.system
 def test_without_the_extra_it_says_how_to_get_it(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", WITHOUT, "up", "--store", "etcd=http://127.0.0.1:1"],
@@ -88,6 +89,7 @@ def test_without_the_extra_it_says_how_to_get_it(tmp_path: Path) -> None:
     assert done.stderr == "error: etcd's API needs h2: pip install 'kube-actors[etcd]'\n"
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 def test_a_port_that_is_taken_is_named(tmp_path: Path) -> None:
     with socket.socket() as taken:
@@ -104,6 +106,7 @@ def test_a_port_that_is_taken_is_named(tmp_path: Path) -> None:
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.system("etcd", "etcdctl")
 @pytest.mark.real_time
 def test_up_keeps_everything_in_an_etcd(etcd: RealEtcd, tmp_path: Path) -> None:
     assert etcdctl(etcd.url, "del", "", "--from-key").returncode == 0

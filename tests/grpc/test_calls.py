@@ -26,6 +26,7 @@ async def test_answers_larger_than_any_window_and_frame_arrive_whole(size: int) 
         assert await channel.unary("/t.Echo/Say", b"y" * size, 5) == b"y" * size
 
 
+@pytest.mark.system
 async def test_many_calls_share_one_connection() -> None:
     async with wired(Echo().server()) as wires:
         channel, found = wires.channel(), []

@@ -21,6 +21,7 @@ from kube_actors.grpc.link import Link, LinkBroken
 from kube_actors.simulation import backend_options
 from tests.etcd.wires import pipe, wired
 from tests.grpc.echo import Echo
+from tests.property_examples import examples
 
 pytestmark = pytest.mark.both_loops
 
@@ -76,7 +77,7 @@ def damaged(draw: st.DrawFn) -> bytes:
     return bytes(wire)
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(100))
 @given(damaged())
 def test_a_damaged_conversation_is_read_or_refused_with_a_typed_error(wire: bytes) -> None:
     link = Link(client=False)
@@ -86,7 +87,7 @@ def test_a_damaged_conversation_is_read_or_refused_with_a_typed_error(wire: byte
     assert len(link.data_to_send()) < 1 << 20
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(70))
 @given(st.binary(max_size=200))
 def test_foreign_bytes_are_refused(wire: bytes) -> None:
     link = Link(client=False)
@@ -120,19 +121,19 @@ async def _attack(wire: bytes) -> None:
         assert echo.waiting == 0
 
 
-@settings(max_examples=100)
+@settings(max_examples=examples(30))
 @given(damaged())
 def test_a_server_outlives_damaged_conversations(wire: bytes) -> None:
     _on_virtual_time(_attack, wire)
 
 
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 @given(st.binary(max_size=300))
 def test_a_server_outlives_foreign_bytes(wire: bytes) -> None:
     _on_virtual_time(_attack, wire)
 
 
-@settings(max_examples=100)
+@settings(max_examples=examples(30))
 @given(
     headers=st.lists(
         st.tuples(

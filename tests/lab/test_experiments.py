@@ -145,6 +145,7 @@ def test_shipped_experiment_is_valid(name: str) -> None:
     assert len(Experiment.read(name).points) >= 2
 
 
+@pytest.mark.system
 def test_command_writes_every_format_and_reports_violations(tmp_path: Path) -> None:
     sweep = {"protocol": ["abd", "primary-backup/backup-reads"]}
     data = {**SMALL, "sweep": sweep, "clients": 3, "reads": 0.5, "keys": 1, "latency_ms": "1..40"}

@@ -89,6 +89,7 @@ def run_workload(workload, behaviour, logs):
     return run_maelstrom(command, 0, Schedule(), Setup(1, 3, 1.0, workload=workload), logs)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "workload",
     ["echo", "broadcast", "g-set", "pn-counter", "unique-ids", "kafka", "txn-list-append"],

@@ -9,6 +9,7 @@ from benchmarks.lab.planted import HALVES, bugs
 from benchmarks.lab.planted.script import Script
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("number", range(15))
 @pytest.mark.parametrize("half", HALVES)
 def test_a_witness_breaks_the_flawed_protocol_but_not_the_correct_one(half, number) -> None:

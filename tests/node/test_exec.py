@@ -16,6 +16,7 @@ from tests.node.whole import cluster_of, container, pod, run
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 async def test_a_command_reads_writes_and_ends_by_itself_or_with_its_caller() -> None:
     async with Cluster(masters=1, nodes=1, listen=None) as cluster:
@@ -37,6 +38,7 @@ async def test_a_command_reads_writes_and_ends_by_itself_or_with_its_caller() ->
         assert await shell("flock -w 60 $HOME/held true") == (0, b"", b"")
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 async def test_input_and_output_are_whole_over_links_that_lose_repeat_and_swap() -> None:
     network = MemoryNetwork(1)
@@ -81,6 +83,7 @@ async def test_a_cluster_talks_to_its_pods_as_its_client_does() -> None:
                     pass
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 async def test_a_log_that_is_cut_with_its_node_is_no_fault_of_the_server(
     caplog: pytest.LogCaptureFixture,

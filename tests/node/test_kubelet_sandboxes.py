@@ -12,7 +12,7 @@ from tests.node.kubelet_world import NODE, Node
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.node.test_kubelet_process import open_process_node, shell
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 
 
 @pytest.fixture(scope="module")

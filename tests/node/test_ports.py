@@ -33,6 +33,7 @@ def test_expected_ports_come_from_declarations_probes_and_services() -> None:
     assert expected_ports(probed, services) == {("UDP", 1), ("TCP", 2), ("TCP", 3)}
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_only_the_pod_that_is_answered_for_is_warned(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,7 +20,7 @@ from tests.node.whole import pod
 from tests.polling import eventually, until
 from tests.processes.masters import free_ports
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 async def test_a_node_serves_and_fails_over_to_a_master_that_is_added(tmp_path: Path) -> None:

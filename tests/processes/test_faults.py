@@ -24,7 +24,7 @@ from kube_actors.cluster.processes import (
 from tests.polling import NotYet, eventually, until
 from tests.ports import free_ports
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 POD = {
     "apiVersion": "v1",

@@ -9,7 +9,7 @@ import pytest
 from tests.processes.links import HOSTS, Links, why_not
 from tests.processes.masters import Masters
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 ATTEMPTS = 200
 

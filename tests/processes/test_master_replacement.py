@@ -20,7 +20,7 @@ from tests.processes.masters import (
 )
 from tests.scheduler.test_configuration import HEAD
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 def store(masters: Masters, name: str, *arguments: str) -> "subprocess.CompletedProcess[str]":
@@ -68,7 +68,6 @@ def wait_members(api: Api, wanted: list[tuple[int, str, bool]]) -> None:
     raise AssertionError(found)
 
 
-@pytest.mark.system
 def test_a_master_joins_and_takes_the_place_of_one_that_is_removed(tmp_path: Path) -> None:
     with Growing(tmp_path) as masters:
         leader = masters.leader()

@@ -10,7 +10,7 @@ from tests.node.runtimes.namespaces import namespaces_refused
 from tests.processes.masters import CONFIGMAPS, Masters, Process, configmap
 from tests.processes.writing import Writing, stored
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
 @pytest.fixture(scope="module")

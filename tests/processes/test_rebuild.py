@@ -7,10 +7,9 @@ import pytest
 
 from tests.processes.masters import CONFIGMAPS, PROGRAM, Masters, configmap
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("kubectl")]
 
 
-@pytest.mark.system
 def test_a_damaged_master_is_rebuilt_with_one_command(tmp_path: Path) -> None:
     with Masters(tmp_path) as masters:
         leader = masters.leader()

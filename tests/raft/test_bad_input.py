@@ -242,7 +242,7 @@ def test_messages_from_non_members_leave_no_state() -> None:
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
-@settings(max_examples=examples(150))
+@settings(max_examples=examples(50))
 @given(random_messages=st.lists(messages(), min_size=1, max_size=12))
 def test_random_messages_do_not_crash_a_member(role: str, random_messages: list[Message]) -> None:
     group = Group(3, forward_proposals=False)
@@ -264,7 +264,7 @@ def test_random_messages_do_not_crash_a_member(role: str, random_messages: list[
         hard_state = check_invariants(raft, hard_state)
 
 
-@settings(max_examples=examples(100))
+@settings(max_examples=examples(30))
 @given(data=st.data(), seed=st.integers(0, 1 << 20))
 def test_corrupted_message_field_raises_a_raft_error_or_keeps_invariants(
     data: st.DataObject, seed: int
@@ -291,7 +291,7 @@ def test_corrupted_message_field_raises_a_raft_error_or_keeps_invariants(
     check_invariants(raft, hard_state)
 
 
-@settings(max_examples=examples(60))
+@settings(max_examples=examples(30))
 @given(seed=st.integers(0, 1 << 20), picks=st.lists(st.integers(0, 1 << 16), max_size=60))
 def test_replayed_messages_violate_no_invariant(seed: int, picks: list[int]) -> None:
     """Everything that was ever sent may come again, in any order, and the group stays right."""

@@ -35,6 +35,7 @@ def test_changed_rule_violates_an_invariant() -> None:
     assert without_rule.strip().endswith("State Machine Safety is violated")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_over_streams_example_applies_the_same_entries_on_all_members(backend: str) -> None:
     output = run("-W", "error", "examples/raft/over_streams.py", backend)
@@ -46,6 +47,7 @@ def test_every_raft_example_has_a_test() -> None:
     assert names == {"three_members.py", "over_streams.py", "break_a_rule.py"}
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("option", ["--smoke", "--json"])
 def test_the_benchmark_runs_at_its_smoke_size(option: str) -> None:
     output = run("-m", "benchmarks.store.raft_loop", "--smoke", option)

@@ -29,6 +29,7 @@ def campaign(*scenarios: str, seeds: str = "0..9", **options: object) -> Campaig
     )
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 def test_a_seed_that_raises_dies_or_hangs_is_a_finding_and_the_others_run() -> None:
     result = campaign("broken", jobs=2, limit_s=6.0, shrink_s=0)
@@ -111,6 +112,7 @@ def test_a_campaign_prints_findings_the_shortest_schedule_and_the_command(tmp_pa
     assert "persist before send" in replay.stdout
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 def test_ctrl_c_prints_what_was_found_so_far() -> None:
     options = ["--scenario=broken", f"--import={BROKEN}", "--limit=50"]

@@ -45,6 +45,7 @@ def test_scenario_without_coverage_is_still_scheduled() -> None:
     assert "plain" in rarity_of(run("plain"), run("odd", "torn")).round(4)
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 def test_coverage_guided_campaign_is_independent_of_the_worker_count() -> None:
     names = ("raft-3", "raft-crossing")

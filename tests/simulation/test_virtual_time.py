@@ -162,6 +162,7 @@ def run_once(backend: str, ballast: int, hash_seed: str) -> str:
     return process.stdout
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_task_order_is_the_same_across_processes_and_hash_seeds(backend: str) -> None:
     first = run_once(backend, 0, "1")

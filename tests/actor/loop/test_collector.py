@@ -27,6 +27,7 @@ def test_gc_survivors_are_not_scanned_again() -> None:
     assert any(obj is old for obj in gc.get_objects())
 
 
+@pytest.mark.system
 def test_frozen_garbage_is_collected_when_the_heap_doubles(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

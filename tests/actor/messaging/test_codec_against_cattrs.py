@@ -19,11 +19,10 @@ from kube_actors.actor import message
 from kube_actors.actor.messaging import codec as codecs
 from kube_actors.actor.messaging import wire
 from kube_actors.actor.messaging.codec import Codec, blob_reader
-from tests.actor.messaging.any_message import classes, damaged, messages, plain, typed_form
+from tests.actor.messaging.any_message import SHAPES, classes, damaged, messages, plain, typed_form
 from tests.actor.messaging.cattrs_wire import CattrsWire
 from tests.actor.messaging.wire_messages import Colour, Everything, Leaf
 
-CLASSES = classes()
 CATTRS = CattrsWire()
 REFUSED = "refused"
 ENCODE_ERRORS = (ValueError, OverflowError)
@@ -84,8 +83,7 @@ def check_encoders_agree(codec: Codec, cls: type, examples: settings) -> None:
     check()
 
 
-@pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
-def test_codec_and_cattrs_agree_on_valid_messages(cls: type) -> None:
+def check_round_trip(cls: type) -> None:
     @few
     @given(messages(cls))
     def check(value: Any) -> None:
@@ -96,14 +94,19 @@ def test_codec_and_cattrs_agree_on_valid_messages(cls: type) -> None:
     check()
 
 
-@pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
-def test_codec_and_cattrs_agree_when_decoding_mutated_messages(cls: type) -> None:
+@pytest.mark.parametrize("cls", SHAPES, ids=lambda cls: cls.__name__)
+def test_codec_and_cattrs_agree_on_every_shape_of_field(cls: type) -> None:
+    check_round_trip(cls)
     check_decoders_agree(wire._codec, cls, few)
-
-
-@pytest.mark.parametrize("cls", CLASSES, ids=lambda cls: cls.__name__)
-def test_codec_and_cattrs_agree_when_encoding_mutated_messages(cls: type) -> None:
     check_encoders_agree(wire._codec, cls, few)
+
+
+@pytest.mark.system
+def test_codec_and_cattrs_agree_on_every_message_of_the_package() -> None:
+    found = [cls for cls in classes() if cls not in SHAPES]
+    assert len(found) > 100
+    for cls in found:
+        test_codec_and_cattrs_agree_on_every_shape_of_field(cls)
 
 
 # -- the comparison can fail ------------------------------------------------------------------
@@ -129,6 +132,7 @@ many = settings(few, max_examples=1000, phases=[Phase.generate], database=None)
         *[(kind, check_encoders_agree) for kind in ("int", "bool", "bytes", "Colour", "Leaf")],
     ],
 )
+@pytest.mark.system
 def test_differential_test_detects_a_missing_type_check(
     forgotten: str, agree: Agree, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -146,6 +150,7 @@ def test_differential_test_detects_a_missing_type_check(
         agree(Codec(), Guarded, many)
 
 
+@pytest.mark.system
 def test_differential_test_detects_a_wrong_conversion(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(codecs, "as_float", lambda _, value: value)
     with pytest.raises(AssertionError):

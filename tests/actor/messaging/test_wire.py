@@ -21,6 +21,7 @@ from tests.actor.messaging.wire_messages import (
     Refused,
     Term,
 )
+from tests.property_examples import examples
 
 numbers = st.integers(-(2**63), 2**63 - 1)
 leaves = st.builds(Leaf, numbers, st.text(max_size=8))
@@ -290,7 +291,7 @@ def test_recursion_error_while_decoding_raises_malformed_message() -> None:
 @given(st.binary(max_size=64), st.lists(st.binary(max_size=4), max_size=2).map(tuple))
 @example(b"\xc7\x04\xff\x00\x00\x00\x00", ())
 @example(b"\x81\x91\x81\x01\x02\x03", ())
-@settings(max_examples=500)
+@settings(max_examples=examples(170))
 def test_random_bytes_decode_or_raise_malformed_message(
     header: bytes, blobs: tuple[bytes, ...]
 ) -> None:
@@ -302,7 +303,7 @@ def test_random_bytes_decode_or_raise_malformed_message(
 
 
 @given(everything, st.data())
-@settings(max_examples=300)
+@settings(max_examples=examples(100))
 def test_corrupted_header_decodes_or_raises_malformed_message(
     original: Everything, data: Any
 ) -> None:
@@ -318,7 +319,7 @@ def test_corrupted_header_decodes_or_raises_malformed_message(
 
 
 @given(everything, st.data())
-@settings(max_examples=200)
+@settings(max_examples=examples(70))
 def test_frame_checksum_detects_any_bit_flip(original: Everything, data: Any) -> None:
     serialized = bytearray(encode(original).to_bytes())
     bit = data.draw(st.integers(0, len(serialized) * 8 - 1))

@@ -39,6 +39,7 @@ def flood(library: str, sock: socket.socket) -> bytes:
     return buffer.raw[:size]
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_empty_tls_records_do_not_starve_the_loop() -> None:

@@ -20,6 +20,7 @@ from kube_actors.actor.tcp.handshake import Hello
 from kube_actors.actor.tcp.schema import schema_digests
 from tests.actor.messaging.wire_messages import Leaf, Node
 from tests.actor.tcp.worlds import PATIENT, Certificates, End, answer_of, process, until
+from tests.property_examples import examples
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 
@@ -169,8 +170,9 @@ async def test_schema_mismatch_is_rejected_and_logged_once_on_each_side(
         assert len(logged) <= 2, logged
 
 
+@pytest.mark.system
 @settings(
-    max_examples=25,
+    max_examples=examples(25),
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
     deadline=None,
 )

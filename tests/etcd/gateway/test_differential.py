@@ -11,7 +11,7 @@ import pytest
 from tests.etcd.json_client import JsonClient, b64, json_world
 from tests.etcd.real_etcd import real_etcd
 
-pytestmark = pytest.mark.real_time
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
 
 A, B, NAME = b64("a"), b64("b"), b64("name")
 LEADER = {"name": NAME, "key": b64("name/1a"), "rev": 9, "lease": 26}

@@ -75,6 +75,7 @@ async def test_driver_applies_timer_changes_and_reports_rejected_requests(tmp_pa
             await client.request(2, "read", timeout_s=0.01)
 
 
+@pytest.mark.system
 def test_lab_serve_answers_lab_request(tmp_path):
     group = ["--node", "1", "--peers", f"127.0.0.1:{free_ports(1)[0]}"]
     command = [sys.executable, "-m", "kube_actors", "lab", "serve", "abd", *group]

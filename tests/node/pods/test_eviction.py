@@ -89,6 +89,7 @@ def doing(name: str, script: str, **spec: Any) -> Any:
     return pod(name, container(command=command, volumeMounts=mounts), volumes=volumes, **spec)
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize(
@@ -136,6 +137,7 @@ def test_a_soft_threshold_needs_its_grace_period(periods: str) -> None:
         Cluster(1, [NodeSpec(eviction_soft="pid.available<1", eviction_soft_grace_period=periods)])
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_a_soft_threshold_evicts_when_it_has_lasted_and_leaves_time_to_end(

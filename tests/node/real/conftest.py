@@ -36,6 +36,16 @@ CNI = """{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", 
 "ipam": {"type": "host-local", "subnet": "10.88.0.0/16", "dataDir": "/run/cni"}}]}"""
 
 
+def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
+    """Leave out the modes to which a test that is marked ``only_with`` does not apply."""
+
+    def applies(item: pytest.Function) -> bool:
+        marker = item.get_closest_marker("only_with")
+        return not marker or bool({*marker.args} & {*item.callspec.params["mode"].split()})
+
+    items[:] = filter(applies, items)
+
+
 @pytest.fixture(scope="module")
 def mode() -> str:
     return "process namespaces"

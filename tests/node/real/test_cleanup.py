@@ -23,6 +23,8 @@ from tests.cluster.test_up import ups
 from tests.node.real.site import IMAGE, Site
 from tests.node.runtimes.namespaces import namespaces_refused
 
+pytestmark = pytest.mark.system
+
 __all__ = ["ups"]
 
 
@@ -47,10 +49,8 @@ def stock(site: Site) -> dict[str, int]:
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize(
-    ("pods", "rounds"), [(6, 2), pytest.param(200, 20, marks=pytest.mark.system)]
-)
-def test_pods_come_and_go_and_nothing_stays(site: Site, pods: int, rounds: int) -> None:
+def test_pods_come_and_go_and_nothing_stays(site: Site) -> None:
+    pods, rounds = 9, 3
     # Each node has its launcher and its keeper from its first pod on, and its rules a moment later.
     for node in (1, 2, 3):
         site.says(

@@ -15,6 +15,8 @@ from kube_actors.node.runtimes.process.sandbox.bundle import oci_program, oci_ve
 from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_contract import MODES, VOLUME
 
+pytestmark = pytest.mark.system
+
 SLEEPERS = "ps -o args | grep -oE '(777|888)$'"
 
 

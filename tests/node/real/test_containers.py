@@ -7,6 +7,8 @@ import pytest
 from kube_actors.api import StatusError
 from tests.node.real.site import SERVE, Site, box
 
+pytestmark = pytest.mark.system
+
 
 def state(pod: dict, field: str = "containerStatuses") -> dict:
     return (pod["status"].get(field) or [{"restartCount": 0, "state": {}}])[-1]

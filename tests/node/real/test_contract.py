@@ -18,6 +18,8 @@ from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_network import node_address
 from tests.programs import KUBECTL
 
+pytestmark = pytest.mark.system
+
 CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
 MODES = (
     [CHOSEN]
@@ -71,9 +73,8 @@ def test_it_gives_up_what_it_says_and_so_does_a_command_in_it(site: Site) -> Non
     assert site.says(STATUS.format("NoNewPrivs") + "; touch /x && echo rw") == "0 rw"
 
 
+@pytest.mark.only_with("cri")
 def test_an_engine_applies_the_seccomp_profile_cgroup_parent_and_oom_score(site: Site) -> None:
-    if not site.mode.startswith("cri"):
-        pytest.skip("only a CRI engine is given these")
     (profiles := site.cluster.cluster._files / "nodes/node-1/seccomp").mkdir()
     (profiles / "no-mkdir").write_text(
         '{"defaultAction": "SCMP_ACT_ALLOW",'
@@ -150,9 +151,8 @@ def test_a_mount_that_is_left_behind_loses_nothing(site: Site, tmp_path: Path) -
         site.comes(lambda: "out of the pod" in str(site.events("NotEnforced")), True)
 
 
+@pytest.mark.only_with("cri")
 def test_a_sandbox_that_dies_is_made_anew(site: Site) -> None:
-    if "cri" not in site.mode:
-        pytest.skip("only an engine has sandboxes of its own")
     first = orjson.dumps(box("i", "echo x >> /v/runs", VOLUME)).decode()
     spec = (
         f"restartPolicy: Always, initContainers: [{first}], volumes: [{{name: v, emptyDir: {{}}}}]"
@@ -265,9 +265,8 @@ def test_a_program_attaches_to_it_and_connects_to_its_port(site: Site) -> None:
     site.cluster.run(talk)
 
 
+@pytest.mark.only_with("cri", "namespaces")
 def test_a_port_is_forwarded_to_its_own_loopback(site: Site) -> None:
-    if site.mode.endswith("loopback") and "cri" not in site.mode:
-        pytest.skip("its loopback is the machine's")
     probe = "readinessProbe: {exec: {command: [busybox, test, -e, /tmp/p]}, periodSeconds: 1}"
     script = "httpd -p 127.0.0.1:8080 -h /tmp; seq 200000 >/tmp/q; mv /tmp/q /tmp/p; exec sleep 999"
     site.running("a", script, probe)
@@ -391,9 +390,8 @@ def test_what_cannot_start_says_why_and_what_is_large_or_deep_does_no_harm(site:
     assert (site.ended("b")["exitCode"], site.log("b")) == (0, "80000")
 
 
+@pytest.mark.only_with("namespaces")
 def test_many_rules_reach_the_kernel(site: Site) -> None:
-    if "namespaces" not in site.mode:
-        pytest.skip("there are no rules on loopback")
     ports = [{"name": f"p{n}", "port": n, "targetPort": 80} for n in range(1, 101)]
     blocks = [{"ipBlock": {"cidr": f"{n}.0.0.0/8"}} for n in range(201, 241)]
     site.make(

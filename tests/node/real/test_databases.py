@@ -1,8 +1,7 @@
-"""Real databases under faults, in real time. Each test needs its programs on the PATH."""
+"""Real databases under faults, in real time."""
 
 import json
 import os
-import shutil
 from base64 import b64encode
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from kube_actors import Cluster, Timings
 from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from tests.polling import NotYet, eventually
+from tests.programs import find_program
 
 pytestmark = [
     pytest.mark.anyio,
@@ -111,7 +111,7 @@ def _poll_slowly(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def program(name: str) -> Path:
-    return Path(shutil.which(name) or pytest.skip(f"{name} is not installed"))
+    return Path(find_program(name) or pytest.skip(f"{name} is not installed"))
 
 
 async def request(cluster: Cluster, pod: str, port: int, path: str, body: str = "") -> str:

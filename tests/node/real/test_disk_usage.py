@@ -5,6 +5,8 @@ import pytest
 from tests.node.real.site import IMAGE, Site
 from tests.node.real.test_contract import MODES, VOLUME
 
+pytestmark = pytest.mark.system
+
 FILL = "head -c 3000000 /dev/urandom >%s; exec sleep 999"
 LIMIT = "resources: {limits: {ephemeral-storage: %s}}"
 EMPTY = "volumes: [{name: v, emptyDir: {sizeLimit: %s}}]"

@@ -8,6 +8,8 @@ from kube_actors.api import ipv6_counterpart
 from tests.node.real.site import Site
 from tests.node.real.test_network import WEB, node_address
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(scope="module")
 def mode() -> str:

@@ -8,6 +8,8 @@ import pytest
 from tests.node.real.site import SERVE, Site, box
 from tests.node.real.test_network import ASK, ECHO, node_address
 
+pytestmark = pytest.mark.system
+
 OWNER = "kubernetes.io/service-name"
 MIRROR = """exec python -c "import http.server as h
 class H(h.BaseHTTPRequestHandler):
@@ -183,7 +185,6 @@ def test_the_api_passes_every_method_on_to_pods_and_services(site: Site) -> None
                 )
 
 
-@pytest.mark.system
 def test_a_hundred_services_get_their_endpoints(site: Site) -> None:
     address, names = site.running("a")["status"]["podIP"], [f"s{n}" for n in range(100)]
     for name in names:

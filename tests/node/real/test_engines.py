@@ -11,6 +11,8 @@ import pytest
 from tests.node.real import test_contract, test_disk_usage
 from tests.node.real.test_contract import CHOSEN
 
+pytestmark = pytest.mark.system
+
 APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"
 FURNISHED = """ip link set lo up; for d in /run /var/lib; do mount -t tmpfs x $d; done
 mount --make-rshared /; "$@"; exit $?"""
@@ -22,7 +24,7 @@ NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 @pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
 @pytest.mark.parametrize(
     "suite",
-    [pytest.param(test_contract, marks=pytest.mark.system), test_disk_usage],
+    [test_contract, test_disk_usage],
     ids=["contract", "stock"],
 )
 def test_the_contract_with_containerd_and_without_root(
@@ -40,8 +42,11 @@ def test_the_contract_with_containerd_and_without_root(
         "-q",
         "-p",
         "no:cacheprovider",
+        "-m",
+        "not soak",
         f"--basetemp={tmp_path}/t",
     )
-    env = os.environ | {"KUBE_ACTORS_TEST_MODE": chosen}
+    # Without root, the tests that need it skip.
+    env = os.environ | {"KUBE_ACTORS_TEST_MODE": chosen} | ({} if "cri" in chosen else {"CI": ""})
     done = subprocess.run([*around, *again], env=env, capture_output=True, text=True, check=False)
     assert (done.returncode, " passed" in done.stdout) == (0, True), done.stdout + done.stderr

@@ -13,6 +13,8 @@ from kube_actors.machine.skipping import skipping_obstacle
 from kube_actors.node.runtimes.process.disks import disks_unavailable
 from tests.node.real.site import SERVE, Site
 
+pytestmark = pytest.mark.system
+
 API = "timeout 2 nc $KUBERNETES_SERVICE_HOST 443 -e echo -n && echo reached || echo lost"
 VOLUME = "volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]"
 MOUNT = "volumeMounts: [{name: data, mountPath: /data}]"

@@ -18,6 +18,8 @@ from kube_actors.network import ClusterNetwork, NodeNetwork, NoNetwork, tether
 from kube_actors.network.tools import find_tools
 from tests.node.runtimes.namespaces import namespaces_refused
 
+pytestmark = pytest.mark.system
+
 ROOT = Path(__file__).parents[3]
 PORT = 4000
 FORGER = """

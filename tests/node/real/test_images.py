@@ -27,6 +27,8 @@ from kube_actors.node.images.layers import Allowance, unpack
 from tests.node.real.archives import busybox, digest, layout, saved, tar
 from tests.node.real.site import Site
 
+pytestmark = pytest.mark.system
+
 LAYER = tar(("a", b"1"))
 
 

@@ -12,6 +12,8 @@ from tests.node.real.site import Site
 from tests.node.real.test_contract import test_the_demos_application_runs  # noqa: F401
 from tests.node.real.test_network import WEB, node_address
 
+pytestmark = pytest.mark.system
+
 ASK_THE_API = """python -c "from kubernetes import client, config; config.load_incluster_config()
 print(client.VersionApi().get_code().major)" """
 

@@ -11,6 +11,8 @@ from kube_actors.api import Kind, Object, StatusError
 from tests.apiserver.samples import sample
 from tests.node.real.site import Site, parsed
 
+pytestmark = pytest.mark.system
+
 VERBS = {"create", "get", "list", "watch", "update", "patch", "delete", "deletecollection"}
 # Each kind with a change beside that of its labels; # is 1 in a patch, and 2 in a replacement.
 CHANGES = {

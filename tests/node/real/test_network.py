@@ -10,6 +10,8 @@ import pytest
 from kube_actors.network.cluster_network import batched
 from tests.node.real.site import SERVE, Site
 
+pytestmark = pytest.mark.system
+
 WEB = "selector: {app: web}, ports: [{port: 80}]"
 
 

@@ -14,6 +14,8 @@ from tests.clients.test_websockets import opened
 from tests.node.real.site import IMAGE, Site, box, parsed
 from tests.node.real.test_containers import state
 
+pytestmark = pytest.mark.system
+
 HEALTHY = """exec python -uc "import grpc, concurrent.futures as f
 check = grpc.unary_unary_rpc_method_handler(lambda *_: print('asked') or bytes([8, 1]))
 health = grpc.method_handlers_generic_handler('grpc.health.v1.Health', {'Check': check})

@@ -10,6 +10,8 @@ from kube_actors.node.runtimes.process.cgroups import find_parents
 from tests.node.real.site import Site, box, parsed
 from tests.node.whole import condition
 
+pytestmark = pytest.mark.system
+
 IDLE = "exec sleep 999"
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from tests.node.real.site import Site, box
 
+pytestmark = pytest.mark.system
+
 SHARES = "shareProcessNamespace: true"
 TRACES = "securityContext: {capabilities: {add: [SYS_PTRACE]}}"
 
@@ -59,12 +61,11 @@ def test_a_container_ends_with_its_program_and_takes_along_what_that_began(site:
     site.comes(lambda: site.exec("a", "ps | grep -c '[5]55'", "other"), "0")
 
 
+@pytest.mark.only_with("runc", "crun")
 @pytest.mark.parametrize("image", ["pause", "kube-actors/web:1"])
 def test_among_images_one_that_stands_in_has_the_machines_programs_and_nothing_else(
     site: Site, image: str
 ) -> None:
-    if site.mode.startswith("process"):
-        pytest.skip("there every container has all")
     probe = "readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}" * (image != "pause")
     site.running("a", "", f"image: '{image}', command: null, {probe}")
     with ExitStack() as stack:
@@ -78,10 +79,9 @@ def test_among_images_one_that_stands_in_has_the_machines_programs_and_nothing_e
         assert site.exec("a", script) == "tried"
 
 
+@pytest.mark.only_with("runc", "crun")
 def test_a_command_is_not_run_on_the_machines_files_by_naming_an_image_that_stands_in(
     site: Site,
 ) -> None:
-    if site.mode.startswith("process"):
-        pytest.skip("there every container has them")
     site.pod("a", "true", "image: pause, imagePullPolicy: Never")
     site.wait("pod/a", lambda pod: "ErrImageNeverPull" in str(pod["status"]))

@@ -1,6 +1,10 @@
 """Statuses and events say what a real kubelet (1.34, on containerd) said of the same pods."""
 
+import pytest
+
 from tests.node.real.site import Site, box
+
+pytestmark = pytest.mark.system
 
 
 def test_a_status_names_its_mounts_and_an_event_its_sort_of_container(site: Site) -> None:

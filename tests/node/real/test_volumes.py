@@ -7,6 +7,8 @@ from kube_actors.api import StatusError
 from tests.apiserver.admission.test_trust_bundles import ROOT
 from tests.node.real.site import Site, box
 
+pytestmark = pytest.mark.system
+
 MOUNT = "volumeMounts: [{name: v, mountPath: /v}, {name: v, mountPath: /again}]"
 WHO = pytest.mark.parametrize("uid", [0, 1000])
 FORMS = pytest.mark.parametrize("projected", [False, True])

@@ -25,7 +25,7 @@ from kube_actors.node.serving import written_in
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 from tests.node.runtimes.test_sandboxes import said, volume
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 NAME = f"kube-actors-test-{os.getpid()}"
 DIRECTORIES = ["/etc", "/etc/app", "/home", "/opt", "/usr/local/bin", "/var/log", "/var/tmp"]
 WRITE = f"for d in {' '.join(DIRECTORIES)}; do mkdir $d/{NAME} 2>&- && echo $d; done"

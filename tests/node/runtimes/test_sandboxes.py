@@ -21,7 +21,7 @@ from kube_actors.node.runtimes.process.sandbox.isolation import _warn_once
 from tests.node.runtimes.namespaces import namespaces_refused
 from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 
 
 @pytest.fixture(params=["auto", "none"])

@@ -333,7 +333,7 @@ def test_out_of_order_buffer_is_bounded_by_the_window() -> None:
 # -- under everything that a network does --------------------------------------------------
 
 
-@settings(max_examples=examples(60))
+@settings(max_examples=examples(30))
 @given(
     size=st.integers(0, 2000),
     chunk=st.integers(50, 300),

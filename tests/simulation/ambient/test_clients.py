@@ -46,6 +46,7 @@ async def web(_: Any) -> None:
     await listener.serve(respond)
 
 
+@pytest.mark.system
 @pytest.mark.virtual_time(backend=["asyncio", "trio"], check=True)
 async def test_httpx_reaches_a_service_until_its_node_dies() -> None:
     async with Cluster(1, 1, images={"web": web}) as cluster, httpx.AsyncClient() as http:
@@ -59,6 +60,7 @@ async def test_httpx_reaches_a_service_until_its_node_dies() -> None:
             socket.getaddrinfo("shop.invalid", 80)
 
 
+@pytest.mark.system
 @pytest.mark.virtual_time(backend=["asyncio", "trio"])
 @pytest.mark.filterwarnings("ignore:Kubernetes version")
 async def test_kr8s_reaches_the_api_through_the_kubeconfig(tmp_path: Path) -> None:
@@ -70,6 +72,7 @@ async def test_kr8s_reaches_the_api_through_the_kubeconfig(tmp_path: Path) -> No
             assert await remote.get("nodes", "node-1")
 
 
+@pytest.mark.system
 @pytest.mark.virtual_time(check=True)
 async def test_kubernetes_asyncio_gets_watch_events_and_aiohttp_reaches_a_service() -> None:
     async with Cluster(1, 1, images={"web": web}) as cluster:

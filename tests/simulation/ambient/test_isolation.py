@@ -76,6 +76,7 @@ def config_map(name: str) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
 
 
+@pytest.mark.system
 def test_rerun_on_the_same_data_dir_keeps_objects_and_generates_new_uids(
     run: Any, tmp_path: Path
 ) -> None:

@@ -32,6 +32,7 @@ def _run(part: Part) -> Violations:
     return simulation.violations
 
 
+@pytest.mark.system
 def test_object_that_outlives_its_namespace_is_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
     assert _run(_create_and_delete_namespace).first == {}
 

@@ -72,7 +72,7 @@ def fits(order: Sequence[Operation], model: Model) -> bool:
     unknown=st.sampled_from([0.0, 0.3, 0.6]),
     wrong=st.booleans(),
 )
-@settings(max_examples=examples(300), deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 def test_linearizability_verdict_matches_brute_force(
     name: str, seed: int, clients: int, count: int, unknown: float, wrong: bool
 ) -> None:

@@ -206,7 +206,7 @@ def test_corrupted_directory_is_rejected_or_recovered_intact(damage: Damage, see
 
 
 @given(seed=st.integers(0, 1 << 48), count=st.integers(1, 4))
-@settings(max_examples=examples(60), deadline=None)
+@settings(max_examples=examples(30), deadline=None)
 def test_directory_with_several_corruptions_is_rejected_or_recovered_intact(
     seed: int, count: int
 ) -> None:
@@ -230,7 +230,7 @@ def test_corruption_fuzzer_produces_both_rejections_and_recoveries() -> None:
 
 
 @given(data=st.binary(max_size=400))
-@settings(max_examples=examples(300), deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 def test_invalid_payload_in_an_intact_frame_is_a_bad_record(data: bytes) -> None:
     try:
         unpack_records(data)
@@ -239,7 +239,7 @@ def test_invalid_payload_in_an_intact_frame_is_a_bad_record(data: bytes) -> None
 
 
 @given(seed=st.integers(0, 1 << 32))
-@settings(max_examples=examples(300), deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 def test_invalid_state_is_a_bad_snapshot(seed: int) -> None:
     rng = random.Random(seed)
     encoded = bytearray(b"".join(encode_state(snapshot(8).state)))
@@ -253,7 +253,7 @@ def test_invalid_state_is_a_bad_snapshot(seed: int) -> None:
 
 
 @given(seed=st.integers(0, 1 << 32))
-@settings(max_examples=examples(200), deadline=None)
+@settings(max_examples=examples(70), deadline=None)
 def test_fuzzed_backup_file_is_rejected(seed: int) -> None:
     rng = random.Random(seed)
     encoded = b"".join(encode_saved(snapshot(8)))

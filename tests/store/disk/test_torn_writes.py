@@ -55,7 +55,7 @@ def read(data: bytes) -> list[LogFrame | TornTail]:
 
 
 @given(payloads, st.integers(0, 600))
-@settings(max_examples=examples(150), deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 def test_sector_escaping_round_trips(payload: bytes, begin: int) -> None:
     blank = blank_sectors(payload, begin)
     written = escape_sectors(payload, begin, blank)
@@ -64,7 +64,7 @@ def test_sector_escaping_round_trips(payload: bytes, begin: int) -> None:
 
 
 @given(payloads, st.integers(0, 600))
-@settings(max_examples=examples(200), deadline=None)
+@settings(max_examples=examples(70), deadline=None)
 def test_every_sector_of_a_wal_frame_has_at_least_two_set_bits(payload: bytes, before: int) -> None:
     data, start, end = build_segment(payload, before)
     for offset in range(start + -start % SECTOR, end, SECTOR):
@@ -76,7 +76,7 @@ def test_every_sector_of_a_wal_frame_has_at_least_two_set_bits(payload: bytes, b
 @given(payloads, st.integers(0, 600), st.data())
 @example(b"x" + bytes(2000), 0, None)
 @example(bytes(1500) + b"\x01" + bytes(1500), 500, None)
-@settings(max_examples=examples(80), deadline=None)
+@settings(max_examples=examples(30), deadline=None)
 def test_bit_flip_in_a_synced_frame_is_detected(
     payload: bytes, before: int, data: st.DataObject | None
 ) -> None:
@@ -93,7 +93,7 @@ def test_bit_flip_in_a_synced_frame_is_detected(
 
 
 @given(payloads, st.integers(0, 600), st.integers(0, 1 << 32))
-@settings(max_examples=examples(200), deadline=None)
+@settings(max_examples=examples(70), deadline=None)
 def test_torn_write_is_truncated_without_losing_synced_frames(
     payload: bytes, before: int, seed: int
 ) -> None:

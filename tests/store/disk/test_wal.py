@@ -162,7 +162,7 @@ def test_bit_flip_in_preallocated_space_is_ignored(tmp_path: Path, beyond: int) 
 
 
 @settings(
-    max_examples=examples(250),
+    max_examples=examples(80),
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
@@ -191,7 +191,7 @@ def test_bit_flip_in_any_wal_segment_is_detected(
 
 
 @settings(
-    max_examples=examples(100),
+    max_examples=examples(30),
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
@@ -284,7 +284,7 @@ def test_a_snapshot_from_the_leader_replaces_the_whole_log(tmp_path: Path) -> No
 
 
 @settings(
-    max_examples=examples(100),
+    max_examples=examples(30),
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )

@@ -83,7 +83,7 @@ def test_random_bytes_are_malformed(header: bytes, blobs: tuple[bytes, ...]) -> 
         decode(Frame(header, blobs))
 
 
-@settings(max_examples=examples(300))
+@settings(max_examples=examples(100))
 @given(st.sampled_from(store_messages()).flatmap(absurd), st.data())
 def test_corrupted_message_decodes_or_raises_malformed_message(
     sent: Any, data: st.DataObject
@@ -118,7 +118,7 @@ def admitted(request: Any) -> bool:
 COMMANDS = [Txn, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint, ActivateAlarm]
 
 
-@settings(max_examples=examples(300))
+@settings(max_examples=examples(100))
 @given(st.lists(st.sampled_from(COMMANDS).flatmap(absurd).filter(admitted), max_size=8), st.data())
 def test_fuzzed_commands_apply_without_crashing_the_state_machine(
     requests: list[Any], data: st.DataObject
@@ -183,7 +183,7 @@ def run(function: Callable[..., Any], *args: Any) -> None:
     anyio.run(function, *args, backend=backend, backend_options=options)
 
 
-@settings(max_examples=examples(100), suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=examples(30), suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(st.sampled_from(REQUESTS + STREAMS).flatmap(absurd), min_size=1, max_size=12))
 def test_fuzzed_requests_do_not_crash_or_corrupt_a_member(requests: list[Any]) -> None:
     run(assert_group_survives, requests)

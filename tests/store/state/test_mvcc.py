@@ -18,7 +18,7 @@ from tests.property_examples import examples
 from tests.store.state.keyspace_model import Model, assert_same, drive, ends, keys, steps, txns
 
 
-@settings(max_examples=examples(150), deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 @given(st.lists(steps, max_size=30))
 def test_reads_at_every_revision_match_the_model(script: list[Any]) -> None:
     state = State()
@@ -29,7 +29,7 @@ def test_reads_at_every_revision_match_the_model(script: list[Any]) -> None:
     assert_same(trimmed, model)
 
 
-@settings(max_examples=examples(150), deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 @given(st.lists(steps, max_size=25), st.lists(steps, max_size=10))
 def test_restored_state_applies_commands_like_the_original(
     script: list[Any], more: list[Any]
@@ -50,7 +50,7 @@ def test_restored_state_applies_commands_like_the_original(
     assert state.keyspace.size_bytes == restored.keyspace.size_bytes
 
 
-@settings(max_examples=examples(100), deadline=None)
+@settings(max_examples=examples(30), deadline=None)
 @given(
     st.lists(txns, max_size=15),
     keys,

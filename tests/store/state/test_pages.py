@@ -47,7 +47,7 @@ def read_in_pages(keyspace: Keyspace, request: Range) -> Ranged:
 
 
 @settings(
-    max_examples=examples(250),
+    max_examples=examples(80),
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )

@@ -21,7 +21,7 @@ from tests.node.runtimes.programs.pods import (
     termination,
 )
 
-pytestmark = needs_linux
+pytestmark = [needs_linux, pytest.mark.system]
 
 SOURCES = {
     "show.py": "import os, sys; print(*sys.argv[1:], os.environ['COLOR'])",

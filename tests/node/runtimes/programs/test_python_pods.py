@@ -69,6 +69,7 @@ def after_fault(directory, fault, data, seed=0):
     return simulate(main, seed=seed)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("data", [CLAIMED, None], ids=["claim", "emptyDir"])
 def test_power_cut_loses_unsynced_writes_by_seed(tmp_path, data):
     cut = partial(after_fault, tmp_path, lambda faults: faults.kill("node/node-1", for_s=5), data)
