@@ -44,7 +44,16 @@ Correct runs of a whole cluster need a few hundred.
 CANCELLED_MIN = 100
 """The number of timers from which cancelled ones are removed from the heap."""
 
-EXEMPT = {"asyncio", "trio", "logging", "selectors", "threading", "_pytest", "pytest_timeout"}
+EXEMPT = {
+    "asyncio",
+    "trio",
+    "logging",
+    "selectors",
+    "subprocess",
+    "threading",
+    "_pytest",
+    "pytest_timeout",
+}
 """Packages that may read the machine's clock, because that does not affect the run."""
 
 _EPOCH_S = 1_767_225_600.0

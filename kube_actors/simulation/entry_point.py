@@ -47,7 +47,7 @@ def run(
 
     Raises:
         Nondeterminism: On virtual time, the program did what cannot follow the run, such as
-            starting a process. It is a RuntimeError.
+            starting a second event loop. It is a RuntimeError.
         Livelock: On virtual time, the program keeps running without ever waiting for a timer.
         RuntimeError: An event loop is running in this thread, as in a notebook.
         TypeError: ``main`` is not a function, or ``seed`` is not an integer.

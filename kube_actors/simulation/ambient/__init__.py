@@ -1,9 +1,9 @@
 """Makes ordinary code in this process follow a deterministic run.
 
 ``Ambient`` gives the run's threads virtual clocks, seeded entropy and simulated sockets, however
-they imported them, and rejects what cannot follow. Other threads keep the real ones, and everything
-is restored when the run ends. C extensions that call the operating system themselves are not
-covered; a ``Trace`` finds where two runs of one seed differ.
+they imported them, and notes or rejects what cannot follow. Other threads keep the real ones, and
+everything is restored when the run ends. C extensions that call the operating system themselves are
+not covered; a ``Trace`` finds where two runs of one seed differ.
 """
 
 from kube_actors.simulation.ambient.environment import Ambient

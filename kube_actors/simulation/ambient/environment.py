@@ -48,6 +48,9 @@ class _AsyncioClock:
     def wake_at(self, when_s: float) -> None:
         self._loop.call_at(when_s, bool)
 
+    def is_idle(self) -> bool:
+        return not self._loop._ready
+
 
 class _TrioClock:
     def __init__(self) -> None:
@@ -66,6 +69,10 @@ class _TrioClock:
     def wake_at(self, when_s: float) -> None:
         with suppress(RuntimeError):  # trio is shutting down.
             trio.lowlevel.spawn_system_task(trio.sleep_until, when_s)
+
+    def is_idle(self) -> bool:
+        statistics = trio.lowlevel.current_statistics()
+        return not (statistics.tasks_runnable or statistics.run_sync_soon_queue_size)
 
 
 class _TrioSteps(trio.abc.Instrument):
@@ -118,6 +125,7 @@ class Ambient:
     def install(self, backend: str) -> Interceptions:
         """Install the patches from inside the event loop; return a context that undoes them."""
         clock = _TrioClock() if backend == "trio" else _AsyncioClock()
+        self._is_idle = clock.is_idle
         run = self.state = Run(
             clock, self._seed, self._epoch_s, self._errors.append, has_threads=not self._hosting
         )
@@ -139,7 +147,9 @@ class Ambient:
         run.clock_reads = 0
         if run.scheduler.workers or run.scheduler.timers:
             try:
-                run.scheduler.turn()
+                has_run = run.scheduler.turn()
+                if run.children.awaited and not has_run:
+                    run.children.wait(self._is_idle)
             except BaseException as error:
                 if not trio.lowlevel.in_trio_run():
                     raise

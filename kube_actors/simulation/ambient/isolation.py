@@ -1,7 +1,13 @@
-"""Rejects what cannot follow a run: other processes, real timers and further event loops."""
+"""Handles what cannot follow a run.
+
+Child processes and real timers work, with a note. Process pools, TLS on a blocking socket and
+further event loops are rejected.
+"""
 
 import asyncio
+import multiprocessing.connection
 import multiprocessing.process
+import multiprocessing.queues
 import os
 import signal
 import ssl
@@ -11,47 +17,79 @@ from typing import Any, Final
 
 import trio
 
-from kube_actors.simulation.ambient.interception import Function, Interceptions, importing, outside
+from kube_actors.simulation.ambient.interception import (
+    Function,
+    Interceptions,
+    frames,
+    importing,
+    module_of,
+    outside,
+)
 from kube_actors.simulation.ambient.state import Run
 
-_PROCESS: Final = "it starts a process", "start it before the run, or run it as a pod"
-_TIMER: Final = "it sets a timer of the operating system", "use the event loop's timeouts"
 _LOOP: Final = "it runs a second event loop", "await the coroutine, or use the async client"
 _TLS: Final = "it starts TLS on a blocking socket", "use an async client, or run it as a pod"
 _REJECTED: Final = (
-    (subprocess.Popen, "_execute_child", _PROCESS),
-    (multiprocessing.process.BaseProcess, "start", _PROCESS),
-    *(
-        (os, name, _PROCESS)
-        for name in ("fork", "forkpty", "posix_spawn", "posix_spawnp", "system")
-    ),
-    (signal, "alarm", _TIMER),
-    (signal, "setitimer", _TIMER),
     (ssl.SSLContext, "wrap_socket", _TLS),
     (asyncio.events, "new_event_loop", _LOOP),
     (asyncio, "new_event_loop", _LOOP),
     (trio._core._run, "setup_runner", _LOOP),
 )
+_STARTS: Final = (
+    (subprocess.Popen, "_execute_child"),
+    (multiprocessing.process.BaseProcess, "start"),
+    *((os, name) for name in ("fork", "forkpty", "posix_spawn", "posix_spawnp", "system")),
+)
+_ON_REAL_TIME: Final = (
+    (subprocess.Popen, "communicate"),
+    (subprocess.Popen, "wait"),
+    (multiprocessing.connection, "wait"),
+    (multiprocessing.queues.Queue, "_start_thread"),
+)
+_POOLS: Final = ("multiprocessing.pool", "multiprocessing.managers", "concurrent.futures.process")
+"""Their threads would wait for pipes without ever letting the run's other threads proceed."""
+
+
+def _call_outside(_: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
+    with outside():
+        return real(*args, **kwargs)
 
 
 def _reject(
     reason_and_remedy: tuple[str, str], run: Run, real: Function, *args: Any, **kwargs: Any
 ) -> Any:
+    # A library may inspect the machine on import, as it could have done before the run.
     if not importing():
         run.refuse(*reason_and_remedy)
-    # A library may inspect the machine on import, as it could have done before the run.
-    with outside():
-        return real(*args, **kwargs)
+    return _call_outside(run, real, *args, **kwargs)
 
 
-def _wait_for_process(_: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
-    with outside():
-        return real(*args, **kwargs)
+def _start_process(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
+    if not importing():
+        if any(module_of(frame) in _POOLS for frame in frames()):
+            run.refuse("it starts a process pool", "use threads, or subprocess.run")
+        run.note(
+            "it starts a process",
+            "that takes no virtual time, has the real clock and randomness, and cannot reach the "
+            "simulated cluster",
+        )
+        run.children.started()
+    return _call_outside(run, real, *args, **kwargs)
+
+
+def _set_timer(run: Run, real: Function, *args: Any) -> Any:
+    if not importing():
+        run.note("it sets a timer of the operating system", "that counts real time")
+    return _call_outside(run, real, *args)
 
 
 def install(patches: Interceptions) -> None:
-    """Intercept the rejected calls."""
+    """Intercept these calls."""
     for owner, name, reason_and_remedy in _REJECTED:
         patches.intercept(owner, name, partial(_reject, reason_and_remedy))
-    for name in ("communicate", "wait"):
-        patches.intercept(subprocess.Popen, name, _wait_for_process)
+    for owner, name in _STARTS:
+        patches.intercept(owner, name, _start_process)
+    for owner, name in _ON_REAL_TIME:
+        patches.intercept(owner, name, _call_outside)
+    for name in ("alarm", "setitimer"):
+        patches.intercept(signal, name, _set_timer)

@@ -4,9 +4,11 @@ import asyncio
 import inspect
 import itertools
 import socket
+import subprocess
 import sys
 from asyncio.selector_events import BaseSelectorEventLoop
 from collections.abc import Callable, Iterator
+from functools import partial
 from threading import get_ident
 from typing import Any
 
@@ -135,6 +137,42 @@ class OrderedLoop(SocketLoop, ShuffledLoop):
             task.set_name(f"Task-{hash(task) + 1}")
         return task
 
+    async def _make_subprocess_transport(self, protocol: Any, *args: Any, **options: Any) -> Any:
+        """Start a process whose exit the run polls for, in place of asyncio's child watcher."""
+        children = current_run().children
+        connected = self.create_future()
+        transport_class = vars(asyncio.unix_events)["_UnixSubprocessTransport"]
+        transport = transport_class(self, protocol, *args, waiter=connected, **options)
+        process: subprocess.Popen[bytes] = transport.get_extra_info("subprocess")
+
+        def reap() -> bool:
+            if process.poll() is not None:
+                transport._process_exited(process.returncode)
+            return process.returncode is not None
+
+        children.watch_exit(process, reap)
+        children.awaited[process] = partial(_is_awaited, transport, protocol)
+        try:
+            await connected
+        except BaseException:
+            transport.close()
+            raise
+        return transport
+
+    def _watch(self, events: int, file: Any, callback: Any, args: Any) -> asyncio.Handle:
+        children = current_run().children
+        if not children.owns(descriptor_of(file)):
+            return super()._watch(events, file, callback, args)
+        handle = asyncio.Handle(callback, args, self)
+        children.watch(descriptor_of(file), events, handle._run)
+        return handle
+
+    def _unwatch(self, events: int, file: Any) -> bool:
+        run = RUNS.get(get_ident())
+        if run and run.children.unwatch(descriptor_of(file), events):
+            return True
+        return super()._unwatch(events, file)
+
     def _write_to_self(self) -> None:
         # The run's other threads only run while the loop is awake.
         run = RUNS.get(get_ident())
@@ -152,6 +190,24 @@ class OrderedLoop(SocketLoop, ShuffledLoop):
             ordered += sorted(handles, key=self._random_key) if resumes else handles
         self._ready.clear()
         self._ready.extend(ordered)
+
+
+def _is_awaited(transport: Any, protocol: Any) -> bool:
+    """Check whether a task waits for a process: for its exit or output, or to send it more."""
+    if transport._finished:
+        return False
+    if not isinstance(protocol, asyncio.subprocess.SubprocessStreamProtocol):
+        return True
+    readers: list[Any] = [protocol.stdout, protocol.stderr]
+    # anyio waits for the exit on an event of its protocol.
+    events: list[Any] = [v for v in vars(protocol).values() if isinstance(v, asyncio.Event)]
+    waiters = [
+        *(waiter for event in events for waiter in event._waiters),
+        *(transport._exit_waiters or ()),
+        *vars(protocol).get("_drain_waiters", ()),
+        *(reader._waiter for reader in readers if reader),
+    ]
+    return any(waiter and not waiter.done() for waiter in waiters)
 
 
 def observe_steps(loop: Any, observe: Callable[[Any], None]) -> None:

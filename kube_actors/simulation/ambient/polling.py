@@ -9,7 +9,13 @@ from typing import Any
 import trio
 
 from kube_actors.machine.network import READABLE, WRITABLE
-from kube_actors.simulation.ambient.interception import Function, Interceptions, frames, module_of
+from kube_actors.simulation.ambient.interception import (
+    Function,
+    Interceptions,
+    frames,
+    module_of,
+    outside,
+)
 from kube_actors.simulation.ambient.sockets import SimulatedSocket
 from kube_actors.simulation.ambient.state import FIRST_DESCRIPTOR, Run
 
@@ -36,8 +42,14 @@ def _wait(run: Run, ready: Function, timeout_s: float | None) -> None:
     run.scheduler.wait(ready, timeout_s)
 
 
-def _select(run: Run, _: Function, reads: Any, writes: Any, __: Any, timeout_s: Any = None) -> Any:
+def _select(
+    run: Run, real: Function, reads: Any, writes: Any, errors: Any, timeout_s: Any = None
+) -> Any:
     """Simulate ``select.select``. The third list, of exceptional conditions, is always empty."""
+    reads, writes = [*reads], [*writes]
+    if (files := reads + writes) and all(run.children.owns(descriptor_of(f)) for f in files):
+        with outside():
+            return real(reads, writes, errors, timeout_s)
     readers = [(file, socket_of(run, file)) for file in reads]
     writers = [(file, socket_of(run, file)) for file in writes]
 
@@ -51,22 +63,38 @@ def _select(run: Run, _: Function, reads: Any, writes: Any, __: Any, timeout_s: 
 
 
 class _Poll:
-    def __init__(self, run: Run, _: Function) -> None:
+    def __init__(self, run: Run, real: Function) -> None:
         self._run = run
+        self._real = real
+        self._pipes: dict[int, int] = {}
         self._registered: dict[int, tuple[SimulatedSocket, int]] = {}
 
     def register(self, file: Any, events: int = READABLE | WRITABLE) -> None:
-        self._registered[descriptor_of(file)] = socket_of(self._run, file), events
+        if self._run.children.owns(descriptor := descriptor_of(file)):
+            self._pipes[descriptor] = events
+        else:
+            self._registered[descriptor] = socket_of(self._run, file), events
 
     modify = register
 
     def unregister(self, file: Any) -> None:
-        del self._registered[descriptor_of(file)]
+        if self._pipes.pop(descriptor_of(file), None) is None:
+            del self._registered[descriptor_of(file)]
 
     def poll(self, timeout_ms: float | None = None) -> list[tuple[int, int]]:
+        if self._pipes:
+            return self._poll_pipes(timeout_ms)
         timeout_s = None if timeout_ms is None or timeout_ms < 0 else timeout_ms / 1000
         _wait(self._run, self._ready, timeout_s)
         return self._ready()
+
+    def _poll_pipes(self, timeout_ms: float | None) -> list[tuple[int, int]]:
+        if self._registered:
+            self._run.refuse("it waits for a pipe and a socket at once", "wait for each by itself")
+        poller = self._real()
+        for descriptor, events in self._pipes.items():
+            poller.register(descriptor, events)
+        return list(poller.poll(timeout_ms))
 
     def _ready(self) -> list[tuple[int, int]]:
         """Return (descriptor, event mask) for each socket that is ready for a registered event."""
@@ -94,6 +122,9 @@ async def _trio_wait(events: int, run: Run, real: Function, manager: Any, file: 
     if any(module_of(frame) == "trio._core._wakeup_socketpair" for frame in frames()):
         await real(manager, file)
         return
+    if run.children.owns(descriptor := descriptor_of(file)):
+        await _trio_wait_for_child(run, descriptor, events)
+        return
     sock = socket_of(run, file)
     if events in sock.watchers:
         raise trio.BusyResourceError("another task is already waiting for this socket")
@@ -107,6 +138,17 @@ async def _trio_wait(events: int, run: Run, real: Function, manager: Any, file: 
             is_closing = sock.watchers.pop(events, None) is None
         if is_closing:
             raise trio.ClosedResourceError("another task closed this socket")
+
+
+async def _trio_wait_for_child(run: Run, descriptor: int, events: int) -> None:
+    ready = trio.Event()
+    run.children.watch(descriptor, events, ready.set)
+    run.children.awaited[ready] = lambda: True
+    try:
+        await ready.wait()
+    finally:
+        run.children.unwatch(descriptor, events)
+        del run.children.awaited[ready]
 
 
 def _trio_closing(run: Run, real: Function, manager: Any, file: Any) -> None:

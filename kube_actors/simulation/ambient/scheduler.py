@@ -84,14 +84,16 @@ class Scheduler:
         heapq.heappush(self.timers, (self.now() + delay_s, next(self._timer_sequence), timer))
         return timer
 
-    def turn(self) -> None:
-        """Run what is due, and have the loop wake up for what is due next."""
-        next_s = self.now() if self.step() else self._next_deadline_s()
+    def turn(self) -> bool:
+        """Run what is due, and have the loop wake up for what is due next; True if a thread ran."""
+        has_run = self.step()
+        next_s = self.now() if has_run else self._next_deadline_s()
         while self._wake_times_s and self._wake_times_s[-1] <= self.now():
             self._wake_times_s.pop()
         if next_s < (self._wake_times_s[-1] if self._wake_times_s else math.inf):
             self._wake_times_s.append(next_s)
             self._clock.wake_at(next_s)
+        return has_run
 
     def step(self) -> bool:
         """Fire the due timers and run each thread that can continue; False if no thread could."""

@@ -292,15 +292,18 @@ def _close_collected(key: int) -> None:
 def _guard_real_io(run: Run, real: Function, *args: Any, **kwargs: Any) -> Any:
     caller = sys._getframe(3)
     is_wake_up = caller.f_code.co_name in _WAKE_UP_CALLS
-    if not (is_wake_up or module_of(caller).startswith(("trio._core.", "logging"))):
+    if is_wake_up or module_of(caller).startswith(("trio._core.", "logging")):
+        return real(*args, **kwargs)
+    if not real.__name__.startswith(("send", "recv")):
         run.refuse("it uses a real socket", "create clients and servers inside the run")
+    run.note("it uses a real socket", "that takes no virtual time, and no seed decides the replies")
     return real(*args, **kwargs)
 
 
 def _dispatching_method(name: str, real: Function) -> Function:
     """Wrap the socket method ``name``, so that a simulated socket uses its simulated version.
 
-    Other sockets use ``real``, but their I/O is rejected inside a run.
+    Other sockets use ``real``, but inside a run they may only send and receive.
     """
     if name.startswith(_IO_METHOD_PREFIXES):
         real = dispatcher(_guard_real_io, SIMULATOR, real)

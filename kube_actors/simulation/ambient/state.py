@@ -1,6 +1,7 @@
 """What the simulated functions of one run share."""
 
 import itertools
+import logging
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
@@ -9,9 +10,12 @@ from typing import Any, Final, NoReturn
 from weakref import WeakValueDictionary
 
 from kube_actors.machine.network import Host, Network
-from kube_actors.simulation.ambient.interception import RUNS, frames, location
+from kube_actors.simulation.ambient.children import Children
+from kube_actors.simulation.ambient.interception import RUNS, frames, location, outside
 from kube_actors.simulation.ambient.scheduler import LoopClock, Scheduler
 from kube_actors.simulation.determinism import Nondeterminism
+
+_log: Final = logging.getLogger("kube_actors.simulation")
 
 FIRST_DESCRIPTOR: Final = 1 << 30
 """Simulated sockets are numbered from here, beyond any real file descriptor."""
@@ -41,6 +45,8 @@ class Run:
         self.abort = abort
         self.has_threads = has_threads
         self.scheduler = Scheduler(clock, seed)
+        self.children = Children(self.scheduler)
+        self._noted: set[str] = set()
         self.entropy = {"": Random(f"{seed}/entropy")}
         self.loopback = Network(self.scheduler).add_host("127.0.0.1", "localhost")
         self.hosts: list[Callable[[], Host]] = []
@@ -52,6 +58,14 @@ class Run:
         self.clock_reads = self.skipped_sleeps = 0
         self.read_s = 0.0
         self.on_send: Callable[[bytes], None] | None = None
+
+    def note(self, what: str, consequence: str) -> None:
+        """Log a call that does not follow the run, with its place, once for each ``what``."""
+        if what not in self._noted:
+            self._noted.add(what)
+            place = location([*frames()])
+            with outside():
+                _log.warning("note: %s in a simulated run, at %s: %s", what, place, consequence)
 
     def refuse(self, what: str, remedy: str) -> NoReturn:
         """Raise Nondeterminism with the place of the call in the user's code."""

@@ -3,10 +3,7 @@
 import asyncio
 import itertools
 import logging
-import os
 import socket
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -17,19 +14,15 @@ from kube_actors import Cluster
 from kube_actors.simulation.determinism import Nondeterminism
 
 
-def test_processes_and_real_sockets_are_rejected(run: Any) -> None:
+def test_real_sockets_and_further_loops_are_rejected(run: Any) -> None:
     async def main() -> None:
         for call, message in (
-            (lambda: subprocess.call([sys.executable, "-V"]), r"process .*test_isolation.py:\d+"),
-            (lambda: os.system("exit"), "starts a process"),
             (lambda: real_socket.connect(server.getsockname()), "uses a real socket"),
             (lambda: socket.create_connection(server.getsockname()), "through to_thread"),
             (asyncio.new_event_loop, "second event loop"),
         ):
             with pytest.raises(Nondeterminism, match=message):
                 call()
-        with pytest.raises(Nondeterminism):
-            await anyio.run_process([sys.executable, "-V"])
         with pytest.raises(Nondeterminism, match="real file descriptor"):
             await anyio.wait_readable(server)
         with pytest.raises(OSError, match="attempts failed"):
