@@ -1,9 +1,11 @@
 """Loads a protocol by name or from a file, and validates its options."""
 
+import logging
 import os
 import runpy
 import traceback
 from collections.abc import Mapping
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
@@ -46,18 +48,26 @@ class Protocol:
 
     def validate(self, nodes: int) -> None:
         """Raise LabError if the options cannot work with this many nodes."""
-        unknown = [name for name in self.node.functions if name not in ("read", "write", "cas")]
-        if unknown and self.node.workload == "register":
-            raise LabError(
-                f"{self.node.__name__}.functions is {self.node.functions!r}, but {unknown[0]!r} is "
-                "not a function of a register; list some of read, write and cas"
-            )
+        if self.node.workload == "register":
+            _warn_of_unknown_functions(self.node.__name__, tuple(self.node.functions))
         try:
             self.node.validate(tuple(range(1, nodes + 1)), self.options)
         except ValueError as error:
             raise LabError(str(error)) from error
         except Exception as error:
             raise LabError(describe_error(error)) from error
+
+
+@cache
+def _warn_of_unknown_functions(protocol: str, functions: tuple[str, ...]) -> None:
+    for name in functions:
+        if name not in ("read", "write", "cas"):
+            logging.getLogger(__name__).warning(
+                "warning: %s.functions has %r, which is not a function of a register and is never "
+                "sent; list some of read, write and cas",
+                protocol,
+                name,
+            )
 
 
 def describe_error(error: Exception) -> str:

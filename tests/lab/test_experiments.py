@@ -113,13 +113,6 @@ def test_encoded_size_is_that_of_msgpack() -> None:
         ("latency_ms: {a: {b: 1}}\nnodes: [a, b, c]", 'no latency between "a" and "c"'),
         ("latency_ms: {a: {b: 1}}", "a matrix needs regions"),
         ("clients: {eu: 1}", "need nodes in regions"),
-        ("clients: {euro: 1}\nnodes: [us, eu]", 'unknown region "euro"; did you mean eu'),
-        ("latency_ms: {us: {eu: 9, su: 1}}\nnodes: [us, eu]", 'unknown region "su"'),
-        ("faults: [{at_s: 1, fault: kill, targets: 'node[region!=b]'}]\nnodes: [a]", 'region "b"'),
-        (
-            "faults: [{at_s: 1, fault: kill, targets: 'node[regon!=a]'}]\nnodes: [a]",
-            "unknown label",
-        ),
         ("nodes: 0", "from 1 to 64"),
         ("options: {tick: 1}", "unknown option 'tick'"),
         ("sweep: {quorum: [majority, 'flexible:4/2']}", r"quorum\[1\].*there are 3 voters"),

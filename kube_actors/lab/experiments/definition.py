@@ -1,5 +1,6 @@
 """``Experiment``: the file format of experiments, expanded into one ``Point`` per combination."""
 
+import logging
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -15,15 +16,17 @@ from kube_actors.lab.experiments.distributions import Distribution, distribution
 from kube_actors.lab.experiments.metrics import DEFAULT, find_metric
 from kube_actors.lab.experiments.regions import (
     check_matrix,
+    check_region,
     check_selectors,
     matrix_pairs,
-    require_region,
 )
 from kube_actors.lab.loader import Protocol, load_protocol
 from kube_actors.lab.node import LabError
 from kube_actors.lab.seeded import ROUTES, Setup, check_fault
 from kube_actors.serialization import InputError, Malformed, read_document, shown
 from kube_actors.simulation import parse_seeds
+
+logger = logging.getLogger(__name__)
 
 FORMAT: Final = 1
 POINTS_MAX: Final = 1000
@@ -186,7 +189,8 @@ def _parse(data: Any, directory: Path) -> Experiment:
         labels = {name: label for name, (label, _) in zip(sweep, combination, strict=True)}
         settings.append(_Settings(merged))
         points.append(_point(labels, settings[-1], directory))
-    _check_regions(points, settings)
+    for warning in dict.fromkeys(_check_regions(points, settings)):
+        logger.warning("warning: %s", warning)
     return Experiment(str(data.get("title") or ""), seeds, tuple(points), metrics, plot)
 
 
@@ -329,8 +333,8 @@ def _locations(settings: _Settings) -> tuple[list[str], list[str]]:
     return list(nodes), [name for name, count in counts.items() for _ in range(count)]
 
 
-def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -> None:
-    """Check the names of regions against those that any point of the sweep defines."""
+def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -> Iterator[str]:
+    """Yield a warning for each name of a region that no point of the sweep defines."""
     node_regions = {region for point in points for region in point.setup.regions}
     client_regions = {region for settings in all_settings for region in _locations(settings)[1]}
     pairs = {pair for settings in all_settings for pair in matrix_pairs(settings["latency_ms"][0])}
@@ -338,10 +342,12 @@ def _check_regions(points: Sequence[Point], all_settings: Sequence[_Settings]) -
         clients, path = settings["clients"]
         if isinstance(clients, dict):
             for region in clients:
-                require_region(region, node_regions.union(*pairs), f"{path}.{region}")
-        check_matrix(*settings["latency_ms"], point.setup.regions, node_regions | client_regions)
+                yield from check_region(region, node_regions.union(*pairs), f"{path}.{region}")
+        yield from check_matrix(
+            *settings["latency_ms"], point.setup.regions, node_regions | client_regions
+        )
         for entry in point.schedule.entries:
-            check_selectors(entry.fault, settings["faults"][1], node_regions)
+            yield from check_selectors(entry.fault, settings["faults"][1], node_regions)
 
 
 def _setup(settings: _Settings, duration_s: float) -> Setup:

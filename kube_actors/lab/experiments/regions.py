@@ -1,23 +1,23 @@
-"""Rejects misspelt regions, which would otherwise change an experiment silently."""
+"""Warns of misspelt regions, which would otherwise change an experiment silently."""
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from difflib import get_close_matches
 from typing import Any, Final
 
 from kube_actors.faults import Fault
-from kube_actors.serialization import Malformed, shown
+from kube_actors.serialization import shown
 
 _REQUIREMENT: Final = re.compile(r"([\w./-]+)\s*(?:[!=]?=\s*([^,\s]*)|\s(?:not)?in\s*\(([^)]*)\))")
 
 
-def require_region(name: object, known: Collection[str], path: str) -> None:
-    """Raise Malformed unless a region is one of ``known``."""
+def check_region(name: object, known: Collection[str], path: str) -> Iterator[str]:
+    """Yield a warning unless a region is one of ``known``."""
     if name not in known:
         names = sorted(map(str, filter(None, set(known))))
         close = get_close_matches(str(name), names, 1)
         hint = f"did you mean {close[0]}?" if close else f"known are {', '.join(names) or 'none'}"
-        raise Malformed(path, f"unknown region {shown(name)}; {hint}")
+        yield f"{path}: unknown region {shown(name)}; {hint}"
 
 
 def matrix_pairs(latency: Any) -> list[tuple[str, str]]:
@@ -26,21 +26,24 @@ def matrix_pairs(latency: Any) -> list[tuple[str, str]]:
     return [(source, target) for source, row in rows if isinstance(row, dict) for target in row]
 
 
-def check_matrix(latency: Any, path: str, nodes: Collection[str], used: Collection[str]) -> None:
-    """Raise Malformed for a region that is neither ``used`` nor linked to all of ``nodes``."""
+def check_matrix(
+    latency: Any, path: str, nodes: Collection[str], used: Collection[str]
+) -> Iterator[str]:
+    """Yield a warning for a region that is neither ``used`` nor linked to all of ``nodes``."""
     pairs = matrix_pairs(latency)
     for source, target in pairs:
         for region in (source, target):
             if not all((region, node) in pairs or (node, region) in pairs for node in nodes):
-                require_region(region, used, f"{path}.{source}")
+                yield from check_region(region, used, f"{path}.{source}")
 
 
-def check_selectors(fault: Fault, path: str, used: Collection[str]) -> None:
-    """Raise Malformed for an unknown region or label, which a negated selector would accept."""
+def check_selectors(fault: Fault, path: str, used: Collection[str]) -> Iterator[str]:
+    """Yield a warning for an unknown region or label, which a negated selector would accept."""
     selectors = " ".join((*getattr(fault, "targets", ()), *getattr(fault, "peers", ())))
     requirements = ",".join(re.findall(r"\[(.*?)]", selectors))
     for label, value, values in _REQUIREMENT.findall(requirements):
         if label != "region":
-            raise Malformed(path, f"unknown label {shown(label)}; nodes have only region")
+            yield f"{path}: unknown label {shown(label)}; nodes have only region"
+            continue
         for region in (value or values).split(","):
-            require_region(region.strip(), used, path)
+            yield from check_region(region.strip(), used, path)
