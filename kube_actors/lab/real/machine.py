@@ -4,6 +4,7 @@ An entry holds one node's batch of commands, numbered within that node's session
 is proposed again is applied once. Pure: the same entries give the same state on every node.
 """
 
+import logging
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 from hashlib import sha256
@@ -19,6 +20,8 @@ from kube_actors.lab.real.values import BadValue, ValueCodec, field_names
 from kube_actors.raft import ClientRequest, Sessions, Snapshot
 from kube_actors.store.messages import MemberInfo
 from kube_actors.store.state import FrozenRoster, Roster, Steps, run
+
+logger = logging.getLogger(__name__)
 
 FORMAT_VERSION: Final = 2
 _FORMAT_1: Final = b"\x93\x01"
@@ -95,7 +98,10 @@ class Machine:
         if name is None:
             return self.codec.encode([False, None])
         if problem := self._mismatch(name, len(args), *kwargs):
-            raise LabError(f"the log calls {self._name}.{name}, {problem}: {_REMEDY}")
+            text = f"the log calls {self._name}.{name}, {problem}"
+            if index > self.outcomes.inherited or not hasattr(self.state, name):
+                raise LabError(f"{text}: {_REMEDY}")
+            logger.warning("%s, so the call has no effect; if it once had one, %s", text, _REMEDY)
         try:
             raised = False
             value = getattr(self.state, name)(*args, **kwargs)

@@ -15,10 +15,14 @@ FILE_NAME: Final = "outcomes.json"
 
 
 class Outcomes:
-    """The calls that raised, in the entries after the last snapshot and up to ``applied``."""
+    """The calls that raised, in the entries after the last snapshot and up to ``applied``.
+
+    Entries up to ``inherited`` were in the log before it had this record. Their writer did not
+    check that a call fits its method.
+    """
 
     def __init__(self) -> None:
-        self.applied = 0
+        self.applied = self.inherited = 0
         self._raised: dict[int, list[int]] = {}
 
     def agrees(self, index: int, position: int, *, raised: bool) -> bool:
@@ -38,13 +42,17 @@ class Outcomes:
     def to_bytes(self) -> bytes:
         """Encode the record, without an entry that was applied only in part."""
         raised = [(index, calls) for index, calls in self._raised.items() if index <= self.applied]
-        return json.dumps({"applied": self.applied, "raised": raised}).encode()
+        record = {"applied": self.applied, "raised": raised, "inherited": self.inherited}
+        return json.dumps(record).encode()
 
-    def load(self, directory: Path) -> None:
-        """Read the record. Without a readable file, nothing is compared."""
+    def load(self, directory: Path, last_index: int) -> None:
+        """Read the record of a log that ends there. Without one, nothing is compared."""
+        if not (directory / FILE_NAME).exists():
+            self.inherited = last_index
         with suppress(ValueError, TypeError, KeyError, OSError):
             stored = json.loads(read_text(directory / FILE_NAME))
             self.applied, self._raised = int(stored["applied"]), dict(stored["raised"])
+            self.inherited = int(stored.get("inherited", 0))
 
 
 def save_outcomes(directory: Path, data: bytes) -> None:

@@ -98,7 +98,10 @@ class Replicated(Generic[T]):
                 open_disk(directory, owner, former_labels)
             )
             if recovered.promised:
-                machine.outcomes.load(directory)
+                last_index = recovered.entries[-1].index if recovered.entries else 0
+                machine.outcomes.load(directory, last_index)
+            # From now on the file exists, so that no crash makes new entries look inherited.
+            await anyio.to_thread.run_sync(save_outcomes, directory, machine.outcomes.to_bytes())
             stack.callback(lambda: save_outcomes(directory, machine.outcomes.to_bytes()))
             actor, network = await stack.enter_async_context(join(self._group, node))
             settings = evolve(self._settings, dial=partial(self._dial, network))
