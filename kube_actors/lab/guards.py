@@ -8,13 +8,13 @@ import re
 import signal
 import threading
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from enum import Enum
 from logging import Logger
 from types import FrameType, FunctionType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from kube_actors.lab.loader import locate
 from kube_actors.lab.node import LabError, Node
@@ -23,6 +23,8 @@ HANDLER_LIMIT_S = 5.0
 """The CPU time after which a handler counts as endless."""
 _SAMPLES: Final = 5
 _DEPTH_MAX: Final = 6
+_COPIED_CHARS_MAX: Final = 500
+_UNSET: Final = Enum("Unset", "UNSET")["UNSET"]
 _ADVICE: Final = (
     "all nodes share it and it survives a crash, so create it in on_start as an attribute of self"
 )
@@ -74,70 +76,102 @@ def handler_watchdog(node: type[Node]) -> Iterator[None]:
         signal.signal(signal.SIGVTALRM, previous)
 
 
-@contextmanager
-def no_shared_state(node: type[Node]) -> Iterator[None]:
-    """Raise LabError if the block changes a class attribute or a default argument of a protocol."""
-    before = _class_state(node)
-    yield
-    for (owner, name), value in _class_state(node).items():
-        if value == before.get((owner, name), ...):
-            continue
-        member = vars(owner)[name]
-        if isinstance(member, FunctionType):
-            raise LabError(f"{locate(member)} changed one of its default arguments; {_ADVICE}")
-        method = next(_methods(owner), None) or next(_methods(node))
-        location = _locate_assignment(
-            method.__code__.co_filename, name, rf"\s*class {owner.__name__}\b"
-        )
-        raise LabError(
-            f"{location}: a handler changed the class attribute {owner.__name__}.{name}; {_ADVICE}"
-        )
+class _Variable(NamedTuple):
+    """A global variable, a class attribute, or the default arguments of a method."""
+
+    owner: Any
+    """The class, or a function of the module."""
+    name: str
+
+    def get(self) -> object:
+        if not isinstance(self.owner, type):
+            return self.owner.__globals__.get(self.name, _UNSET)
+        value = vars(self.owner).get(self.name, _UNSET)
+        if isinstance(value, FunctionType):
+            return value.__defaults__, value.__kwdefaults__
+        return value
+
+    def set(self, value: Any) -> None:
+        if not isinstance(self.owner, type):
+            self.owner.__globals__[self.name] = value
+            if value is _UNSET:
+                del self.owner.__globals__[self.name]
+        elif isinstance(method := vars(self.owner).get(self.name), FunctionType):
+            method.__defaults__, method.__kwdefaults__ = value
+        else:
+            setattr(self.owner, self.name, value)
+            if value is _UNSET:
+                delattr(self.owner, self.name)
+
+    def describe(self, node: type[Node]) -> str:
+        """Say where the variable is defined, and that handlers change it."""
+        owner, name = self
+        if not isinstance(owner, type):
+            location = _locate_assignment(owner.__globals__.get("__file__", "?"), name)
+            return f"{location}: handlers keep state in the global variable {name}"
+        if isinstance(method := vars(owner).get(name), FunctionType):
+            return f"{locate(method)} changed one of its default arguments"
+        methods = [*_methods(owner), *_methods(node)]
+        nearest = min(methods, key=lambda method: method.__module__ != owner.__module__)
+        path = nearest.__code__.co_filename
+        location = _locate_assignment(path, name, rf"\s*class {owner.__name__}\b")
+        return f"{location}: a handler changed the class attribute {owner.__name__}.{name}"
 
 
-class ModuleState:
-    """A snapshot of the global variables in the modules that define a protocol.
+class SharedState:
+    """The first values of a protocol's global variables, class attributes and default arguments.
 
-    A cache or a counter there is harmless. To tell it from shared state, repeat the run with a
-    ``reset`` after each handler, and compare the effects.
+    A cache or a counter there is harmless. To tell it from state that nodes share, repeat the run
+    with a ``reset`` after each handler, and compare the effects.
     """
 
     def __init__(self, node: type[Node]) -> None:
-        self._saved: list[tuple[dict[str, Any], str, object, object]] = []
-        scopes = {id(method.__globals__): method.__globals__ for method in _methods(node)}
-        for scope in scopes.values():
-            if scope.get("__name__", "").startswith("kube_actors."):
-                continue
-            for name, value in scope.items():
-                if not name.startswith("__") and _is_data(value):
-                    with suppress(Exception):  # An open file, for example, cannot be copied.
-                        self._saved.append((scope, name, deepcopy(value), _snapshot(value)))
+        self._node = node
+        self._first = {variable: _snapshot(variable.get()) for variable in _variables(node)}
+        self._copies = _copy_values(self._first)
+        self._resets: dict[_Variable, object] = {}
+
+    def changed(self) -> list[_Variable]:
+        """Return the variables that no longer have their first value."""
+        return [
+            variable
+            for variable in dict.fromkeys([*self._first, *_variables(self._node)])
+            if _snapshot(variable.get()) != self._first.get(variable)
+        ]
 
     @contextmanager
-    def isolated(self) -> Iterator[str]:
-        """Reset the changed variables for the block; yield an error text, or "" if none changed."""
-        self._saved = [
-            (scope, name, value, snapshot)
-            for scope, name, value, snapshot in self._saved
-            if _snapshot(scope.get(name)) != snapshot
-        ]
-        current = [(scope, name, scope.get(name)) for scope, name, _, _ in self._saved]
-        problem = ""
-        if current:
-            scope, name, _ = current[0]
-            location = _locate_assignment(scope.get("__file__", "?"), name)
-            names = " or ".join(name for _, name, _ in current)
-            problem = f"{location}: handlers keep state in the global variable {names}; {_ADVICE}"
+    def isolated(self, *, from_start: bool = False) -> Iterator[str]:
+        """Reset the changed variables for the block; yield an error text, or "" if none changed.
+
+        Unless ``from_start`` is set, a small value stays as it is now, so that a constant which
+        ``on_start`` computes is still there. A large one, such as a log, is too slow to copy.
+        """
+        current = {variable: variable.get() for variable in self.changed()}
+        self._resets = _copy_values(current) if not from_start else {}
+        for variable, value in current.items():
+            is_large = len(repr(_snapshot(value))) > _COPIED_CHARS_MAX
+            if (from_start or is_large) and variable in self._copies:
+                self._resets[variable] = self._copies[variable]
+        suspects = ", or ".join(variable.describe(self._node) for variable in self._resets)
         self.reset()
         try:
-            yield problem
+            yield suspects and f"{suspects}; {_ADVICE}"
         finally:
-            for scope, name, value in current:
-                scope[name] = value
+            for variable, value in current.items():
+                variable.set(value)
 
     def reset(self) -> None:
-        """Bind each variable to a copy of its value in the snapshot."""
-        for scope, name, value, _ in self._saved:
-            scope[name] = deepcopy(value)
+        """Bind each variable that ``isolated`` has reset to a new copy of that value."""
+        for variable, value in self._resets.items():
+            variable.set(deepcopy(value))
+
+
+def _copy_values(variables: Iterable[_Variable]) -> dict[_Variable, object]:
+    copies = {}
+    for variable in variables:
+        with suppress(Exception):  # An open file, for example, cannot be copied.
+            copies[variable] = deepcopy(variable.get())
+    return copies
 
 
 def _methods(owner: type) -> Iterator[FunctionType]:
@@ -145,23 +179,26 @@ def _methods(owner: type) -> Iterator[FunctionType]:
         yield from (member for member in vars(base).values() if isinstance(member, FunctionType))
 
 
-def _class_state(node: type[Node]) -> dict[tuple[type, str], object]:
-    """Snapshot the attributes of a protocol's class, its bases and the classes beside it."""
+def _variables(node: type[Node]) -> Iterator[_Variable]:
+    """Yield the variables of a protocol's modules, its class and bases, and the classes there."""
     owners = list(node.__mro__[:-1])
-    scope = next(_methods(node)).__globals__
-    classes = (value for value in scope.values() if isinstance(value, type))
-    owners += [owner for owner in classes if owner.__module__ == scope.get("__name__")]
-    state = {}
+    modules = {id(method.__globals__): method for method in _methods(node)}
+    for method in modules.values():
+        scope = method.__globals__
+        if scope.get("__name__", "").startswith("kube_actors."):
+            continue
+        for name, value in scope.items():
+            if isinstance(value, type) and value.__module__ == scope.get("__name__"):
+                owners.append(value)
+            elif not name.startswith("__") and _is_data(value):
+                yield _Variable(method, name)
     for owner in owners:
         if issubclass(owner, Enum):
             continue
         for name, value in vars(owner).items():
-            if name == "workload" or (name.startswith("__") and name != "__init__"):
-                continue
-            if isinstance(value, FunctionType):
-                value = (value.__defaults__, value.__kwdefaults__)
-            state[owner, name] = _snapshot(value)
-    return state
+            is_special = name == "workload" or (name.startswith("__") and name != "__init__")
+            if not is_special and (isinstance(value, FunctionType) or _is_data(value)):
+                yield _Variable(owner, name)
 
 
 def _is_data(value: object) -> bool:

@@ -32,7 +32,6 @@ def campaign(directory: Path, statement: str) -> Summary:
     [
         ("self.own = self.table", "4: a handler changed the class attribute Mine.table"),
         ("self.own = self.machine.values", "5: a handler changed the class attribute Mine.machine"),
-        ("Mine.count += 1", "6: a handler changed the class attribute Mine.count"),
         ("self.own = default", "9: Mine.on_request changed one of its default arguments"),
         ("self.own = STORE", "2: handlers keep state in the global variable STORE"),
     ],

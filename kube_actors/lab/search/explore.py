@@ -133,7 +133,12 @@ def explore(
         limits = evolve(limits, time_s=DEEPENING_S)
     searcher = Searcher(start, limits, poll, symmetry=symmetry, exact=exact)
     with guarded(start.machine):
-        incomplete = _run(start, lambda: _search(searcher, bounds, deepen, walks, seed))
+        try:
+            incomplete = _run(start, lambda: _search(searcher, bounds, deepen, walks, seed))
+        except LabError:
+            searcher.check_shared_state()  # It may be the cause, and is then reported instead.
+            raise
+        searcher.check_shared_state()
     return _result(searcher, incomplete, deepen, checks_replies=deepen or bounds is None)
 
 

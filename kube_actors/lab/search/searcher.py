@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import evolve
 
 from kube_actors.invariants import Violation
-from kube_actors.lab.guards import ModuleState
+from kube_actors.lab.guards import SharedState
 from kube_actors.lab.models import Model
 from kube_actors.lab.node import LabError, Node
 from kube_actors.lab.search.breadth_first import BreadthFirst, Limits, Progress, resident_bytes
@@ -71,7 +71,7 @@ class Searcher:
         self.violation: Violation | None = None
         self.end: Stepper | None = None
         machine = start.machine
-        self._globals = ModuleState(
+        self._shared = SharedState(
             Node if isinstance(machine, ModelMachine) else machine.driver.node_class
         )
 
@@ -138,6 +138,13 @@ class Searcher:
                 return
             self._walk_once(model, liveness, Random(f"{seed} {number}"))
             self._record_replies(model)
+
+    def check_shared_state(self) -> None:
+        """Raise LabError if a variable that the handlers have changed decides what they do."""
+        with self._shared.isolated() as problem:
+            caches = self._transitions.values() if problem else ()
+            if not all(transitions.repeat(self._shared.reset) for transitions in caches):
+                raise LabError(problem)
 
     def _walk_once(self, model: Model, liveness: Liveness, random: Random) -> None:
         """Take one random walk, checking invariants in each state and liveness in the last one."""
@@ -207,8 +214,8 @@ class Searcher:
         Raises LabError if the replay shows no violation.
         """
         path = [*steps, *(stall.steps if stall else ())]
-        # What other paths left in global variables must not be the cause of the violation.
-        with self._globals.isolated() as problem:
+        # What other paths left outside the nodes must not be the cause of the violation.
+        with self._shared.isolated(from_start=True) as problem:
             end = self._replay(model, path)
         stalled = evolve(stall.violation, step=end.moment.depth) if stall else None
         self.end = end

@@ -4,7 +4,8 @@ Node states and inputs are interned as integers. A group has vastly more states 
 so after a short while the search runs no protocol code and only looks up integers.
 """
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
+from itertools import islice
 from typing import Any, Final, Generic, TypeVar
 
 from attrs import evolve, frozen
@@ -17,6 +18,7 @@ T = TypeVar("T")
 
 REPEATED_FIRST: Final = 200
 REPEATED_EVERY: Final = 64
+_REPEATED_AT_END: Final = 2000
 _HANDLERS: Final = {"restart": "on_start", "sync": "on_durable"}
 
 
@@ -99,6 +101,14 @@ class Transitions:
                 _, node_input = self.inputs.values[given]
                 raise self._not_deterministic(node_input[0])
         return transition
+
+    def repeat(self, reset: Callable[[], None]) -> bool:
+        """Run the first handlers again, each after ``reset``; return whether all do the same."""
+        for key, transition in islice(self._cache.items(), _REPEATED_AT_END):
+            reset()
+            if self._run(*key) != transition:
+                return False
+        return True
 
     def _run(self, process_id: int, input_id: int) -> Transition:
         """Run a handler, bypassing the cache, and intern the next state and the messages sent.

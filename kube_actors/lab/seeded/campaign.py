@@ -10,7 +10,7 @@ from attrs import Factory, define, field, frozen
 
 from kube_actors.faults import Schedule
 from kube_actors.invariants import Violation
-from kube_actors.lab.guards import no_shared_state
+from kube_actors.lab.guards import SharedState
 from kube_actors.lab.loader import Protocol
 from kube_actors.lab.node import LabError
 from kube_actors.lab.seeded.calibration import calibrate
@@ -171,8 +171,9 @@ class _Campaign:
         self._vary = vary
         self._seeds = seeds
         self._faults = enabled_faults(protocol.node, faults)
-        with no_shared_state(protocol.node):
-            self._profile = calibrate(protocol, setup, vary if schedule is None else ())
+        self._shared = SharedState(protocol.node)
+        self._harmless: set[Hashable] = set()
+        self._profile = calibrate(protocol, setup, vary if schedule is None else ())
         if schedule is not None and not overrides_of(schedule).recovery_s:
             schedule = with_overrides(schedule, recovery_s=recovery_s(protocol.node, self._profile))
         self._schedule = schedule
@@ -193,14 +194,20 @@ class _Campaign:
             yield [*(seed + VARIANT_STRIDE for seed in best), *fresh][:remaining]
 
     def run(self, seed: int) -> _Result:
-        """Run one seed in a worker and summarize it. The first is also checked for determinism."""
+        """Run one seed in a worker and summarize it.
+
+        The first is also checked for determinism, and so is one that changes a further variable
+        outside the nodes.
+        """
         began_s = time.process_time()
         node = self._protocol.node
         trial = self._trial(seed)
         outcome = trial.outcome
         operations = trial.outcome.operations
-        if seed == self._seeds[0]:
-            check_determinism(self._protocol, seed, trial.schedule, self._setup)
+        changed = self._shared.changed()
+        if seed == self._seeds[0] or not self._harmless.issuperset(changed):
+            check_determinism(self._protocol, seed, trial.schedule, self._setup, self._shared)
+            self._harmless.update(changed)
         served = [operation for operation in operations if operation.outcome == "ok"]
         healed_s = max((entry.end_s for entry in faults_of(trial.schedule)), default=0.0)
         last_s = max((operation.invoked_s for operation in served), default=-1.0)
@@ -243,7 +250,7 @@ class _Campaign:
         setup = self._setup
         original = self._trial(seed).schedule
         mix = self._mix(seed) if self._schedule is None else None
-        shrunk, outcome = Shrinker(protocol, seed, original, setup, shrink_s).run(mix)
+        shrunk, outcome = Shrinker(protocol, seed, original, setup, shrink_s, self._shared).run(mix)
         assert outcome.violation is not None
         details = replay(protocol, seed, shrunk, setup, outcome.violation.time_s)
         defaults = protocol.node.defaults
@@ -261,7 +268,6 @@ class _Campaign:
 
     def _trial(self, seed: int) -> Trial:
         protocol, schedule = self._protocol, self._schedule
-        with no_shared_state(protocol.node):
-            if schedule is None:
-                return run_mix(protocol, seed, self._mix(seed), self._setup)
-            return Trial(schedule, simulate(protocol, seed, schedule, self._setup))
+        if schedule is None:
+            return run_mix(protocol, seed, self._mix(seed), self._setup)
+        return Trial(schedule, simulate(protocol, seed, schedule, self._setup))

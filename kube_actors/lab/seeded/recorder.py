@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from kube_actors.faults import Schedule
-from kube_actors.lab.guards import ModuleState, no_shared_state
+from kube_actors.lab.guards import SharedState
 from kube_actors.lab.loader import Protocol, locate
 from kube_actors.lab.node import Effects, LabError, Request, Status
 from kube_actors.lab.seeded.overrides import overrides_of
@@ -72,22 +72,31 @@ def replay(
     return Replay(outcome, recorder.recording, recorder.trace())
 
 
-def check_determinism(protocol: Protocol, seed: int, schedule: Schedule, setup: Setup) -> None:
-    """Run a seed twice. Raises LabError if a handler's effects differ, or nodes share state."""
+def check_determinism(
+    protocol: Protocol,
+    seed: int,
+    schedule: Schedule,
+    setup: Setup,
+    shared: SharedState | None = None,
+) -> None:
+    """Run a seed twice. Raises LabError if a handler's effects differ, or nodes share state.
+
+    ``shared`` dates from before the protocol's earlier runs, whose changes this one may repeat.
+    """
 
     def run(audit: _Audit) -> list[str]:
         Simulation(protocol, seed, setup, overrides_of(schedule)).run(schedule, audit)
         return audit.effects
 
-    module_state = ModuleState(protocol.node)
-    with no_shared_state(protocol.node):
-        effects = run(_Audit(seed, None))
-    with module_state.isolated() as problem:
+    start = SharedState(protocol.node)
+    shared = shared or start
+    effects = run(_Audit(seed, None))
+    with start.isolated(from_start=True):
         run(_Audit(seed, effects))
+    with shared.isolated() as problem:
         if problem:
             try:
-                module_state.reset()
-                run(_Audit(seed, effects, module_state))
+                run(_Audit(seed, effects, shared))
             except LabError:
                 raise LabError(problem) from None
 
@@ -100,9 +109,9 @@ class _Audit(Watcher):
     """Compares effects with those of an earlier run, and each message with what was sent."""
 
     def __init__(
-        self, seed: int, expected: list[str] | None, reset: ModuleState | None = None
+        self, seed: int, expected: list[str] | None, reset: SharedState | None = None
     ) -> None:
-        self._module_state = reset
+        self._shared = reset
         self._seed = seed
         self._expected = iter(expected or ())
         self._sent: dict[Packet, tuple[str, object]] = {}
@@ -123,8 +132,8 @@ class _Audit(Watcher):
                     "nodes must not share objects, so send a copy or an immutable value"
                 )
         self._handler = handler
-        if self._module_state:
-            self._module_state.reset()
+        if self._shared:
+            self._shared.reset()
         text = _stable_repr((out.sends, out.timers, out.writes, out.replies, out.rejections))
         self.effects.append(text)
         if (expected := next(self._expected, text)) != text:

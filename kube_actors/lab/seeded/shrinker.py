@@ -9,6 +9,7 @@ from attrs import evolve
 
 from kube_actors.faults import Entry, Schedule
 from kube_actors.invariants import Violation
+from kube_actors.lab.guards import SharedState
 from kube_actors.lab.loader import Protocol
 from kube_actors.lab.node import LabError
 from kube_actors.lab.seeded.nemesis import run_mix
@@ -52,14 +53,21 @@ class Shrinker:
     """The smallest failing run so far, and the budget that is left. Raises as ``shrink`` does."""
 
     def __init__(
-        self, protocol: Protocol, seed: int, schedule: Schedule, setup: Setup, limit_s: float
+        self,
+        protocol: Protocol,
+        seed: int,
+        schedule: Schedule,
+        setup: Setup,
+        limit_s: float,
+        shared: SharedState | None = None,
     ) -> None:
+        shared = shared or SharedState(protocol.node)
         self._protocol = protocol
         self._seed = seed
         self._setup = setup
         self._schedule = schedule
         self._outcome = simulate(protocol, seed, schedule, setup)
-        check_determinism(protocol, seed, schedule, setup)
+        check_determinism(protocol, seed, schedule, setup, shared)
         if self._outcome.violation is None:
             raise LabError(f"seed {seed} has no violation to shrink")
         self._violation: Violation = self._outcome.violation
