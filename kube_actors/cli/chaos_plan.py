@@ -52,7 +52,8 @@ def plan_options(command: Callable[..., None]) -> Callable[..., None]:
     return command
 
 
-def _is_given(name: str) -> bool:
+def is_given(name: str) -> bool:
+    """Check whether an option is on the command line."""
     return click.get_current_context().get_parameter_source(name) is ParameterSource.COMMANDLINE
 
 
@@ -61,7 +62,7 @@ def plan_words(options: dict[str, Any]) -> list[str]:
     words = []
     for flag in (flags.split()[-1] for flags in _OPTIONS):
         name = flag[2:].replace("-", "_")
-        if _is_given(name) and name != "schedule":
+        if is_given(name) and name != "schedule":
             for value in options[name] if isinstance(options[name], tuple) else [options[name]]:
                 words += [flag] if value is True else [flag, str(value)]
     return words
@@ -128,7 +129,7 @@ def _read_cluster(options: dict[str, Any]) -> dict[str, Any]:
     arguments: dict[str, Any] = {}
     if path := options["config"]:
         given = {
-            name: options[name] for name in filter(_is_given, ("masters", "nodes", "pod_network"))
+            name: options[name] for name in filter(is_given, ("masters", "nodes", "pod_network"))
         }
         in_file = read_cluster_file(path)
         for name in sorted(in_file.keys() & {"data_dir", "listen", "seed"}):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.campaign_options import CampaignOptions, campaign_options
-from kube_actors.cli.chaos_plan import plan_options, plan_words, read_plan
+from kube_actors.cli.chaos_plan import is_given, plan_options, plan_words, read_plan
 from kube_actors.cli.output import echo, echo_report, is_terminal
 from kube_actors.cli.progress import ProgressBar
 
@@ -28,7 +28,8 @@ _COLUMN_MIN = 12
 @click.option(
     "--sweep/--no-sweep",
     default=None,
-    help="First try each single fault [default: unless --schedule or --real-time].",
+    help="First try each single fault [default: unless --schedule, --real-time, or --seeds with "
+    "--duration and no limit].",
 )
 @click.option("--sweep-only", is_flag=True, help="Run no combinations after the sweep.")
 @click.option(
@@ -84,7 +85,7 @@ class _Test:
             raise ValueError(
                 "--sweep-only cannot be used with --schedule, --no-sweep or several seeds"
             )
-        if only or self._is_on("sweep", not (plan.real_time or plan.schedule)):
+        if only or self._wants_sweep(plan):
             self._collect(soak.run_sweep(plan, campaign.seeds[0], jobs=jobs), 0)
         is_broken = any(result.violation for result in self.results[:1])
         is_swept = len(self.results) > 1
@@ -102,6 +103,18 @@ class _Test:
         if count and self._is_on("remedies", not plan.real_time):
             echo(f"trying {count} remed{'y' if count == 1 else 'ies'}")
             self.rows = soak.try_remedies(plan, self.rows, jobs=jobs)
+
+    def _wants_sweep(self, plan: "Plan") -> bool:
+        """Decide whether the sweep runs, and say how to add it if the seeds take its place."""
+        from kube_actors.soak import Limits
+
+        if self._options["sweep"] is not None or plan.real_time or plan.schedule:
+            return bool(self._options["sweep"])
+        # A limit is a claim about each single fault, which only the sweep is sure to try.
+        if is_given("seeds") and is_given("duration") and plan.limits == Limits():
+            echo("note: only the faults of these seeds run; add --sweep to try each single fault")
+            return False
+        return True
 
     def _is_on(self, name: str, default: bool) -> bool:
         return default if self._options[name] is None else bool(self._options[name])
