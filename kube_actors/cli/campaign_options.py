@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 Command = Callable[..., None]
 
 RUNS_MAX: Final = UNBOUNDED
+_JOBS_MAX: Final = 256
 _OPTIONS: Final[dict[str, tuple[str, dict[str, Any]]]] = {
     "seed": ("Run this seed; with --runs, begin at it.", {"type": SEED, "multiple": True}),
     "runs": ("Run this many seeds.", {"type": click.IntRange(0, RUNS_MAX), "metavar": "N"}),
@@ -48,6 +49,9 @@ class CampaignOptions:
     def __init__(self, given: dict[str, Any], runs: int, bare_is_count: bool) -> None:
         self.time_s: float | None = given.get("time")
         self.jobs: int | None = given.get("jobs")
+        if self.jobs and self.jobs > _JOBS_MAX:
+            echo(f"note: --jobs {self.jobs} makes {_JOBS_MAX} runs at once, the most", err=True)
+            self.jobs = _JOBS_MAX
         self.faults = tuple(" ".join(given.get("fault", ())).replace(",", " ").split())
         self.mutant: str | None = given.get("mutant")
         self.report: Path | None = given.get("report")

@@ -8,9 +8,9 @@ from typing import Any
 
 import click
 
-JOBS = click.IntRange(1, 256)
-NODES = click.IntRange(1, 5000)
-"""The nodes of a campaign's cluster, up to Kubernetes' own limit."""
+JOBS = click.IntRange(1)
+NODES = click.IntRange(1, 1_000_000)
+"""The nodes of a campaign's cluster. The limit is that of any cluster."""
 SEED = click.IntRange(0)
 SEED.name = "seed"
 

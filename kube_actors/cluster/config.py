@@ -28,7 +28,8 @@ from kube_actors.node.runtimes.process import oci_program
 from kube_actors.raft import MAJORITY, QuorumSystem, RaftOptions
 from kube_actors.scheduler import SchedulerConfiguration
 
-NODES_MAX = 65_536
+NODES_MAX = 1_000_000
+"""A larger count is a mistake, which would fill the memory before anything could report it."""
 MASTER_COUNTS = (1, 3, 5)
 RuntimeName = Literal["process", "simulated", "oci", "runc", "crun", "cri"]
 Isolation = Literal["auto", "none"]

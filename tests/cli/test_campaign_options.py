@@ -34,7 +34,7 @@ def invoke(line, command=main):
         ("--runs 0", False, "", "would check nothing"),
         ("--runs 1000000000", False, "", "not in the range"),
         ("--seeds 1000000000", True, "", "too many"),
-        ("--jobs 1000000000", False, "", "not in the range"),
+        ("--jobs 0", False, "", "not in the range"),
     ],
 )
 def test_the_options_choose_seeds_or_say_why_not(line, bare_is_count, seeds, note):
@@ -89,7 +89,7 @@ def test_the_command_of_a_finding_repeats_it(command, tmp_path, monkeypatch):
         ("sim run --scenario store --fault partion", "did you mean partition?"),
         ("lab run abd --mutant no-sync", "it has no-write-back, no-recovery"),
         ("test --operator true --nodes 1000000000", "not in the range"),
-        ("run --nodes 1000000000 -- true", "at most 65,536 nodes"),
+        ("run --nodes 1000000000 -- true", "at most 1,000,000 nodes"),
     ],
 )
 def test_impossible_input_is_refused_before_any_run(line, message):

@@ -6,6 +6,7 @@ listeners, the cost per request is a check of an empty dict and an empty list.
 """
 
 from kube_actors.apiserver.faults.events import Step, plan, trace_events, watched
+from kube_actors.apiserver.faults.filters import check_filters
 from kube_actors.apiserver.faults.injector import Injector, cut_short
 from kube_actors.apiserver.faults.rule_set import FaultRuleSet, Subject
 
@@ -14,6 +15,7 @@ __all__ = [
     "FaultRuleSet",
     "Step",
     "Subject",
+    "check_filters",
     "cut_short",
     "plan",
     "trace_events",

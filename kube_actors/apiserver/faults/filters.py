@@ -1,6 +1,6 @@
 """Finds the filters of a fault rule that no request can match, and suggests what was meant. Pure.
 
-A custom resource may be defined after its rule. So an unknown resource is an error only if no
+A custom resource may be defined after its rule. So an unknown resource is reported only if no
 definition could have that name, or if it is another name of a known kind.
 """
 
@@ -28,10 +28,7 @@ class Resource(NamedTuple):
 
 
 def check_filters(rule: FaultRule, definitions: Iterable[Object]) -> list[str]:
-    """Return a warning for each entry of a filter that can match nothing.
-
-    Raises ValueError if that is true of a whole filter, so that the rule can never apply.
-    """
+    """Return a warning for each entry of a filter that can match nothing."""
     known = _known(definitions)
     checks: dict[str, Callable[[str], str]] = {
         "verbs": partial(_verb_problem, rule),
@@ -43,8 +40,6 @@ def check_filters(rule: FaultRule, definitions: Iterable[Object]) -> list[str]:
     for name, check in checks.items():
         entries = getattr(rule, name)
         found = [f"{name}: {e!r} can match nothing: {why}" for e in entries if (why := check(e))]
-        if found and len(found) == len(entries):
-            raise ValueError(found[0])
         warnings += found
     return warnings
 

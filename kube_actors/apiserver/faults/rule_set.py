@@ -146,8 +146,7 @@ class FaultRuleSet:
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
         """Activate fault rules, and return their names, by which ``heal`` removes them.
 
-        Raises ValueError, and adds none, for a duplicate name, an invalid label selector, or a
-        filter that can match nothing.
+        Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
         """
         from kube_actors.apiserver.faults.filters import check_filters
 

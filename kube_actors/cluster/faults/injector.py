@@ -195,6 +195,8 @@ class Injector:
             finally:
                 self._pods.known.clear()
             warn_of_unreached_pods(handle, self.machines)
+            if problem := link_problem(fault):
+                handle.warn(f"it can match nothing: {problem}")
         return self._expire(handle, for_s)
 
     def _expire(self, handle: FaultHandle, for_s: float | None) -> FaultHandle:
@@ -238,8 +240,6 @@ class Injector:
             like = Partition(fault.targets) if fault.spec.targets == ("pod",) else fault
             peers = self._select(like, fault.peers)
         names = [name for group in groups for name in group]
-        if problem := link_problem(fault):
-            raise UnknownTarget(f"{fault.name} can match nothing: {problem}")
         if isinstance(fault, IoFault):
             pods = {name: self._pods.known[name] for name in names}
             has_files = any(map(self._pods.runs_program, pods.values()))

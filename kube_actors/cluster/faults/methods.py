@@ -404,8 +404,8 @@ class Faults(Injector):
     def add(self, *rules: FaultRule) -> AddedRules:
         """Add fault rules for the API's HTTP clients; the cluster's components are not affected.
 
-        Raises ValueError, and adds none, for a name that is taken, an invalid label selector, or a
-        filter that can match nothing.
+        Raises ValueError, and adds none, for a name that is taken or an invalid label selector.
+        A filter that can match nothing gets a warning.
         """
         for each in (rule for rule in rules if not isinstance(rule, FaultRule)):
             raise TypeError(f"a rule is a FaultRule, as FaultRule('lose-answer'), not {each!r}")
