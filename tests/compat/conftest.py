@@ -1,11 +1,17 @@
+import shutil
 import tarfile
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 FOLDER = Path(__file__).parent / "releases"
-ARCHIVES = sorted(FOLDER.glob("*.tar.xz"))
-RELEASES = [path.name.partition(".")[0] for path in ARCHIVES]
+RELEASES = ["96f4fcb8", "5208e456", "ebf3a89b", "23a51a1a"]
+"""The oldest first."""
+
+
+def since(release):
+    return RELEASES[RELEASES.index(release) :]
 
 
 def unpack(release, directory):
@@ -19,3 +25,21 @@ def unpack(release, directory):
 def stored(request, tmp_path):
     """A directory with everything that `freeze.py` stored with one release."""
     return unpack(request.param, tmp_path)
+
+
+@pytest.fixture(scope="session")
+def unpacked(tmp_path_factory):
+    """Return a release's directory, which all tests share and none may change."""
+    return cache(lambda release: unpack(release, tmp_path_factory.mktemp(release)))
+
+
+@pytest.fixture(params=RELEASES)
+def read_only(request, unpacked):
+    """What `stored` gives, for a test that changes nothing."""
+    return unpacked(request.param)
+
+
+@pytest.fixture
+def pki(read_only, tmp_path):
+    """A copy of a release's PKI directory."""
+    return shutil.copytree(read_only / "pki", tmp_path / "pki")

@@ -3,15 +3,18 @@
     git worktree add ../release COMMIT
     PYTHONPATH=../release python tests/compat/freeze.py COMMIT
 
-It adds lines to ``released.txt`` and writes ``COMMIT.tar.xz`` in ``releases`` and ``releases/lab``.
-The keys in there protect nothing.
+It adds lines to ``released.txt`` and writes ``COMMIT.tar.xz`` in ``releases``, ``releases/lab``
+and ``releases/operators``. The keys in there protect nothing. Add the commit to ``RELEASES`` in
+``conftest.py``.
 """
 
 import json
+import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 import anyio
@@ -20,6 +23,8 @@ import surface
 
 from kube_actors import Cluster
 from kube_actors.faults import Schedule, Topology, generate
+from kube_actors.operators import Record
+from kube_actors.operators.stand_ins import read_script, skeleton
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import find_scenario
 
@@ -71,6 +76,13 @@ sweep:
     far: {clients: {eu: 1}}
 metrics: [latency_p50_ms, messages_per_op]
 """
+STAND_INS_FILE = """
+http:
+- {url: "https://idp.example/users", method: POST, request: "*ann*", status: 201, set: {user: true}}
+- {url: "idp.example/users/*", when: {user: true}, headers: {etag: 7}, body: {id: 7}}
+exec:
+- {command: "psql *", pod: "*-0", container: db, stdout: "f", stderr: "not ready", exitCode: 2}
+"""
 
 
 def cli(out, *args):
@@ -116,6 +128,12 @@ async def fill_lab(out):
     async with lab_samples.ledgers(out) as replicas:
         for entry in lab_samples.ENTRIES:
             await replicas[0].write(lab_samples.Ledger.append, entry)
+    async with lab_samples.board(out) as board:
+        await board.write(lab_samples.Board.pin, "first")
+        for number in range(15):
+            await board.write(lab_samples.Board.post, number)
+        with suppress(ValueError):
+            await board.write(lab_samples.Board.post, None)
     for protocol in lab_samples.PROTOCOLS:
         await lab_samples.request_once(out, protocol, "write", 7)
 
@@ -123,12 +141,31 @@ async def fill_lab(out):
 def write_files(out):
     search = ["lab", "run", "primary-backup", "--seeds", "0..99", "--report", "finding"]
     subprocess.run([*COMMAND, *search], cwd=out, check=False)
-    next(out.glob("finding/*.html")).unlink()
+    for page in out.glob("finding/*.html"):
+        page.unlink()
     topology = Topology(3, ("node-1", "node-2"), ("pod[app=web]",))
     schedule = Schedule(e for seed in range(40) for e in generate(seed, topology, 300).entries)
     (out / "catalogue.schedule").write_text(schedule.to_text())
     (out / "cluster.yaml").write_text(CLUSTER_FILE)
     (out / "experiment.yaml").write_text(EXPERIMENT_FILE)
+
+
+def write_operator_files(out):
+    """Save the options of an operator test that has a finding, and accept that finding."""
+    for name in ("framework.py", "logged_secret.py", "setup.yaml"):
+        shutil.copy(HERE.parents[1] / "examples" / "operators" / name, out)
+    (out / "written.yaml").write_text(STAND_INS_FILE)
+    saved, _ = skeleton(read_script(out / "written.yaml"), Record(0))
+    (out / "stand-ins.yaml").write_text(saved)
+    test = [*COMMAND, "test", "--python", "logged_secret.py", "--setup", "setup.yaml", "--no-cache"]
+    test += ["--fault", "api-lose-answer", "--settle", "5", "--schedules", "1", "--env", "LEVEL=1"]
+    for flags in (
+        "--accepted accepted.txt --update-accepted",
+        "--accepted accepted.txt --stand-ins stand-ins.yaml --save-config --dry-run",
+    ):
+        subprocess.run([*test, *flags.split()], cwd=out, check=False)
+    (out / "command.txt").write_text(cli(out, "test", "--dry-run"))
+    shutil.rmtree(out / "__pycache__", ignore_errors=True)
 
 
 def anonymous(member):
@@ -161,6 +198,9 @@ def main(commit):
         anyio.run(fill_lab, out)
         write_files(out)
         pack(out, HERE / "releases" / "lab" / f"{commit}.tar.xz")
+    with tempfile.TemporaryDirectory() as directory:
+        write_operator_files(Path(directory))
+        pack(Path(directory), HERE / "releases" / "operators" / f"{commit}.tar.xz")
 
 
 if __name__ == "__main__":

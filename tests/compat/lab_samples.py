@@ -21,6 +21,27 @@ class Ledger:
         self.entries.append(entry)
 
 
+class Board:
+    """Two attributes share one list, which only the second format of snapshots keeps."""
+
+    def __init__(self):
+        self.threads = {"first": []}
+        self.pinned = []
+
+    def pin(self, thread):
+        self.pinned = self.threads[thread]
+
+    def post(self, message):
+        if message is None:
+            raise ValueError("no message")
+        self.pinned.append(message)
+
+
+def board(directory, factory=Board):
+    options = {"peers": _peers()[:1], "snapshot_entries": 10, "version": 2}
+    return Replicated(factory, node=1, data_dir=directory / "board", **options)
+
+
 def _peers():
     return [f"127.0.0.1:{port}" for port in free_ports(3)]
 

@@ -25,6 +25,7 @@ def unchanged_in_next_release(release):
     return set(files) - set(changed.decode().split())
 
 
+@pytest.mark.system("git", "tar")
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
     try:
@@ -35,6 +36,7 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
     programs = sorted((tmp_path / "examples").rglob("*.py"))
     assert programs
     unchanged = unchanged_in_next_release(release)
+    operators = []
     for path in programs:
         if path.relative_to(tmp_path).as_posix() in unchanged:
             continue  # that release's test runs it
@@ -45,14 +47,20 @@ def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
             command = ["-m", "pytest", "-q", "-p", "no:cacheprovider", str(path)]
         elif path.parent.name == "operators":
             # These wait for a cluster when they are run; their imports and definitions must work.
-            command = ["-c", f"import {path.stem}"]
+            operators.append(path.stem)
+            continue
+        elif path.parent.name in ("src", "my_operator"):
+            # These run in pods, for ever, and import nothing from kube_actors.
+            command = ["-m", "py_compile", str(path)]
         else:
             command = [str(path)]
-        done = subprocess.run(
-            [sys.executable, *command],
-            cwd=path.parent,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        assert done.returncode == 0, f"{path.name}: {done.stdout}{done.stderr}"
+        run(command, path.parent)
+    if operators:
+        run(["-c", f"import {', '.join(operators)}"], tmp_path / "examples" / "operators")
+
+
+def run(command, directory):
+    done = subprocess.run(
+        [sys.executable, *command], cwd=directory, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"

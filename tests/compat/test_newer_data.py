@@ -64,6 +64,7 @@ async def test_one_newer_member_keeps_the_whole_directory_closed(data, name):
     assert contents(data) == before
 
 
+@pytest.mark.system
 async def test_a_flipped_bit_in_a_version_is_damage_and_the_others_go_on(data):
     segment = next((data / "store" / "2").glob("log-*"))
     with segment.open("r+b") as file:
@@ -102,8 +103,7 @@ async def test_a_newer_snapshot_is_not_called_damaged(tmp_path):
 
 
 @pytest.mark.parametrize("command", ["show {}", "issue {} m2", "issue {} --etcd ann"])
-def test_a_newer_pki_directory_is_neither_read_nor_written(stored, command):
-    pki = stored / "pki"
+def test_a_newer_pki_directory_is_neither_read_nor_written(pki, command):
     (pki / "format").write_text("3\n")
     before = contents(pki)
     result = CliRunner().invoke(main, ["pki", *command.format(pki).split()])

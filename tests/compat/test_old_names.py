@@ -65,8 +65,8 @@ def test_moved_names_are_todays_objects():
         _ = scheduler.Nothing
 
 
-def test_tls_context_asks_for_client_certificates_if_given_an_authority(stored):
-    files = [str(stored / "pki" / name) for name in ("m1.crt", "m1.key", "ca.crt")]
+def test_tls_context_asks_for_client_certificates_if_given_an_authority(pki):
+    files = [str(pki / name) for name in ("m1.crt", "m1.key", "ca.crt")]
     assert etcd.tls_context(*files).verify_mode is ssl.CERT_REQUIRED
     assert etcd.tls_context(*files[:2], None).verify_mode is ssl.CERT_NONE
 

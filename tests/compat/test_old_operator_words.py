@@ -56,6 +56,7 @@ def test_an_old_oracle_works_in_the_python_api(old: str, new: str) -> None:
     assert trials.ORACLES[old] in str(finding)
 
 
+@pytest.mark.system
 def test_a_saved_command_line_repeats_its_run_and_writes_the_same_files(tmp_path: Path) -> None:
     words = ["test", "--python", str(FOLDER / "logged_secret.py"), "--setup", str(SETUP)]
     words += [word for old in FAULTS for word in ("--fault", old)]

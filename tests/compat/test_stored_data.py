@@ -48,6 +48,7 @@ def contains(new, old):
     return new == old
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("source", ["data", "bytes.snapshot", "saved.snapshot"])
 async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
     before = json.loads((stored / "objects.json").read_text())
@@ -71,6 +72,7 @@ async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
             assert {key: new["status"].get(key) for key in counts} == counts, old["metadata"]
 
 
+@pytest.mark.system
 async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_change_does(stored):
     before = json.loads((stored / "objects.json").read_text())
     unchanged = [
@@ -101,6 +103,7 @@ async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_chan
         assert canary["spec"]["containers"][0]["image"] == "example/main:1"
 
 
+@pytest.mark.system
 async def test_a_data_directory_keeps_its_keys_and_opens_a_second_time(stored):
     keys = stored / "data" / "pki"
     async with opened(stored, "data") as cluster:
@@ -112,8 +115,8 @@ async def test_a_data_directory_keeps_its_keys_and_opens_a_second_time(stored):
     assert {"shop", "later"} <= set(names)
 
 
-def test_a_pki_directory_serves_its_processes_and_issues_more(stored):
-    pki = PkiDirectory(stored / "pki")
+def test_a_pki_directory_serves_its_processes_and_issues_more(pki):
+    pki = PkiDirectory(pki)
     for args in (["m2"], ["--etcd", "ann"]):
         result = CliRunner().invoke(main, ["pki", "issue", str(pki.path), *args])
         assert result.exit_code == 0, result.output
@@ -124,19 +127,30 @@ def test_a_pki_directory_serves_its_processes_and_issues_more(stored):
     assert old.admin_token == (pki.path / "admin.token").read_text()
 
 
-@pytest.mark.parametrize("scenario", ["raft-5", pytest.param("cluster", marks=pytest.mark.system)])
-def test_a_schedule_is_read_whole_and_runs(stored, scenario):
-    text = (stored / f"{scenario}.schedule").read_text()
-    schedule = FaultSchedule.from_json_lines(text)
-    written = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
-    assert [(each.verb, each.at_s) for each in schedule.faults] == [
-        (each["verb"], each["at_s"]) for each in written if "schedule" not in each
-    ]
+@pytest.mark.parametrize("scenario", ["raft-5", "cluster"])
+def test_a_schedule_is_read_whole(read_only, scenario):
+    text = (read_only / f"{scenario}.schedule").read_text()
+    faults = FaultSchedule.from_json_lines(text).faults
+    if text.startswith('{"format"'):
+        written = [(each["fault"], each["at_s"]) for each in json.loads(text)["faults"]]
+        assert [(each.fault.name, each.at_s) for each in faults] == written
+    else:
+        written = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
+        assert [(each.verb, each.at_s) for each in faults] == [
+            (each["verb"], each["at_s"]) for each in written if "schedule" not in each
+        ]
+    assert faults
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("scenario", ["raft-5", "cluster"])
+def test_a_schedule_runs(read_only, scenario):
+    schedule = FaultSchedule.from_json_lines((read_only / f"{scenario}.schedule").read_text())
     run = find_scenario(scenario).run(3, schedule=schedule)
     assert (run.findings, run.schedule.faults) == ((), schedule.faults)
 
 
-def test_a_recording_is_read_whole(stored):
-    text = (stored / "run.recording").read_text()
+def test_a_recording_is_read_whole(read_only):
+    text = (read_only / "run.recording").read_text()
     again = Recording.from_json_lines(text).to_json_lines()
     assert list(map(json.loads, again.splitlines())) == list(map(json.loads, text.splitlines()))

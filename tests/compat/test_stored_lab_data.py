@@ -9,18 +9,22 @@ from click.testing import CliRunner
 from kube_actors import Cluster, Timings
 from kube_actors.cli import main
 from kube_actors.faults import Schedule
-from kube_actors.lab import compare
+from kube_actors.lab import LabError, compare
 from tests.compat import lab_samples
-from tests.compat.conftest import RELEASES, unpack
-
-BEFORE_THE_LAB = {"96f4fcb8", "5208e456"}
+from tests.compat.conftest import since, unpack
 
 
-@pytest.fixture(scope="module", params=sorted({*RELEASES} - BEFORE_THE_LAB))
+class Lenient(lab_samples.Board):
+    def post(self, message):
+        self.pinned.append(message)
+
+
+@pytest.fixture(scope="module", params=since("ebf3a89b"))
 def stored(request, tmp_path_factory):
     return unpack(f"lab/{request.param}", tmp_path_factory.mktemp("lab"))
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_every_replica_has_every_write_and_takes_more(stored, tmp_path):
@@ -33,6 +37,24 @@ async def test_every_replica_has_every_write_and_takes_more(stored, tmp_path):
             assert entries == [*lab_samples.ENTRIES, "new"]
 
 
+@pytest.mark.system
+@pytest.mark.anyio
+@pytest.mark.real_time
+@pytest.mark.parametrize("release", since("23a51a1a"))
+async def test_a_replica_keeps_shared_references_its_version_and_a_failed_call(release, tmp_path):
+    unpack(f"lab/{release}", tmp_path)
+    async with lab_samples.board(tmp_path) as board:
+        await board.write(lab_samples.Board.post, "new")
+        assert await board.read(lambda board: board.pinned is board.threads["first"])
+        assert await board.read(lambda board: board.pinned) == [*range(15), "new"]
+    with pytest.raises(LabError, match="once raised and now succeeds"):
+        async with lab_samples.board(
+            unpack(f"lab/{release}", tmp_path / "again"), Lenient
+        ) as board:
+            await board.read(id)
+
+
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("protocol", lab_samples.PROTOCOLS)

@@ -85,6 +85,7 @@ def test_each_kind_of_break_is_found(line, expected):
     assert problem(line) == expected
 
 
+@pytest.mark.system
 def test_old_names_cost_nothing_until_one_is_used_and_raise_no_warning():
     program = """
 import sys, anyio

@@ -1,0 +1,44 @@
+"""Operator-test, stand-in and accepted-findings files keep the meaning that a release gave them."""
+
+import shlex
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from kube_actors.cli import main
+from kube_actors.operators.stand_ins import read_script
+from kube_actors.operators.stand_ins.script import CONVERTER
+from tests.compat.conftest import since, unpack
+
+
+@pytest.fixture(params=since("23a51a1a"))
+def stored(request, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    return unpack(f"operators/{request.param}", tmp_path)
+
+
+def test_saved_options_give_the_same_command(stored):
+    result = CliRunner().invoke(main, ["test", "--dry-run"])
+    today, then = (
+        main.commands["test"].make_context("test", shlex.split(text)[2:]).params
+        for text in (result.stdout, (stored / "command.txt").read_text())
+    )
+    assert today == then
+    assert "stand-ins.yaml" in result.stdout
+
+
+@pytest.mark.parametrize("name", ["written.yaml", "stand-ins.yaml"])
+def test_stand_ins_are_read_whole(stored, name):
+    written = yaml.safe_load((stored / name).read_text())
+    assert (len(written["http"]), len(written["exec"])) == (2, 1)
+    assert CONVERTER.write(read_script(stored / name)) == written
+
+
+@pytest.mark.system
+def test_an_accepted_finding_keeps_its_id(stored):
+    (line,) = (stored / "accepted.txt").read_text().splitlines()[1:]
+    result = CliRunner().invoke(main, ["test", "--runs", "1"])
+    assert result.exit_code == 0, result.output
+    assert line.split()[0] in result.output
+    assert "not seen in these runs" not in result.output
