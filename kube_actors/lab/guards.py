@@ -24,10 +24,18 @@ HANDLER_LIMIT_S = 5.0
 _SAMPLES: Final = 5
 _DEPTH_MAX: Final = 6
 _COPIED_CHARS_MAX: Final = 500
-_UNSET: Final = Enum("Unset", "UNSET")["UNSET"]
 _ADVICE: Final = (
     "all nodes share it and it survives a crash, so create it in on_start as an attribute of self"
 )
+
+
+class _Unset(Enum):
+    """The value of a variable that does not exist. A copy of an enum's member is that member."""
+
+    VALUE = 0
+
+
+_UNSET: Final = _Unset.VALUE
 
 
 class _Interrupt(BaseException):

@@ -85,6 +85,7 @@ def _set_timer(run: Run, real: Function, *args: Any) -> Any:
 
 def install(patches: Interceptions) -> None:
     """Intercept these calls."""
+    owner: object
     for owner, name, reason_and_remedy in _REJECTED:
         patches.intercept(owner, name, partial(_reject, reason_and_remedy))
     for owner, name in _STARTS:
