@@ -18,3 +18,5 @@ def find_program(name: str) -> str | None:
 ETCD, ETCDCTL, HELM, KUBECTL = (
     find_program(name) or name for name in ("etcd", "etcdctl", "helm", "kubectl")
 )
+ETCD_3_5, ETCDCTL_3_5 = (find_program(name) or name for name in ("etcd3.5", "etcdctl3.5"))
+"""For the tests of what etcd 3.5 added. Debian and conda-forge have only 3.4."""

@@ -64,6 +64,7 @@ anyio.run(main)
 """
 
 
+@pytest.mark.system
 def test_a_start_to_a_ready_deployment_leaves_unneeded_modules_unloaded() -> None:
     command = [sys.executable, "-c", START]
     output = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout

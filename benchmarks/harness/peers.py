@@ -55,8 +55,8 @@ def find_program(name: str) -> str | None:
 
 
 def find_etcd() -> str | None:
-    """Return the path of an etcd."""
-    return find_program("etcd")
+    """Return the path of an etcd, of version 3.5 if ``.ci/programs`` installed it."""
+    return find_program("etcd3.5") or find_program("etcd")
 
 
 class Etcd:

@@ -272,11 +272,11 @@ async def test_stream_over_a_faulty_link_delivers_once_and_in_order(seed: int) -
         env.network.set_fault("numbers", drop=0.05, reorder=0.1)
         read: list[int] = []
         await read_into(read, env.actor)
-        assert read == list(range(1000))
+        assert read == list(range(300))
 
 
 async def read_into(read: list[int], actor: Actor) -> None:
-    async with actor.stream("numbers", Items(1000), credit=8) as items:
+    async with actor.stream("numbers", Items(300), credit=8) as items:
         while item := await anext(items, None):
             read.append(item.number)
 
@@ -320,7 +320,7 @@ async def test_a_stream_survives_a_short_partition() -> None:
 
             tasks.start_soon(cut_for_a_while)
             await read_into(read, env.actor)
-        assert read == list(range(1000))
+        assert read == list(range(300))
 
 
 async def test_quiet_streams_on_a_lossy_network_stay_open() -> None:

@@ -52,6 +52,7 @@ async def rewrite_as_newer(member, constant):
         await disk.close()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", NEWER)
 async def test_one_newer_member_keeps_the_whole_directory_closed(data, name):
     await rewrite_as_newer(data / "store" / "2", NEWER[name])

@@ -62,6 +62,7 @@ async def test_served_nodes_remember_their_write(stored, protocol):
     assert await lab_samples.request_once(stored, protocol, "read") == 7
 
 
+@pytest.mark.system
 def test_a_trace_replays_to_its_violation(stored):
     (trace,) = stored.glob("finding/*.trace.json")
     result = CliRunner().invoke(main, ["lab", "step", "--trace", str(trace), "--print"])

@@ -5,6 +5,12 @@ from collections.abc import Iterator
 import pytest
 
 from tests.etcd.real_etcd import RealEtcd, real_etcd
+from tests.programs import ETCDCTL_3_5
+
+
+@pytest.fixture
+def etcdctl_3_5(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.etcd.real_etcd.ETCDCTL", ETCDCTL_3_5)
 
 
 @pytest.fixture(scope="session")

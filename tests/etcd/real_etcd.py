@@ -27,9 +27,9 @@ class RealEtcd:
     no certificate of that authority is not served.
     """
 
-    def __init__(self, directory: Path, pki: Path | None = None) -> None:
+    def __init__(self, directory: Path, pki: Path | None = None, program: str = ETCD) -> None:
         self.directory = directory
-        self._pki = pki
+        self._pki, self._program = pki, program
         self._client, self._peer = free_port(), free_port()
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -61,7 +61,7 @@ class RealEtcd:
         log = (self.directory / "log").open("ab")
         self._process = subprocess.Popen(
             [
-                ETCD,
+                self._program,
                 f"--data-dir={self.directory / 'data'}",
                 f"--listen-client-urls={self.url}",
                 f"--advertise-client-urls={self.url}",
@@ -99,10 +99,10 @@ class RealEtcd:
 
 
 @contextmanager
-def real_etcd(directory: Path, pki: Path | None = None) -> Iterator[RealEtcd]:
+def real_etcd(directory: Path, pki: Path | None = None, program: str = ETCD) -> Iterator[RealEtcd]:
     """Run one while the block lasts."""
     directory.mkdir(parents=True, exist_ok=True)
-    etcd = RealEtcd(directory, pki)
+    etcd = RealEtcd(directory, pki, program)
     etcd.start()
     try:
         yield etcd

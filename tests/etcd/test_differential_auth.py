@@ -17,12 +17,13 @@ import pytest
 from kube_actors.etcd.addresses import parse_endpoints
 from kube_actors.etcd.schema import pb
 from kube_actors.grpc import Channel, GrpcError
-from tests.etcd.real_etcd import RealEtcd
+from tests.etcd.real_etcd import RealEtcd, real_etcd
 from tests.etcd.requests import shift
 from tests.etcd.test_differential import empty
 from tests.etcd.wires import etcd_world
+from tests.programs import ETCD_3_5
 
-pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd3.5", "etcdctl")]
 
 READ, WRITE, READWRITE = 0, 1, 2
 ROOT = ("root", "secret")
@@ -283,6 +284,12 @@ async def _compare(url: str, script: list[Step]) -> None:
             with anyio.CancelScope(shield=True):
                 await theirs.clear()
         tasks.cancel_scope.cancel()
+
+
+@pytest.fixture(scope="module")
+def etcd(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealEtcd]:
+    with real_etcd(tmp_path_factory.mktemp("etcd"), program=ETCD_3_5) as running:
+        yield running
 
 
 @pytest.mark.parametrize("name", list(SCRIPTS))

@@ -141,6 +141,8 @@ def lines(process: "subprocess.Popen[str]", count: int) -> list[str]:
     return [process.stdout.readline().rstrip("\n") for _ in range(count)]
 
 
+@pytest.mark.system("etcdctl3.5")
+@pytest.mark.usefixtures("etcdctl_3_5")
 def test_put_and_get(ctl: Ctl) -> None:
     for number, value in enumerate(("c", "a", "b"), 1):
         assert ctl("put", f"kv/{number}", value) == "OK\n"

@@ -18,6 +18,8 @@ ROOT = "--user=root:secret"
 ANN = "--user=ann:pw"
 
 
+@pytest.mark.system("etcdctl3.5")
+@pytest.mark.usefixtures("etcdctl_3_5")
 def test_users_and_roles_are_kept_by_every_verb(local: Ctl) -> None:
     assert "Authentication Status: false" in local("auth", "status")
     assert local.refused("auth", "enable") == "etcdserver: root user does not exist"

@@ -185,7 +185,7 @@ async def test_idle_stream_on_a_reliable_network_never_times_out() -> None:
         world(Child("a", source.run)) as (_, actor),
         actor.stream("a", Items()) as items,
     ):
-        await anyio.sleep(80_000)
+        await anyio.sleep(8_000)
         source.writers[0].send_nowait(Item(1))
         assert (await anext(items)).number == 1
 

@@ -10,8 +10,9 @@ import pytest
 
 from tests.etcd.json_client import JsonClient, b64, json_world
 from tests.etcd.real_etcd import real_etcd
+from tests.programs import ETCD_3_5
 
-pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd", "etcdctl")]
+pytestmark = [pytest.mark.real_time, pytest.mark.system("etcd3.5", "etcdctl")]
 
 A, B, NAME = b64("a"), b64("b"), b64("name")
 LEADER = {"name": NAME, "key": b64("name/1a"), "rev": 9, "lease": 26}
@@ -116,7 +117,7 @@ def test_the_gateway_answers_as_a_real_etcd_does(tmp_path: Path) -> None:
         async with json_world() as (_, client):
             return await transcript(client)
 
-    with real_etcd(tmp_path) as etcd:
+    with real_etcd(tmp_path, program=ETCD_3_5) as etcd:
         port = int(etcd.url.rpartition(":")[2])
         expected = anyio.run(transcript, JsonClient(partial(anyio.connect_tcp, "127.0.0.1", port)))
     for found, real in zip(anyio.run(ours), expected, strict=True):

@@ -49,6 +49,7 @@ async def test_the_engines_status_decides_readiness(tmp_path_factory: Any) -> No
         await cluster.wait_for("node/node-1", "Ready", timeout_s=PATIENCE_S)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("answers", "parent"),
     [

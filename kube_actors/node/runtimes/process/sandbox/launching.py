@@ -74,7 +74,11 @@ class Launcher:
                 orders = self._start()
             except OSError as error:
                 return str(error)
-            await anyio.wait_readable(orders)
+            try:
+                await anyio.wait_readable(orders)
+            except BaseException:
+                self.close()
+                raise
             return self._read_greeting(orders)
 
     def probe(self) -> str:
