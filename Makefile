@@ -1,10 +1,11 @@
-# Two commands: `make demo` shows it, `make test` proves it. Both set up everything they need in
+# `make demo` shows it, and `make test` tests it. Both set up everything they need in
 # .venv, from the package index only. Python 3.11 or newer must be on PATH (PYTHON=… chooses).
 
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+COMPILED := $(VENV)/.compiled
 BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
 PLATFORMS ?= newest windows
 # One more than there are cores, because many tests wait for real processes.
@@ -13,7 +14,7 @@ PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 # Otherwise each pytest that a test starts compiles its plugins and test files again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo wheel lowest platforms test test-system lint types layers docs bench-smoke bench soak check clean setup
+.PHONY: demo wheel lowest platforms test programs test-system lint types layers docs bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -25,19 +26,26 @@ $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(BIN)/python -m compileall -q -j0 kube_actors
 	@touch $(STAMP)
 
-setup: $(STAMP)
+# pytest compiles each test file once, which every worker would otherwise do for itself.
+$(COMPILED): $(STAMP)
+	@find tests -name 'test_*.py' | sort | xargs -P $(WORKERS) -n 250 $(BIN)/python -m pytest --collect-only >/dev/null || true
+	@touch $(COMPILED)
+
+setup: $(COMPILED)
 
 demo: $(STAMP)
 	$(BIN)/kube-actors demo
 
-test: $(STAMP)
+test: $(COMPILED)
 	$(PYTEST) -m "not system and not soak" $(ARGS)
 
-test-system: $(STAMP)
+programs: $(STAMP)
 	.ci/programs $(VENV)
+
+test-system: $(COMPILED) programs
 	$(PYTEST) -m "system and not soak" $(ARGS)
 
-wheel: $(STAMP)
+wheel: programs
 	.ci/installed git $(BIN)/python $(ARGS)
 
 lowest: $(STAMP)
@@ -47,7 +55,7 @@ platforms: $(STAMP)
 	@status=0; for platform in $(PLATFORMS); do \
 	  .ci/platforms $$platform $(BIN)/python $(ARGS) || status=1; done; exit $$status
 
-soak: $(STAMP)
+soak: $(COMPILED)
 	$(PYTEST) -m soak $(ARGS)
 	HYPOTHESIS_PROFILE=explore $(PYTEST) -m "hypothesis and not system" $(ARGS)
 

@@ -27,7 +27,7 @@ TUTORIALS = (
 """The pages that ``tutorials.py`` runs from the wheel; ``test_recipes.py`` runs the others."""
 _PATH = (str(Path(sys.executable).parent), *SEARCH_PATH)
 _BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
-_NOTE = re.compile(r"|soak|(soak, )?exit \d+|parse; .+")
+_NOTE = re.compile(r"|exit \d+|parse; .+")
 _SERVER = re.compile(r"kube-actors (up|master|node|store serve)\b")
 _READY = re.compile(r"export KUBECONFIG|is Ready|etcdctl")
 
@@ -41,9 +41,9 @@ class Block(NamedTuple):
     text: str
 
     @property
-    def tier(self) -> str:
-        """When the block runs: "default", "soak", or "parse" for never."""
-        return next((each for each in ("soak", "parse") if self.note.startswith(each)), "default")
+    def runs(self) -> bool:
+        """False if the block is only parsed."""
+        return not self.note.startswith("parse")
 
     @property
     def file(self) -> str | None:
@@ -102,7 +102,7 @@ class Terminal:
 
     def follow(self, block: Block) -> None:
         """Run a block's commands, and check their exit codes and the output that is shown."""
-        code = re.fullmatch(r"(?:soak, )?exit (\d+)", block.note)
+        code = re.fullmatch(r"exit (\d+)", block.note)
         for number, (command, shown) in enumerate(block.commands, 1):
             last = number == len(block.commands)
             self.run(command, shown, int(code[1]) if code and last else 0)
@@ -112,6 +112,8 @@ class Terminal:
         if re.match(r"cd |export |\w+=\"", command):
             self._state += f"{command}\n"
         elif _SERVER.match(command):
+            if command.startswith("kube-actors up") and " --listen " not in command:
+                command += " --listen 127.0.0.1:0"  # The default port may be taken.
             self._logs += 1
             log = self._directory / f"server-{self._logs}.log"
             process = self._servers.enter_context(self._serving(command.removesuffix("&"), log))

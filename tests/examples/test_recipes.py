@@ -4,7 +4,7 @@ import os
 import re
 import shlex
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import click
@@ -19,6 +19,8 @@ CONSOLE = [each for each in BLOCKS if each.commands]
 GUIDES = [block for block in BLOCKS if block.page not in TUTORIALS]
 IMPORTED = {"badges.py"}
 """Files that another example runs."""
+OWN_CLUSTER = {"faults.md"}
+"""Pages that would disturb the cluster which the others share."""
 RUN_PROGRAMS = """
 import contextlib, pathlib, runpy, sys
 for path in map(pathlib.Path, sys.argv[1:]):
@@ -47,23 +49,17 @@ def blocks_of(page: str) -> list[Block]:
     return [block for block in GUIDES if block.page == page]
 
 
-def pages_with_commands(tier: str) -> list[str]:
-    return sorted({block.page for block in GUIDES if block.commands and block.tier == tier})
-
-
 @contextmanager
-def shared_cluster(directory: Path) -> Iterator[Path]:
+def running_cluster(directory: Path) -> Iterator[Path]:
     with closing(Terminal(directory, [], directory / "shared")) as terminal:
-        up = "kube-actors up --runtime simulated --listen 127.0.0.1:0 --kubeconfig shared"
-        terminal.run(up, [])
+        terminal.run("kube-actors up --runtime simulated --kubeconfig shared", [])
         yield directory / "shared"
 
 
-def follow_page(page: str, tiers: set[str], root: Path, kubeconfig: Path) -> None:
-    with closing(Terminal(root / page, blocks_of(page), kubeconfig)) as terminal:
-        for block in blocks_of(page):
-            if block.tier in tiers:
-                terminal.follow(block)
+@pytest.fixture(scope="module")
+def shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+    with running_cluster(tmp_path_factory.mktemp("manual")) as kubeconfig:
+        yield kubeconfig
 
 
 def test_every_command_parses() -> None:
@@ -87,7 +83,7 @@ def test_shown_output_is_compared() -> None:
 
 def test_no_block_escapes_these_tests() -> None:
     assert [each for each in BLOCKS if each.language in {"py", "sh", "bash", "shell"}] == []
-    assert [each for each in PYTHON if not each.file and each.tier != "parse"] == []
+    assert [each for each in PYTHON if not each.file and each.runs] == []
     files = [(block.page, block.file) for block in BLOCKS if block.file]
     assert len(files) == len(set(files))
     for block in PYTHON:
@@ -95,9 +91,9 @@ def test_no_block_escapes_these_tests() -> None:
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize("tier", ["default", pytest.param("soak", marks=pytest.mark.system)])
-def test_every_python_file_runs(tier: str, tmp_path: Path) -> None:
-    files = [block for block in GUIDES if block in PYTHON and block.tier == tier]
+@pytest.mark.system
+def test_every_python_file_runs(tmp_path: Path) -> None:
+    files = [block for block in GUIDES if block in PYTHON and block.runs]
     programs = []
     for page in sorted({block.page for block in files}):
         names = [block.file for block in files if block.page == page and block.file]
@@ -115,22 +111,19 @@ def test_every_python_file_runs(tier: str, tmp_path: Path) -> None:
         terminal.run(shlex.join(["python", "-c", RUN_PROGRAMS, *programs]), [])
 
 
+@pytest.mark.system("kubectl", "helm", "etcdctl", "curl")
 @pytest.mark.real_time
-@pytest.mark.system("kubectl")
-def test_the_cheap_commands_run_on_one_cluster(tmp_path: Path) -> None:
-    def injects_faults(page: str) -> bool:
-        return any("$ kube-actors chaos" in block.text for block in blocks_of(page))
-
-    with shared_cluster(tmp_path) as kubeconfig:
-        # Faults come last, so that no other command meets a cluster that is still recovering.
-        for page in sorted(pages_with_commands("default"), key=injects_faults):
-            follow_page(page, {"default"}, tmp_path, kubeconfig)
-
-
-@pytest.mark.system
-@pytest.mark.real_time
-@pytest.mark.parametrize("page", pages_with_commands("soak"))
-def test_a_page_runs_from_top_to_bottom(page: str, tmp_path: Path) -> None:
-    """The commands run as written, so the ports that they name must be free."""
-    with shared_cluster(tmp_path) as kubeconfig:
-        follow_page(page, {"default", "soak"}, tmp_path, kubeconfig)
+@pytest.mark.parametrize(
+    "page", sorted({each.page for each in GUIDES if each.commands and each.runs})
+)
+def test_a_page_runs_from_top_to_bottom(page: str, tmp_path: Path, shared_cluster: Path) -> None:
+    blocks = [block for block in blocks_of(page) if block.runs]
+    with ExitStack() as stack:
+        kubeconfig = shared_cluster
+        if page in OWN_CLUSTER:
+            kubeconfig = stack.enter_context(running_cluster(tmp_path))
+        terminal = stack.enter_context(
+            closing(Terminal(tmp_path / page, blocks_of(page), kubeconfig))
+        )
+        for block in blocks:
+            terminal.follow(block)

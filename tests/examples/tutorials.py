@@ -30,8 +30,6 @@ class InstalledTerminal(Terminal):
         if command.startswith("pip install "):
             pip = [sys.executable, "-m", "pip", "--python", self._python, "install", "--no-compile"]
             command = command.replace("pip install", shlex.join(pip))
-        elif command.startswith("kube-actors up "):
-            command += " --listen 127.0.0.1:0"  # The default port may be taken.
         super().run(command, shown, code)
 
 
@@ -67,12 +65,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("env", type=Path, help="the virtual environment")
     parser.add_argument("pages", nargs="*", default=TUTORIALS)
-    parser.add_argument("--soak", action="store_true", help="also run the expensive blocks")
-    arguments = parser.parse_intermixed_args()
-    tiers = {"default", "soak"} if arguments.soak else {"default"}
+    arguments = parser.parse_args()
     for page in arguments.pages:
         began = time.monotonic()
-        blocks = [block for block in read_blocks() if block.page == page and block.tier in tiers]
+        blocks = [block for block in read_blocks() if block.page == page and block.runs]
         assert blocks, f"{page} has nothing to run"
         follow_page(blocks, arguments.env)
         print(f"{page}: passed in {time.monotonic() - began:.0f} s", flush=True)

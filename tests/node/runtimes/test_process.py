@@ -1,4 +1,4 @@
-"""Real processes on the machine's clock, on both event loops."""
+"""Real processes on the machine's clock."""
 
 import os
 import signal
@@ -31,7 +31,7 @@ from kube_actors.node.runtimes.process.descriptors import (
 )
 from kube_actors.node.runtimes.process.group import group_members, marked_processes, start_ticks
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
 UID = "uid-1"
 IP = "127.55.0.2"
 

@@ -1,0 +1,49 @@
+"""The rules of the suites hold: a hidden skip and a soak test with a fixed result are errors."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.testing.suites import run_suite
+
+TESTS = """
+import pytest
+from tests.suites import ALLOWED_SKIPS
+
+def test_unmarked():
+    pytest.skip(ALLOWED_SKIPS[0])
+
+@pytest.mark.system("no-such-program")
+def test_program():
+    pass
+
+@pytest.mark.system("sh")
+def test_kernel():
+    pytest.skip(ALLOWED_SKIPS[0])
+"""
+
+
+def run(directory: Path, source: str, **variables: str) -> str:
+    (directory / "tests").mkdir()
+    for name in ("__init__.py", "suites.py", "programs.py"):
+        shutil.copy(Path(__file__).with_name(name), directory / "tests")
+    files = {"test_it.py": source, "pytest.ini": "[pytest]\nmarkers =\n system\n soak"}
+    return run_suite(directory, files, "-rf", "-p", "tests.suites", **variables)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("ci", "failed"), [("", "1 failed, 2 skipped"), ("true", "1 failed, 1 skipped, 1 error")]
+)
+def test_only_a_system_test_may_skip_and_in_ci_only_for_a_listed_reason(tmp_path, ci, failed):
+    output = run(tmp_path, TESTS, CI=ci)
+    assert failed in output
+    assert "FAILED test_it.py::test_unmarked" in output
+    assert ("no-such-program is not installed" in output) == bool(ci)
+
+
+@pytest.mark.system
+def test_a_soak_test_must_take_new_seeds(tmp_path):
+    output = run(tmp_path, "import pytest\n@pytest.mark.soak\ndef test_fixed(): pass")
+    assert "does not use the fixture first_seed" in output
