@@ -3,6 +3,8 @@
 import sys
 import tracemalloc
 
+import pytest
+
 from kube_actors.api import shared_labels
 
 
@@ -21,6 +23,7 @@ def test_nothing_is_kept_of_a_text_that_is_known_already() -> None:
     assert sys.getrefcount(again) == references
 
 
+@pytest.mark.system
 def test_labels_that_are_all_different_take_bounded_memory() -> None:
     tracemalloc.start()
     try:

@@ -6,6 +6,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.client import ApiRequest, Watch
+from tests.cluster.few_controllers import only
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
@@ -45,7 +46,10 @@ async def test_periodic_bookmarks_have_the_watched_version_and_kind() -> None:
         assert bookmark["metadata"]["resourceVersion"] == str(event.resource_version)
         seen[path, accept] = f"{bookmark['apiVersion']} {bookmark['kind']}"
 
-    async with Cluster(1, 0, listen=None) as cluster, anyio.create_task_group() as tasks:
+    async with (
+        Cluster(1, 0, listen=None, controllers=only()) as cluster,
+        anyio.create_task_group() as tasks,
+    ):
         await cluster.client.apply(DEFINITION)
         await cluster.wait_for("crd/gears.a.test", "Established")
         for path, accept in TYPES:

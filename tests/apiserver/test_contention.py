@@ -5,12 +5,14 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.client import Client
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.system
 async def test_sixty_patches_of_one_object_on_three_masters_all_land() -> None:
-    async with Cluster(3, 0, listen=None, seed=1) as cluster:
+    async with Cluster(3, 0, listen=None, seed=1, controllers=only()) as cluster:
         shared = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "shared"}}
         await cluster.client.apply(shared)
 

@@ -10,6 +10,7 @@ from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import Object
 from kube_actors.apiserver.event_expiry import age_s
 from kube_actors.cli.options import event_ttl_of
+from tests.cluster.few_controllers import only
 from tests.cluster.local_engine import LocalEngine
 
 pytestmark = pytest.mark.anyio
@@ -39,7 +40,9 @@ async def names_after(cluster: Cluster, seconds: float) -> list[str]:
 @pytest.mark.parametrize("external", [False, True])
 async def test_an_event_expires_after_its_last_write(external: bool) -> None:
     engine = LocalEngine() if external else None
-    async with Cluster(1, 0, listen=None, engine=engine, event_ttl_s=40) as cluster:
+    async with Cluster(
+        1, 0, listen=None, engine=engine, event_ttl_s=40, controllers=only()
+    ) as cluster:
         for manifest in (event("held", finalizers=["a.test/b"]), NEW_GROUP, event("repeated")):
             await cluster.client.create(manifest)
         assert await names_after(cluster, 39.9) == ["held", "new-group", "repeated"]
@@ -50,7 +53,7 @@ async def test_an_event_expires_after_its_last_write(external: bool) -> None:
 
 
 async def test_a_restart_neither_extends_nor_shortens_the_ttl() -> None:
-    async with Cluster(1, 0, listen=None, event_ttl_s=40) as cluster:
+    async with Cluster(1, 0, listen=None, event_ttl_s=40, controllers=only()) as cluster:
         await cluster.client.create(event("old"))
         await anyio.sleep(20)
         cluster.faults.kill("master/1", for_s=5)
@@ -59,16 +62,19 @@ async def test_a_restart_neither_extends_nor_shortens_the_ttl() -> None:
 
 
 async def test_events_that_were_stored_without_a_ttl_expire() -> None:
-    async with Cluster(1, 0, listen=None, event_ttl_s=0) as cluster:
+    async with Cluster(1, 0, listen=None, event_ttl_s=0, controllers=only()) as cluster:
         await cluster.client.create(event("old"))
         assert await names_after(cluster, 60) == ["old"]
         snapshot = await cluster.snapshot()
-    async with Cluster(1, 0, listen=None, event_ttl_s=40, snapshot=snapshot) as cluster:
+    async with Cluster(
+        1, 0, listen=None, event_ttl_s=40, snapshot=snapshot, controllers=only()
+    ) as cluster:
         assert await names_after(cluster, 43) == []
 
 
+@pytest.mark.system
 async def test_expiry_resumes_when_the_quorum_returns() -> None:
-    async with Cluster(3, 0, listen=None, event_ttl_s=5) as cluster:
+    async with Cluster(3, 0, listen=None, event_ttl_s=5, controllers=only()) as cluster:
         await cluster.client.create(event("old"))
         cluster.faults.kill(["store/1", "store/2"], for_s=10)
         assert await names_after(cluster, 20) == []

@@ -5,7 +5,7 @@ import random
 import anyio
 import orjson
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.actor import Blob
@@ -14,6 +14,7 @@ from kube_actors.api.selectors import parse_field_selector, parse_label_selector
 from kube_actors.apiserver.cache import Entry, ResourceCache, Selection, WatchCache
 from kube_actors.apiserver.objects import object_key
 from kube_actors.store.messages import KeyValue
+from tests.property_examples import examples
 
 PODS = BUILTIN.find("pods")
 LABELS = ("", "a=1", "a in (1,2,1)", "a!=1", "a=", "a=1,b=2", *(f"{key}=1" for key in "bcdefghij"))
@@ -30,6 +31,7 @@ def selection(namespace: str, labels: str, fields: str) -> Selection:
     return Selection(namespace, "", parse_label_selector(labels), parse_field_selector(fields))
 
 
+@settings(max_examples=examples(10))
 @given(st.integers())
 def test_nothing_is_missed_whatever_changes_between_lists(seed: int) -> None:
     rng, cache = random.Random(seed), ResourceCache(PODS, ring_max=1, buffer_max=1, bytes_max=1)

@@ -4,11 +4,12 @@ import orjson
 import pytest
 
 from kube_actors import Cluster
+from tests.cluster.few_controllers import only
 
 
 @pytest.mark.anyio
 async def test_a_watch_of_one_name_in_all_namespaces_begins_with_only_that_name():
-    async with Cluster(1, 0, listen=None) as cluster:
+    async with Cluster(1, 0, listen=None, controllers=only()) as cluster:
         for namespace in ("default", "kube-system"):
             for name in ("other", "wanted"):
                 metadata = {"name": name, "namespace": namespace}

@@ -1,11 +1,12 @@
 """Watchers that share a buffer hear what each would have heard from one of its own."""
 
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.apiserver.cache.change import BOOKMARK, SERVED, Bookmark, Form
 from kube_actors.apiserver.cache.selection import Selection
 from kube_actors.apiserver.cache.watcher_group import Listener, News, WatcherGroup
+from tests.property_examples import examples
 
 
 class Alone:
@@ -29,6 +30,7 @@ STEPS = st.tuples(
 )
 
 
+@settings(max_examples=examples(25))
 @given(st.lists(STEPS, min_size=20, max_size=100), st.integers(1, 6), st.integers(1, 6))
 def test_each_hears_all_in_order_and_only_who_is_too_far_behind_is_ended(
     steps: list[tuple[str, int]], buffer_max: int, fitting: int

@@ -54,6 +54,7 @@ def test_every_campaign_has_the_shared_options(command):
     assert shared <= set(invoke(f"{command} --help").stdout.split())
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 @pytest.mark.parametrize("command", ["sim run --scenario raft-3", "lab run abd --duration 2s"])
 def test_a_pass_ends_with_its_evidence(command, tmp_path):
@@ -67,6 +68,7 @@ def test_a_pass_ends_with_its_evidence(command, tmp_path):
     assert closing[0] in (tmp_path / "report.html").read_text("utf-8")
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 @pytest.mark.parametrize(
     "command",

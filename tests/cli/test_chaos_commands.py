@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from kube_actors.cli.command import main
 from kube_actors.faults import CATALOGUE
 from kube_actors.testing import BlockingCluster
+from tests.cluster.few_controllers import only
 
 
 def test_list_prints_every_fault_with_its_targets_and_effect() -> None:
@@ -38,7 +39,9 @@ def test_run_does_not_report_a_closed_pipe_as_a_usage_error(
 
 
 def test_injected_faults_show_in_status_and_heal_one_by_one(tmp_path: Path) -> None:
-    with BlockingCluster(1, 1, runtime="simulated", listen="127.0.0.1:0", dns=False) as cluster:
+    with BlockingCluster(
+        1, 1, runtime="simulated", listen="127.0.0.1:0", dns=False, controllers=only()
+    ) as cluster:
         kubeconfig = str(cluster.write_kubeconfig(tmp_path / "kubeconfig"))
 
         def run(line: str, code: int = 0) -> str:

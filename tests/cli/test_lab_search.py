@@ -71,6 +71,7 @@ def test_seeded_finding_is_saved_with_few_steps(tmp_path: Path) -> None:
     assert len(full.steps) > 2
 
 
+@pytest.mark.system
 def test_step_serves_the_page_until_it_is_interrupted() -> None:
     # A test run in the background would pass on that SIGINT is ignored.
     program = (

@@ -11,6 +11,8 @@ import pytest
 from tests.namespaces import UNPRIVILEGED, offline, without_namespaces
 from tests.programs import KUBECTL
 
+pytestmark = pytest.mark.system
+
 RUN = (sys.executable, "-m", "kube_actors", "run")
 SIMULATED = ("--runtime", "simulated")
 

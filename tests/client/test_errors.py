@@ -10,6 +10,7 @@ from kube_actors import Cluster
 from kube_actors.actor import Actor, ActorCrashed, ActorError, DeadlineExceeded, Unreachable
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest, Client
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 MANIFEST = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}\n"
@@ -37,7 +38,10 @@ async def test_a_request_in_flight_on_a_lost_master_raises_a_status_error(
         await anyio.sleep(0.1)
         cluster.faults.kill("master/1")
 
-    async with Cluster(1, 0, listen=None) as cluster, anyio.create_task_group() as tasks:
+    async with (
+        Cluster(1, 0, listen=None, controllers=only()) as cluster,
+        anyio.create_task_group() as tasks,
+    ):
         cluster.faults.pause("store/1" if kills else "apiserver/1")
         if kills:
             tasks.start_soon(kill)
@@ -56,7 +60,7 @@ async def test_an_actor_can_pass_the_error_on_to_its_caller() -> None:
         except ActorError as error:
             delivery.fail(error)
 
-    async with Cluster(1, 0, listen=None) as cluster:
+    async with Cluster(1, 0, listen=None, controllers=only()) as cluster:
         cluster.faults.kill("apiserver/1")
         with pytest.raises(Unreachable, match="apiserver/1"):
             await cluster.spawn("relay", relay).call(ApiRequest("GET", "/"))

@@ -18,6 +18,7 @@ from kube_actors.client import ApiRequest, Client
 from kube_actors.client.streaming import commands
 from kube_actors.client.streaming.stream import open_api_stream
 from tests.client.test_streaming import ask, mirror
+from tests.cluster.few_controllers import only
 
 LIAR = r"""
 import os, socket, ssl, threading
@@ -62,6 +63,7 @@ def liar() -> str:
     return f"open(PEM := 'pem', 'wb').write({pair.key_pem + pair.certificate_pem!r})\n{LIAR}"
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("way", ["channel", "kubeconfig"])
@@ -78,6 +80,7 @@ async def test_what_a_pod_answers_ends_one_request_at_most(way: str, tmp_path: P
                 await ask(client, *where)
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_what_is_for_a_pod_is_not_for_the_server_of_a_kubeconfig(tmp_path: Path) -> None:
@@ -104,6 +107,7 @@ async def test_what_is_for_a_pod_is_not_for_the_server_of_a_kubeconfig(tmp_path:
             assert said == (200, f"POST / hi {heard, None}")
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("way", ["channel", "kubeconfig"])
@@ -135,9 +139,10 @@ async def run(client: Client, name: str) -> None:
         await anyio.sleep_forever()
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_a_pod_goes_with_who_leaves_while_it_is_made() -> None:
-    async with Cluster(1, 0, runtime="simulated") as cluster:
+    async with Cluster(1, 0, runtime="simulated", controllers=only()) as cluster:
         await cluster.wait_for("serviceaccount/default", "create")
         for turns in range(60):
             async with anyio.create_task_group() as tasks:
@@ -155,7 +160,10 @@ async def test_nobody_waits_for_a_pod_that_was_deleted() -> None:
         await cluster.wait_for("pod/a", "create")
         await cluster.client.delete("pods", "a", "default")
 
-    async with Cluster(1, 0, runtime="simulated") as cluster, anyio.create_task_group() as tasks:
+    async with (
+        Cluster(1, 0, runtime="simulated", controllers=only()) as cluster,
+        anyio.create_task_group() as tasks,
+    ):
         await cluster.wait_for("serviceaccount/default", "create")
         tasks.start_soon(delete)
         with pytest.raises(StatusError, match='"a" not found'):

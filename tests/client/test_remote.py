@@ -10,17 +10,19 @@ import pytest
 from kube_actors import Cluster, FaultRule
 from kube_actors.api import StatusError
 from kube_actors.client.remote import BadKubeconfig, connect
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: c, image: i}]}"
 EXEC = """{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}],
 clusters: [{name: a, cluster: {server: 'https://127.0.0.1:1'}}],
 users: [{name: a, user: {exec: {apiVersion: client.authentication.k8s.io/v1beta1, %s}}}]}"""
 
 
+@pytest.mark.both_loops
 async def test_it_applies_waits_and_never_repeats_a_write_of_unknown_fate(tmp_path: Path) -> None:
     async with (
-        Cluster(1, 1, runtime="simulated") as cluster,
+        Cluster(1, 1, runtime="simulated", controllers=only(*DEPLOYMENTS)) as cluster,
         connect(cluster.write_kubeconfig(tmp_path / "config")) as client,
     ):
         await client.wait_for("serviceaccount/default", "create")
@@ -58,7 +60,7 @@ async def test_a_plugin_is_asked_again_when_its_word_has_expired_or_is_refused(
     def says(**status: str) -> None:
         (tmp_path / "status").write_bytes(orjson.dumps({"status": status}))
 
-    async with Cluster(1, 0) as cluster:
+    async with Cluster(1, 0, controllers=only(*DEPLOYMENTS)) as cluster:
         user = cluster.kubeconfig["users"][0]["user"]
         says(token=cluster.keys.admin_token, expirationTimestamp="2001-01-01T00:00:00Z")
         async with connect(with_plugin(cluster, tmp_path)) as client:
@@ -79,7 +81,7 @@ async def test_a_plugin_is_asked_again_when_its_word_has_expired_or_is_refused(
 
 
 async def test_the_server_must_be_whom_the_file_names(tmp_path: Path) -> None:
-    async with Cluster(1, 0) as cluster:
+    async with Cluster(1, 0, controllers=only(*DEPLOYMENTS)) as cluster:
         (tmp_path / "status").write_text('{"status": {"token": "any"}}')
         async with connect(with_plugin(cluster, tmp_path, **{"tls-server-name": "x"})) as client:
             with pytest.raises(StatusError, match=r"not valid for .*x"):

@@ -30,12 +30,13 @@ from tests.plugins.test_controllers import SHELVES, Shelf, shelf
 from tests.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+REAL_SERVER = pytest.mark.system("kube-apiserver", "etcd", "etcdctl")
 WATCH_LIST = "--feature-gates=WatchList="
 
 
 @pytest.fixture(
     scope="module",
-    params=["ours", "false", pytest.param("true", marks=pytest.mark.system)],
+    params=["ours", *(pytest.param(gate, marks=REAL_SERVER) for gate in ("false", "true"))],
     ids=["kube-actors", "kube-apiserver", "kube-apiserver-watchlist"],
 )
 def server(
@@ -173,6 +174,7 @@ async def check_pods(client: Client) -> None:
 
 
 # One test, so that parallel workers do not each start a server for a part of it.
+@pytest.mark.system
 async def test_the_client_works(server: Path) -> None:
     for check in (
         check_verbs,
@@ -192,6 +194,7 @@ async def test_the_client_works(server: Path) -> None:
             await client.wait_for("cm/a", "create")
 
 
+@pytest.mark.system
 async def test_a_custom_controller_runs_through_connect(server: Path) -> None:
     async with in_new_namespace(server) as client, anyio.create_task_group() as tasks:
         tasks.start_soon(attrs.evolve(SHELVES, namespace=client.namespace).run, client)

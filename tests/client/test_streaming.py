@@ -70,6 +70,7 @@ async def ask(client: Client, *where: str, **options: Any) -> tuple[int, str]:
         return response.status, (await response.read()).decode()
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 @pytest.mark.parametrize("way", ["channel", "kubeconfig"])

@@ -7,6 +7,7 @@ from kube_actors import Cluster
 from kube_actors.client import Client, wait_for
 from kube_actors.client.conditions import parse_condition, pod_unready_reason, summary
 from tests.client.fake_apiserver import World, open_world, pod
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 
 READY = {"type": "Ready", "status": "True"}
 
@@ -217,7 +218,9 @@ def test_a_pod_says_what_holds_it_up(status: dict[str, Any], why: str) -> None:
 
 @pytest.mark.anyio
 async def test_waiting_for_a_deployment_in_vain_tells_its_pods_reasons() -> None:
-    async with Cluster(1, 1, runtime="simulated", listen=None, seed=1) as cluster:
+    async with Cluster(
+        1, 1, runtime="simulated", listen=None, seed=1, controllers=only(*DEPLOYMENTS)
+    ) as cluster:
         container = {"name": "c", "image": "any", "resources": {"requests": {"cpu": "99"}}}
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container]}}
         spec = {"selector": {"matchLabels": {"a": "b"}}, "template": template}

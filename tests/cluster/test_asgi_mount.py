@@ -8,6 +8,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.cluster.mounted import is_endless
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.both_loops
 
@@ -43,7 +44,7 @@ async def test_a_watch_ends_cleanly_when_the_host_closes_its_listener(host: str)
     async def send(message: dict[str, Any]) -> None:
         sent.append(message)
 
-    async with Cluster(1, 0, listen=None) as cluster:
+    async with Cluster(1, 0, listen=None, controllers=only()) as cluster:
         with anyio.fail_after(120):
             async with anyio.create_task_group() as tasks:
                 with socket.create_server((host, 0)) as listener:

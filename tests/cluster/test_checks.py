@@ -7,8 +7,9 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.invariants import InvariantViolation
+from tests.cluster.few_controllers import only
 
-pytestmark = pytest.mark.virtual_time(backend=["asyncio", "trio"])
+pytestmark = pytest.mark.virtual_time
 ON = "object.data.state == 'on'"
 
 
@@ -18,7 +19,7 @@ def flag(state: str) -> dict[str, Any]:
 
 
 async def test_always_sees_a_state_that_lasts_for_one_revision_while_a_master_is_down() -> None:
-    async with Cluster(masters=3, nodes=0) as cluster:
+    async with Cluster(masters=3, nodes=0, controllers=only()) as cluster:
         await cluster.client.apply(flag("on"))
 
         async def flicker() -> None:
@@ -35,7 +36,7 @@ async def test_always_sees_a_state_that_lasts_for_one_revision_while_a_master_is
 
 
 async def test_a_condition_that_never_holds_fails_and_an_error_of_the_block_is_kept() -> None:
-    async with Cluster(masters=1, nodes=0) as cluster:
+    async with Cluster(masters=1, nodes=0, controllers=only()) as cluster:
         with pytest.raises(InvariantViolation, match=r"did not begin: there is no such object"):
             async with cluster.always("configmap/flag", ON, start_timeout_s=2):
                 pass

@@ -14,7 +14,7 @@ from kube_actors import Cluster
 from kube_actors.actor.loop import HostClock
 from kube_actors.host import real_monotonic
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
+pytestmark = [pytest.mark.anyio]
 HOURS_S = 3 * 3600
 
 
@@ -56,7 +56,7 @@ async def assert_undisturbed(cluster: Cluster, before: list[dict[str, Any]]) -> 
     ]
 
 
-@pytest.mark.parametrize("step_s", [HOURS_S, -HOURS_S])
+@pytest.mark.parametrize("step_s", [HOURS_S, pytest.param(-HOURS_S, marks=pytest.mark.system)])
 async def test_a_step_of_the_wall_clock_is_followed_and_disturbs_nothing(step_s: int) -> None:
     async with small() as cluster:
         await roll_out(cluster, "old")
@@ -68,6 +68,8 @@ async def test_a_step_of_the_wall_clock_is_followed_and_disturbs_nothing(step_s:
             await assert_undisturbed(cluster, before)
 
 
+@pytest.mark.system
+@pytest.mark.both_loops
 async def test_a_stopped_process_goes_on_with_its_pods(anyio_backend_name: str) -> None:
     async with Cluster(3, 2, runtime="simulated", listen=None, seed=1) as cluster:
         await roll_out(cluster, "old")
@@ -104,6 +106,7 @@ async def test_a_mock_that_gives_no_time_is_ignored(patch: dict[str, Any]) -> No
         assert HostClock().now() == pytest.approx(present_s, abs=60)
 
 
+@pytest.mark.both_loops
 @pytest.mark.real_time
 async def test_frozen_time_stops_neither_timers_nor_tls(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("time.monotonic", lambda: 1e9)

@@ -19,6 +19,7 @@ from starlette.routing import Mount
 
 from kube_actors import Cluster
 from kube_actors.cluster.faults import SUPPORTED
+from tests.cluster.few_controllers import only
 from tests.cluster.test_resource_exhaustion import Caller, kubeconfig
 from tests.cluster.test_up import Up, ups
 
@@ -44,7 +45,7 @@ def up(ups: Any, tmp_path: Path) -> Up:
     return ups("--runtime", "simulated", "--nodes", "2", "--dashboard", "-f", "pods.yaml").ready()
 
 
-@pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
+@pytest.mark.system("chromium")
 def test_the_page_follows_explains_breaks_and_goes_back(up: Up) -> None:
     expect.set_options(timeout=PATIENCE_S * 1000)
     with sync_playwright() as driver:
@@ -86,6 +87,7 @@ def test_the_page_follows_explains_breaks_and_goes_back(up: Up) -> None:
     assert up.end() == 0
 
 
+@pytest.mark.system
 def test_top_shows_and_breaks(up: Up) -> None:
     ours, its = os.openpty()
     termios.tcsetwinsize(its, (40, 160))
@@ -116,6 +118,7 @@ def test_top_shows_and_breaks(up: Up) -> None:
             os.close(its)
 
 
+@pytest.mark.system
 def test_trace_tells_of_one_client(up: Up) -> None:
     assert "recording" in up.ask("trace").stderr
     up.ask("chaos", "api", "add", "status", "--certificate", "*,O=system:masters")
@@ -137,7 +140,9 @@ def test_trace_tells_of_one_client(up: Up) -> None:
 @pytest.mark.anyio
 async def test_its_token_opens_the_page_and_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.modules["kube_actors.cluster.dashboard.rows"], "_AT_ONCE", 2)
-    async with Cluster(1, 3, runtime="simulated", listen=None, seed=1) as cluster:
+    async with Cluster(
+        1, 3, runtime="simulated", listen=None, seed=1, controllers=only()
+    ) as cluster:
         site = Starlette(routes=[Mount("/p", cluster.dashboard), Mount("/k", cluster.app)])
         async with httpx.AsyncClient(
             transport=httpx.ASGITransport(site), base_url="http://x"
@@ -159,7 +164,7 @@ async def test_its_token_opens_the_page_and_nothing_else(monkeypatch: pytest.Mon
             assert [key[-1] for key in keys if "/nodes/" in key] == ["1", "2", "3"]
 
 
-@pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
+@pytest.mark.system("chromium")
 def test_the_actors_page_and_trace_show_a_change_and_a_cut_link(up: Up) -> None:
     expect.set_options(timeout=PATIENCE_S * 1000)
     with sync_playwright() as driver:

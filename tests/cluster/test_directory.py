@@ -20,6 +20,7 @@ with cluster_directory(None) as directory:
 """
 
 
+@pytest.mark.system
 def test_what_a_killed_process_left_is_swept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,6 +13,7 @@ from kube_actors.cluster import Timings
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.raft import HardState
 from kube_actors.store import DiskFailed, MemoryDisk
+from tests.cluster.few_controllers import only
 
 from .test_faults import state, works
 
@@ -29,9 +30,11 @@ def cluster_on(disks: dict[int, MemoryDisk], *, nodes: int) -> Cluster:
         clock=Clock(1_767_225_600.0),
         timings=Timings.quick(),
         disk=disks.__getitem__,
+        controllers=only(),
     )
 
 
+@pytest.mark.system
 async def test_the_cluster_outlives_the_disk_of_its_leader() -> None:
     disks = {number: MemoryDisk() for number in (1, 2, 3)}
     cluster = cluster_on(disks, nodes=1)

@@ -10,6 +10,7 @@ import pytest
 from kube_actors import Cluster, Timings
 from kube_actors.api import Object
 from kube_actors.cluster.stale_status import is_ready
+from tests.cluster.few_controllers import DEPLOYMENTS, EVICTION, SERVICES, only
 from tests.polling import until
 
 pytestmark = pytest.mark.anyio
@@ -31,6 +32,7 @@ kind: Service
 metadata: {name: w}
 spec: {selector: {app: w}, ports: [{port: 80}]}
 """
+WORKLOADS = only(*DEPLOYMENTS, *SERVICES, *EVICTION, "statefulset", "daemonset")
 READY = {"Deployment": "readyReplicas", "StatefulSet": "readyReplicas", "DaemonSet": "numberReady"}
 
 
@@ -40,16 +42,23 @@ def pod(name: str, script: str = "", policy: str = "Always", **container: Any) -
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("nodes", [2, 1])
 async def test_nothing_is_ready_on_the_strength_of_the_previous_run(nodes: int) -> None:
-    async with Cluster(1, 2, runtime="simulated") as cluster:
+    async with Cluster(1, 2, runtime="simulated", controllers=WORKLOADS) as cluster:
         await cluster.client.apply(SERVICE)
         for kind in READY:
             await cluster.client.apply(WORKLOAD.replace("KIND", kind))
         await anyio.sleep(40)
         assert sum(map(is_ready, await cluster.client.items("pods"))) == 4
         snapshot = await cluster.snapshot()
-    async with Cluster(1, nodes, runtime="simulated", snapshot=snapshot) as cluster:
+    async with Cluster(
+        1,
+        nodes,
+        runtime="simulated",
+        snapshot=snapshot,
+        controllers=WORKLOADS,
+    ) as cluster:
         client = cluster.client
         for kind, field in READY.items():
             assert not (await client.get(kind, "w", "default"))["status"].get(field)
@@ -84,7 +93,14 @@ async def test_containers_get_pre_stop_and_sigterm_with_a_bounded_grace(
     stubborn = pod("w", lifecycle={"preStop": {"exec": {"command": ["hook"]}}})
     stubborn["spec"]["terminationGracePeriodSeconds"] = 86400
     with suppress(LookupError):
-        async with Cluster(1, 1, runtime="simulated", images={"w": worker}, **options) as cluster:
+        async with Cluster(
+            1,
+            1,
+            runtime="simulated",
+            images={"w": worker},
+            controllers=only(),
+            **options,
+        ) as cluster:
             await cluster.client.apply(stubborn)
             await cluster.wait_for("pod/w", "Ready")
             if fails:
@@ -92,18 +108,19 @@ async def test_containers_get_pre_stop_and_sigterm_with_a_bounded_grace(
     assert seen == ["hook", "drained"]
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 async def test_logs_last_as_long_as_their_pod(tmp_path: Path) -> None:
     script = "trap 'echo bye; exit 0' TERM; touch tmp/up; sleep 100 & wait"
     probe = {"exec": {"command": ["test", "-e", "tmp/up"]}, "periodSeconds": 1}
     pods = tmp_path / "nodes/node-1/pods"
-    async with Cluster(1, 1, data_dir=tmp_path) as cluster:
+    async with Cluster(1, 1, data_dir=tmp_path, controllers=only()) as cluster:
         await cluster.client.apply(pod("done", "echo result", "Never"))
         await cluster.client.apply(pod("worker", script, "OnFailure", readinessProbe=probe))
         done = await cluster.wait_for("pod/done", "jsonpath={.status.phase}=Succeeded")
         await cluster.wait_for("pod/worker", "Ready")
     (pods / "deleted-meanwhile/logs").mkdir(parents=True)
-    async with Cluster(1, 1, data_dir=tmp_path) as cluster:
+    async with Cluster(1, 1, data_dir=tmp_path, controllers=only()) as cluster:
         assert await cluster.logs("default", "done") == "result\n"
         await cluster.wait_for("pod/worker", "Ready")
         assert await cluster.client.logs("default", "worker", previous=True) == "bye\n"
@@ -118,7 +135,13 @@ async def test_a_new_pod_does_not_show_the_log_of_its_terminating_namesake() -> 
         await container.wait_for_stop()
         await anyio.sleep_forever()
 
-    async with Cluster(1, 1, runtime="simulated", images={"w": program}) as cluster:
+    async with Cluster(
+        1,
+        1,
+        runtime="simulated",
+        images={"w": program},
+        controllers=only(),
+    ) as cluster:
         for text in ("old", "new"):
             await cluster.client.apply(pod("w", text))
             await cluster.wait_for("pod/w", "Ready")
@@ -136,7 +159,13 @@ async def test_a_forced_deletion_ends_a_grace_period_that_has_begun() -> None:
         finally:
             ended.set()
 
-    async with Cluster(1, 1, runtime="simulated", images={"w": program}) as cluster:
+    async with Cluster(
+        1,
+        1,
+        runtime="simulated",
+        images={"w": program},
+        controllers=only(),
+    ) as cluster:
         await cluster.client.apply(pod("w"))
         await cluster.wait_for("pod/w", "Ready")
         for grace_s, has_ended in ((60, False), (0, True)):

@@ -10,6 +10,7 @@ from kube_actors.cli.chaos import LISTS, VALUES, chaos
 from kube_actors.cluster import Timings, UnknownTarget
 from kube_actors.cluster.faults import VERBS
 from kube_actors.debug import REQUESTS
+from tests.cluster.few_controllers import EVICTION, only
 
 pytestmark = pytest.mark.anyio
 
@@ -23,6 +24,7 @@ def simulated(nodes: int = 1) -> Cluster:
         seed=3,
         clock=Clock(1_767_225_600.0),
         timings=Timings.quick(),
+        controllers=only(*EVICTION),
     )
 
 
@@ -56,6 +58,7 @@ async def state(cluster: Cluster, address: str) -> str:
     return "absent"
 
 
+@pytest.mark.system
 async def test_a_killed_part_stays_down_until_it_is_revived() -> None:
     async with simulated() as cluster:
         cluster.faults.kill("store/1")
@@ -88,6 +91,7 @@ async def test_a_killed_machine_takes_its_parts_with_it_and_brings_them_back() -
         assert sorted(cluster.app.masters()) == [1, 2, 3]
 
 
+@pytest.mark.system
 async def test_a_crashed_part_is_started_again_by_its_supervisor() -> None:
     async with simulated() as cluster:
         for address in ("store/1", "apiserver/1", "scheduler/1", "controllers/1", "proxy/node-1"):
@@ -98,6 +102,7 @@ async def test_a_crashed_part_is_started_again_by_its_supervisor() -> None:
         await works(cluster, "a")
 
 
+@pytest.mark.system
 async def test_a_paused_leader_is_replaced_and_may_come_back() -> None:
     async with simulated() as cluster:
         leader = cluster.health.leader
@@ -112,6 +117,7 @@ async def test_a_paused_leader_is_replaced_and_may_come_back() -> None:
         assert all(s is not None for s in cluster.health.members.values())
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("verb", ["pause", "partition"])
 async def test_the_door_passes_over_an_apiserver_that_does_not_answer(verb: str) -> None:
     async with simulated() as cluster:
@@ -126,6 +132,7 @@ async def test_the_door_passes_over_an_apiserver_that_does_not_answer(verb: str)
         assert cluster.app.masters()[0] == leader
 
 
+@pytest.mark.system
 async def test_a_paused_machine_holds_all_its_parts() -> None:
     async with simulated() as cluster:
         cluster.faults.pause("node/node-1")
@@ -145,6 +152,7 @@ async def test_a_lone_target_is_cut_from_all_the_rest() -> None:
         assert cluster.health.leader not in (0, leader)
 
 
+@pytest.mark.system
 async def test_two_groups_are_cut_from_each_other_only() -> None:
     async with simulated() as cluster:
         cluster.faults.partition("kubelet/node-1", ["master/1", "master/2"])
@@ -156,6 +164,7 @@ async def test_two_groups_are_cut_from_each_other_only() -> None:
         await cluster.wait_for("node/node-1", "Ready", timeout_s=30)
 
 
+@pytest.mark.system
 async def test_heal_mends_everything_at_once() -> None:
     async with simulated() as cluster:
         cluster.faults.kill("scheduler/3")

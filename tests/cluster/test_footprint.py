@@ -9,13 +9,14 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.cluster import NotReady, readiness
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
+pytestmark = [pytest.mark.anyio]
 
 
 def simulated(nodes: int) -> Cluster:
     return Cluster(nodes=nodes, masters=1, runtime="simulated", listen=None)
 
 
+@pytest.mark.system
 async def test_an_idle_node_has_no_task() -> None:
     counts = []
     for nodes in (1, 6):
@@ -27,6 +28,8 @@ async def test_an_idle_node_has_no_task() -> None:
     assert counts[1] == counts[0]
 
 
+@pytest.mark.system
+@pytest.mark.both_loops
 async def test_many_nodes_end_in_as_many_turns_of_the_loop_as_few() -> None:
     async def count(turns: list[int]) -> None:
         while True:
@@ -59,6 +62,8 @@ async def test_nodes_of_later_waves_wait_for_the_masters_and_are_ready_with_the_
     assert [node["ready"] for node in nodes.values()] == [True] * 40
 
 
+@pytest.mark.system
+@pytest.mark.both_loops
 async def test_the_time_that_waves_keep_the_process_busy_does_not_count(
     anyio_backend: tuple[str, dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -76,6 +81,7 @@ async def test_the_time_that_waves_keep_the_process_busy_does_not_count(
         pass
 
 
+@pytest.mark.system
 async def test_time_that_runs_out_while_nodes_are_read_says_so(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

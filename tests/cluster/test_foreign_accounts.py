@@ -33,6 +33,7 @@ def whoami(cluster: Cluster, token: str) -> Any:
     return answer
 
 
+@pytest.mark.system
 async def test_an_account_of_one_cluster_is_a_user_of_another() -> None:
     async with Cluster(masters=1, nodes=0) as home:
         # As Kubernetes' documentation says it: strangers may read the issuer's pages.

@@ -10,7 +10,7 @@ from kube_actors.actor import Clock
 from kube_actors.actor.messaging import Envelope, decode
 from kube_actors.simulation.harness import LoggedNetwork
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.system]
 
 QUIET_S = 60
 HEARTBEATS = 2 * 10 * QUIET_S

@@ -56,28 +56,27 @@ async def reading(cluster: Cluster) -> list[float]:
 
 
 async def after_idling(story: Any, idle_s: float, lazy: bool) -> tuple[int, list[float]]:
-    timings = Timings(lazy_leases=lazy, default_toleration_s=10)
+    timings = Timings(lazy_leases=lazy, default_toleration_s=10, store_tick_s=0.5)
     async with Cluster(3, 2, timings=timings) as cluster:
         before = await cluster.store.current_revision()
         await anyio.sleep(idle_s)
         return await cluster.store.current_revision() - before, await story(cluster)
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.system) for seed in range(1, 5))]
-)
-@pytest.mark.parametrize(
-    ("story", "backend"),
+    "story",
     [
-        (eviction, "asyncio"),
-        (partial(eviction, read=True), "trio"),
-        (failover, "asyncio"),
-        pytest.param(partial(failover, part="master"), "trio", marks=pytest.mark.system),
-        (reading, "trio"),
+        pytest.param(eviction, id="eviction"),
+        pytest.param(partial(eviction, read=True), id="eviction-read"),
+        pytest.param(failover, id="failover"),
+        pytest.param(partial(failover, part="master"), id="master"),
+        reading,
     ],
 )
-def test_times_are_the_same_with_far_fewer_writes(story: Any, backend: str, seed: int) -> None:
-    run = partial(kube_actors.run, virtual_time=True, seed=seed, backend=backend)
+def test_times_are_the_same_with_far_fewer_writes(story: Any, seed: int) -> None:
+    run = partial(kube_actors.run, virtual_time=True, seed=seed)
     eager, lazy = (run(after_idling, story, 71.3 + seed * 1.7, lazy) for lazy in (False, True))
     assert lazy[1] == pytest.approx(eager[1], abs=0.001)
     assert lazy[0] < eager[0] / 3

@@ -22,7 +22,7 @@ from kube_actors.cluster.addresses import reclaim_block
 from tests.cluster.leftovers import nothing_left, traces
 from tests.polling import NotYet, eventually, turns
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.both_loops]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 QUICK = Timings.quick()
 
@@ -55,14 +55,19 @@ def config_map(name: str) -> dict[str, Any]:
     }
 
 
-async def test_embedding_works_as_promised_and_leaves_nothing(scratch: Path) -> None:
+@pytest.mark.both_loops
+@pytest.mark.parametrize(
+    "runtime", ["simulated", pytest.param("process", marks=pytest.mark.system)]
+)
+async def test_embedding_works_as_promised_and_leaves_nothing(scratch: Path, runtime: str) -> None:
     manifest = deployment("web", 2)
-    async with nothing_left(scratch), Cluster(masters=3, nodes=3) as cluster:
+    async with nothing_left(scratch), Cluster(masters=3, nodes=3, runtime=runtime) as cluster:
         await cluster.client.apply(manifest)
         seen = await cluster.wait_for("deployment/web", "Available", timeout_s=120)
         assert seen is not None
         assert seen["status"]["availableReplicas"] == 2
-        await all_answer(cluster, "web", 2)
+        if runtime == "process":
+            await all_answer(cluster, "web", 2)
 
 
 async def _use(cluster: Cluster, moment: int) -> None:
@@ -92,12 +97,15 @@ def _is_rolling_out(found: dict[str, Any] | None) -> bool:
     return found is not None and found["status"].get("observedGeneration") == 2
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("moment", range(5))
 async def test_leaving_the_block_at_any_moment_leaves_nothing(scratch: Path, moment: int) -> None:
     async with nothing_left(scratch), Cluster(masters=3, nodes=2, timings=QUICK) as cluster:
         await _use(cluster, moment)
 
 
+@pytest.mark.system
+@pytest.mark.both_loops
 @pytest.mark.parametrize("moment", [0, 2, 4])
 async def test_an_error_in_the_block_comes_out_as_it_is(scratch: Path, moment: int) -> None:
     class Mine(Exception):
@@ -113,6 +121,8 @@ async def test_an_error_in_the_block_comes_out_as_it_is(scratch: Path, moment: i
             await fail()
 
 
+@pytest.mark.system
+@pytest.mark.both_loops
 @pytest.mark.parametrize("seconds", [0.0, 0.001, 0.01, 0.05, 0.1, 0.2, 0.5])
 async def test_cancelling_at_any_time_leaves_nothing(scratch: Path, seconds: float) -> None:
     async with nothing_left(scratch):
@@ -128,13 +138,15 @@ async def test_a_cluster_that_is_never_entered_does_nothing(scratch: Path) -> No
         Cluster(masters=3, nodes=3)
 
 
+@pytest.mark.both_loops
 async def test_a_cluster_that_cannot_get_ready_says_what_is_missing(scratch: Path) -> None:
     async with nothing_left(scratch):
         with pytest.raises(NotReady, match=r"not ready after 0 s: .*"):
-            async with Cluster(masters=1, nodes=1, ready_timeout_s=0):
+            async with Cluster(masters=1, nodes=1, runtime="simulated", ready_timeout_s=0):
                 pass
 
 
+@pytest.mark.both_loops
 async def test_an_address_in_use_is_an_error_of_the_block_and_leaves_nothing(
     scratch: Path,
 ) -> None:
@@ -152,7 +164,7 @@ async def test_an_address_in_use_is_an_error_of_the_block_and_leaves_nothing(
     [
         ("localhost", "localhost", "127.0.0.1"),
         ("0.0.0.0", "127.0.0.1", "127.0.0.1"),
-        ("[::1]", "[::1]", "::1"),
+        pytest.param("[::1]", "[::1]", "::1", marks=pytest.mark.system),
     ],
 )
 async def test_it_listens_on_a_name_everywhere_or_on_ipv6(
@@ -174,6 +186,7 @@ async def test_other_counts_of_masters_are_refused_with_the_reason(masters: int)
         Cluster(masters=masters)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("masters", [1, 5])
 async def test_one_and_five_masters_work(scratch: Path, masters: int) -> None:
     async with (
@@ -186,6 +199,7 @@ async def test_one_and_five_masters_work(scratch: Path, masters: int) -> None:
         assert status["store"]["readOnly"] is False
 
 
+@pytest.mark.system
 async def test_clusters_in_one_process_share_nothing(scratch: Path) -> None:
     async with (
         nothing_left(scratch),
@@ -209,6 +223,7 @@ async def test_clusters_in_one_process_share_nothing(scratch: Path) -> None:
         assert await one.client.create(config_map("after"))
 
 
+@pytest.mark.system
 async def test_nodes_of_processes_and_simulated_ones_mix(scratch: Path) -> None:
     nodes = [
         NodeSpec("process", "real", labels={"kind": "real"}),
@@ -226,6 +241,7 @@ async def test_nodes_of_processes_and_simulated_ones_mix(scratch: Path) -> None:
         assert placed == {("real", "127"), ("dream", "10")}
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("violent", [False, True])
 async def test_what_was_acknowledged_is_found_by_a_second_cluster(
     scratch: Path, tmp_path: Path, violent: bool
@@ -268,6 +284,7 @@ async def test_what_was_acknowledged_is_found_by_a_second_cluster(
     assert traces(scratch) == before
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path: Path) -> None:
@@ -284,6 +301,7 @@ async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path
     assert (tmp_path / "block").read_text().strip() == moved.split(".")[1]
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.real_time
 async def test_a_directory_is_not_opened_with_another_number_of_masters(tmp_path: Path) -> None:

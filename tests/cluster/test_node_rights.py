@@ -10,7 +10,7 @@ from kube_actors import Cluster
 from kube_actors.cluster import Timings
 from tests.polling import NotYet, eventually
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 
 SCRIPT = """
 test "$COLOR" = blue || exit 11

@@ -8,7 +8,7 @@ from kube_actors import Cluster
 from kube_actors.api import StatusError
 from tests.polling import NotYet, eventually
 
-pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time, pytest.mark.system]
 
 CLAIM = {
     "apiVersion": "v1",

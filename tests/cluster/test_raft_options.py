@@ -12,12 +12,15 @@ from kube_actors.cli.command import main
 from kube_actors.cluster.directory import DataDirectoryError, record_master_count
 from kube_actors.faults import DiskLoss, UnsupportedFault
 from kube_actors.store import MembershipRefused, RemoveMember
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 
 
 def simulated(masters: int, **raft: Any) -> Cluster:
-    return Cluster(masters, 0, runtime="simulated", listen=None, seed=1, raft=raft)
+    return Cluster(
+        masters, 0, runtime="simulated", listen=None, seed=1, raft=raft, controllers=only()
+    )
 
 
 async def test_two_of_five_members_commit_under_flexible_quorums() -> None:
@@ -34,6 +37,7 @@ async def test_two_of_five_members_commit_under_flexible_quorums() -> None:
         assert not cluster.health.describe().without_majority
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("pre_vote", [True, False])
 async def test_isolated_member_raises_its_term_only_without_pre_vote(pre_vote: bool) -> None:
     async with simulated(3, pre_vote=pre_vote, tick_s=0.2, election_ticks_max=15) as cluster:

@@ -121,6 +121,7 @@ async def addresses_of(cluster: Cluster) -> set[str]:
     return set(re.findall(r'"(\d+\.\d+)\.\d+\.\d+[/"]', orjson.dumps(listed).decode()))
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_a_snapshot_is_moved_whole_though_its_apiservers_race_and_crash(
     monkeypatch: pytest.MonkeyPatch,

@@ -13,6 +13,7 @@ from typing import Any
 
 import orjson
 import psutil
+import pytest
 import yaml
 
 from tests.cluster.test_up import Up, ups
@@ -52,6 +53,7 @@ class Caller:
         self._link.close()
 
 
+@pytest.mark.system
 def test_strangers_who_take_every_descriptor_stop_neither_the_log_nor_who_is_there(
     ups: Any, tmp_path: Path
 ) -> None:
@@ -83,6 +85,7 @@ def kubeconfig(directory: Path) -> Path:
     return directory / ".kube-actors" / "kubeconfig"
 
 
+@pytest.mark.system("kubectl")
 def test_without_memory_it_ends_with_one_line(ups: Any) -> None:
     up = ups(*ONE_MASTER).ready()
     # Not in the midst of its start: orjson dies when the very first refusal meets it.
@@ -118,5 +121,6 @@ except MemoryError as error:
 """
 
 
+@pytest.mark.system
 def test_who_has_met_the_end_of_memory_has_enough_to_say_so() -> None:
     assert subprocess.check_output([sys.executable, "-c", EXHAUSTED]) == b"memory 200002 False\n"

@@ -8,6 +8,7 @@ import pytest
 from kube_actors import Cluster, InvalidConfig, NodeSpec
 from kube_actors.cli.status import render_pods
 from kube_actors.scheduler import read_scheduler
+from tests.cluster.few_controllers import VOLUMES, only
 from tests.node import whole
 from tests.scheduler.test_configuration import BY_RACK, HEAD, configured
 
@@ -54,7 +55,9 @@ def pod(name: str, racks: str = "abc", **spec: Any) -> dict[str, Any]:
 
 
 async def test_a_profile_adds_its_affinity_and_need_not_preempt() -> None:
-    async with Cluster(1, NODES, listen=None, scheduler=read_scheduler(PROFILES)) as cluster:
+    async with Cluster(
+        1, NODES, listen=None, scheduler=read_scheduler(PROFILES), controllers=only(*VOLUMES)
+    ) as cluster:
         await cluster.client.create(pod("first", "ab", schedulerName="meek"))
         assert (await cluster.wait_for("pod/first", "Ready"))["spec"]["nodeName"] == "b"
         urgent = {"priorityClassName": "system-cluster-critical"}
@@ -68,7 +71,7 @@ async def test_a_profile_adds_its_affinity_and_need_not_preempt() -> None:
 
 
 async def test_a_volume_is_asked_for_where_its_driver_says_that_there_is_room() -> None:
-    async with Cluster(1, NODES, listen=None) as cluster:
+    async with Cluster(1, NODES, listen=None, controllers=only(*VOLUMES)) as cluster:
         await cluster.client.apply(STORAGE)
         await cluster.client.apply(ROOM % {"rack": "a", "size": "1Gi"})
         mounted = [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]
@@ -83,7 +86,13 @@ async def test_a_volume_is_asked_for_where_its_driver_says_that_there_is_room() 
 
 
 def told(text: bytes, masters: int = 1) -> Cluster:
-    return Cluster(masters, NODES, listen=None, scheduler=read_scheduler(HEAD + text))
+    return Cluster(
+        masters,
+        NODES,
+        listen=None,
+        scheduler=read_scheduler(HEAD + text),
+        controllers=only(*VOLUMES),
+    )
 
 
 async def why_not(cluster: Cluster, name: str) -> str:
@@ -169,6 +178,7 @@ async def test_a_pod_whose_binding_is_denied_is_told_so() -> None:
         assert said.endswith("not today")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "text",
     [

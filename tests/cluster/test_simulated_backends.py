@@ -20,6 +20,7 @@ from kube_actors.api import CNI_LABEL, Object, StatusError
 from kube_actors.client import ApiRequest
 from kube_actors.network import SimulatedAddress, connect_tcp, connect_udp
 from kube_actors.proxy.table import RoutingTable
+from tests.cluster.few_controllers import DEPLOYMENTS, SERVICES, only
 
 pytestmark = pytest.mark.anyio
 
@@ -65,7 +66,17 @@ def dialled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 @asynccontextmanager
 async def with_backend(**options: Any) -> AsyncIterator[Cluster]:
-    async with Cluster(1, 1, runtime="simulated", listen=None, seed=1, **options) as cluster:
+    async with Cluster(
+        1,
+        1,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        controllers=only(
+            *DEPLOYMENTS, *SERVICES, "namespace", "garbage-collector", "resourcequota", "job"
+        ),
+        **options,
+    ) as cluster:
         await apply(cluster, BACKEND)
         yield cluster
 
@@ -253,7 +264,16 @@ async def test_the_node_of_a_pod_decides_whether_it_is_real(dialled: list[str]) 
     node = named("v1", "Node", "f", spec={"podCIDR": "172.20.0.0/24"})
     node["metadata"]["annotations"] = {"kwok.x-k8s.io/node": "fake"}
     stages = Path(__file__).parents[2] / "examples" / "stages.yaml"
-    async with Cluster(1, 0, listen=None, seed=1, stages=stages) as cluster:
+    async with Cluster(
+        1,
+        0,
+        listen=None,
+        seed=1,
+        stages=stages,
+        controllers=only(
+            *DEPLOYMENTS, *SERVICES, "namespace", "garbage-collector", "resourcequota", "job"
+        ),
+    ) as cluster:
         await apply(cluster, node)
         await apply(cluster, BACKEND.replace("spec: {containers", "spec: {nodeName: f, containers"))
         await cluster.wait_for("pod/op", "Ready", namespace="op")
@@ -286,7 +306,16 @@ async def test_the_service_proxy_routes_to_no_simulated_pod() -> None:
 
 async def test_an_api_service_is_not_stale_while_its_pod_is_unready() -> None:
     slow = BACKEND.replace("labels:", f"annotations: {{{SCRIPT}start-s: '60'}}, labels:")
-    async with Cluster(1, 1, runtime="simulated", listen=None, seed=1) as cluster:
+    async with Cluster(
+        1,
+        1,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        controllers=only(
+            *DEPLOYMENTS, *SERVICES, "namespace", "garbage-collector", "resourcequota", "job"
+        ),
+    ) as cluster:
         await apply(cluster, slow)
         await apply(cluster, api_service(METRICS))
         await cluster.wait_for(f"apiservice/{METRICS}", "Available=False", timeout_s=1)

@@ -11,7 +11,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.cluster import AlreadyRunning, NotReady, NotRunning
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
+pytestmark = [pytest.mark.anyio]
 
 
 def small(**options: Any) -> Cluster:
@@ -26,6 +26,7 @@ async def in_its_own_task(step: Callable[[], Awaitable[Any]]) -> None:
         tasks.start_soon(run)
 
 
+@pytest.mark.both_loops
 async def test_each_step_may_be_a_task_of_its_own() -> None:
     cluster = small()
     await in_its_own_task(cluster.start)
@@ -55,6 +56,8 @@ async def test_twice_is_refused_and_again_is_not() -> None:
     await cluster.stop()
 
 
+@pytest.mark.system
+@pytest.mark.both_loops
 async def test_a_start_that_fails_or_is_given_up_leaves_nothing() -> None:
     cluster = small(ready_timeout_s=0.001)
     with pytest.raises(NotReady):
@@ -82,6 +85,7 @@ async def test_what_needs_a_running_cluster_says_so() -> None:
         _ = cluster.clinet  # type: ignore[attr-defined]
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 async def test_another_loop_cannot_stop_it() -> None:
     cluster = await small().start()
@@ -102,6 +106,7 @@ def test_a_program_on_trio_that_forgets_to_stop_it_ends_all_the_same() -> None:
     assert anyio.run(forget, backend="trio").system.ports == {}
 
 
+@pytest.mark.both_loops
 async def test_a_block_may_end_in_another_task_or_says_what_to_use(anyio_backend_name: str) -> None:
     cluster = small()
 
@@ -122,6 +127,7 @@ async def test_a_block_may_end_in_another_task_or_says_what_to_use(anyio_backend
     assert cluster.system.ports == {}
 
 
+@pytest.mark.both_loops
 async def test_a_failure_inside_the_cluster_interrupts_its_block() -> None:
     async def fail() -> None:
         raise LookupError("planted")

@@ -8,6 +8,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.cli.status import render_status
 from kube_actors.debug import ClusterStatus
+from tests.cluster.few_controllers import only
 from tests.polling import NotYet, eventually
 
 
@@ -92,7 +93,7 @@ def test_a_node_says_why_it_is_not_ready() -> None:
 
 @pytest.mark.anyio
 async def test_whoever_does_not_answer_now_is_not_called_healthy() -> None:
-    async with Cluster(3, 0, listen=None, seed=1) as cluster:
+    async with Cluster(3, 0, listen=None, seed=1, controllers=only()) as cluster:
 
         async def headline() -> str:
             return render_status(ClusterStatus.read(await cluster.status()))[0]
@@ -115,11 +116,14 @@ async def test_whoever_does_not_answer_now_is_not_called_healthy() -> None:
             await eventually(healthy)
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_status_and_event_log_agree_about_what_is_cut_off(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    async with Cluster(3, 1, runtime="simulated", listen=None, seed=1) as cluster:
+    async with Cluster(
+        3, 1, runtime="simulated", listen=None, seed=1, controllers=only()
+    ) as cluster:
         with cluster.faults.partition("master/3"), cluster.faults.kill("node/*", for_s=100):
             await anyio.sleep(70)
             status = await cluster.status()

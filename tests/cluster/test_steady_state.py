@@ -15,6 +15,7 @@ from kube_actors.store import MemoryDisk
 pytestmark = pytest.mark.anyio
 
 
+@pytest.mark.system
 async def test_a_quiet_cluster_drops_old_watch_history_and_log_entries() -> None:
     disk = MemoryDisk()
     async with Cluster(1, 0, listen=None, disk=lambda _: disk) as cluster:

@@ -8,6 +8,7 @@ from kube_actors.actor import Clock, Unreachable
 from kube_actors.cluster import Timings
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.store import MemoryDisk, NoQuorum, decode_saved, disks_from_snapshot
+from tests.cluster.few_controllers import only
 
 from .test_faults import works
 
@@ -24,6 +25,7 @@ def simulated(disks: dict[int, MemoryDisk] | None = None) -> Cluster:
         clock=Clock(1_767_225_600.0),
         timings=Timings.quick(),
         disk=disks.__getitem__ if disks else None,
+        controllers=only(),
     )
 
 

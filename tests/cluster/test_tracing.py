@@ -15,12 +15,15 @@ from kube_actors.api import StatusError
 from kube_actors.cluster.tracing import causal_trace, changes, export_spans
 from kube_actors.cluster.tracing.redaction import to_data
 from kube_actors.testing import BlockingCluster
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 
 pytestmark = pytest.mark.anyio
 
 
 def cluster_of(masters=1):
-    return Cluster(masters, 1, runtime="simulated", listen=None, seed=1)
+    return Cluster(
+        masters, 1, runtime="simulated", listen=None, seed=1, controllers=only(*DEPLOYMENTS)
+    )
 
 
 def deployment(name, replicas=1):
@@ -115,13 +118,14 @@ async def test_a_trace_follows_one_change_to_the_kubelet_and_exports_as_spans():
 
 
 def test_a_blocking_cluster_iterates_over_messages():
-    with BlockingCluster(1, 1, runtime="simulated") as cluster:
+    with BlockingCluster(1, 1, runtime="simulated", controllers=only(*DEPLOYMENTS)) as cluster:
         with cluster.messages(type="store.txn") as stream:
             cluster.apply(deployment("web"))
             assert any("deployment/web" in each.summary for each in stream)
         assert stream.closed
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("accept", ["application/json", "application/vnd.kubernetes.protobuf"])
 async def test_the_trace_of_a_write_over_http_begins_at_its_client(accept):
     async with cluster_of() as cluster, cluster.messages() as stream:

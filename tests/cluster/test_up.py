@@ -1,11 +1,14 @@
 """``kube-actors up`` as its users run it: in a process of its own, ended and killed for real."""
 
+import logging
 import os
 import select
 import signal
 import socket
 import subprocess
 import sys
+import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -13,7 +16,9 @@ from typing import Any
 import orjson
 import psutil
 import pytest
+from click.testing import CliRunner
 
+from kube_actors.cli import main
 from tests.cluster.leftovers import processes_below
 from tests.programs import KUBECTL
 
@@ -49,6 +54,17 @@ def kube_actors(*arguments: str, cwd: Path, timeout_s: float = 120) -> Any:
         check=False,
         env=_environment(cwd),
     )
+
+
+def invoke(*arguments: str, cwd: Path) -> subprocess.CompletedProcess[str]:
+    """Run one command to its end in this process, with its log on its standard error."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.chdir(cwd)
+        patch.delenv("KUBECONFIG", raising=False)
+        patch.setattr(tempfile, "tempdir", str(cwd))
+        patch.setattr(logging.root, "handlers", [])
+        done = CliRunner().invoke(main, arguments, prog_name="kube-actors", catch_exceptions=False)
+    return subprocess.CompletedProcess(arguments, done.exit_code, done.stdout, done.stderr)
 
 
 def _environment(cwd: Path) -> dict[str, str]:
@@ -97,7 +113,7 @@ class Up:
 
     def ask(self, *arguments: str) -> Any:
         kubeconfig = next(p for p in self.cwd.rglob("kubeconfig") if p.is_file())
-        return kube_actors(*arguments, "--kubeconfig", str(kubeconfig), cwd=self.cwd)
+        return invoke(*arguments, "--kubeconfig", str(kubeconfig), cwd=self.cwd)
 
     def status(self) -> Any:
         return orjson.loads(self.ask("status", "-o", "json").stdout)
@@ -131,6 +147,7 @@ def gone(processes: list[psutil.Process], timeout_s: float = 60) -> bool:
     return not [p for p in alive if p.status() != psutil.STATUS_ZOMBIE]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("backend", "number"), [("asyncio", signal.SIGINT), ("trio", signal.SIGTERM)]
 )
@@ -152,12 +169,14 @@ def test_a_signal_ends_it_with_0_and_nothing_is_left(
     assert left == [".kube-actors"]
 
 
+@pytest.mark.system
 def test_a_signal_before_it_is_ready_ends_it_too(ups: Any, tmp_path: Path) -> None:
     up = ups()
     assert up.end(signal.SIGTERM) in (0, -signal.SIGTERM)
     assert processes_below(tmp_path) == ()
 
 
+@pytest.mark.system("kubectl")
 def test_killed_it_leaves_no_process_and_a_second_one_finds_everything(
     ups: Any, tmp_path: Path
 ) -> None:
@@ -204,7 +223,7 @@ def test_a_taken_port_is_one_line_and_exit_code_1(tmp_path: Path) -> None:
         taken.bind(("127.0.0.1", 0))
         taken.listen()
         address = f"127.0.0.1:{taken.getsockname()[1]}"
-        done = kube_actors("up", "--listen", address, "--nodes", "0", cwd=tmp_path)
+        done = invoke("up", "--listen", address, "--nodes", "0", cwd=tmp_path)
     assert done.returncode == 1
     (line,) = done.stderr.splitlines()
     assert line.startswith("error: ")
@@ -226,7 +245,7 @@ def test_a_taken_port_is_one_line_and_exit_code_1(tmp_path: Path) -> None:
 def test_what_was_asked_wrongly_is_said_and_exits_with_2(
     tmp_path: Path, arguments: list[str], says: str
 ) -> None:
-    done = kube_actors("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
+    done = invoke("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
     assert (done.returncode, says in done.stderr) == (2, True), done.stderr
     assert "Traceback" not in done.stderr
 
@@ -245,7 +264,7 @@ def test_a_manifest_that_cannot_be_applied_is_named_and_exits_with_1(
 ) -> None:
     (tmp_path / "m.yaml").write_text(manifest)
     options = ("--masters", "1", "--nodes", "0", "--listen", "127.0.0.1:0", "-f", "m.yaml")
-    done = kube_actors("up", *options, "--log-level", "error", cwd=tmp_path)
+    done = invoke("up", *options, "--log-level", "error", cwd=tmp_path)
     (line,) = done.stderr.splitlines()
     assert (done.returncode, line.startswith("error: m.yaml"), says in line) == (1, True, True)
 
@@ -253,7 +272,7 @@ def test_a_manifest_that_cannot_be_applied_is_named_and_exits_with_1(
 def test_an_unusable_data_directory_is_one_line_and_exit_code_1(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     data = tmp_path / "file" / "data"
-    done = kube_actors(
+    done = invoke(
         "up", "--listen", "127.0.0.1:0", "--nodes", "0", "--data-dir", str(data), cwd=tmp_path
     )
     assert done.returncode == 1
@@ -262,6 +281,7 @@ def test_an_unusable_data_directory_is_one_line_and_exit_code_1(tmp_path: Path) 
     assert "--data-dir" in line
 
 
+@pytest.mark.system
 def test_a_damaged_store_is_refused_at_once_naming_file_and_offset(
     ups: Any, tmp_path: Path
 ) -> None:
@@ -277,24 +297,26 @@ def test_a_damaged_store_is_refused_at_once_naming_file_and_offset(
     content = bytearray(logs[0].read_bytes())
     content[600:640] = bytes(byte ^ 0xFF for byte in content[600:640])
     logs[0].write_bytes(content)
-    done = kube_actors("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
+    done = invoke("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
     assert done.returncode == 1
     (line,) = [line for line in done.stderr.splitlines() if line.startswith("error: ")]
     assert logs[0].name in line
     assert "offset" in line
 
 
+@pytest.mark.system
 def test_damaged_keys_are_refused_in_one_line(ups: Any, tmp_path: Path) -> None:
     data = tmp_path / "data"
     arguments = ("--masters", "1", "--nodes", "0", "--data-dir", str(data))
     assert ups(*arguments).ready().end() == 0
     (data / "pki" / "ca.crt").write_text("not a certificate")
-    done = kube_actors("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
+    done = invoke("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
     assert done.returncode == 1
     (line,) = done.stderr.splitlines()
     assert str(data / "pki") in line
 
 
+@pytest.mark.system
 def test_one_damaged_member_of_three_stays_down_and_is_named(ups: Any, tmp_path: Path) -> None:
     data = tmp_path / "data"
     arguments = ("--nodes", "0", "--data-dir", str(data))
@@ -311,15 +333,25 @@ def test_one_damaged_member_of_three_stays_down_and_is_named(ups: Any, tmp_path:
     assert up.status()["store"]["members"]["2"] == {"answers": False}
 
 
+@pytest.mark.system
 def test_two_at_once_on_one_directory_are_refused(ups: Any, tmp_path: Path) -> None:
     arguments = ("--masters", "1", "--nodes", "0", "--data-dir", str(tmp_path / "data"))
     ups(*arguments).ready()
-    done = kube_actors("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
+    done = invoke("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
     assert done.returncode in (1, 2)
     assert "another running cluster" in done.stderr.splitlines()[-1]
     assert "Traceback" not in done.stderr
 
 
+def status_with_code(up: Up, code: int) -> Any:
+    """Ask until ``status`` exits with ``code``, for a minute at most; return the last answer."""
+    deadline_s = time.monotonic() + 60
+    while (done := up.ask("status")).returncode != code and time.monotonic() < deadline_s:
+        time.sleep(0.2)
+    return done
+
+
+@pytest.mark.system
 def test_status_and_chaos_work_through_faults(ups: Any, tmp_path: Path) -> None:
     up = ups("--nodes", "1").ready()
     text = up.ask("status")
@@ -331,17 +363,11 @@ def test_status_and_chaos_work_through_faults(ups: Any, tmp_path: Path) -> None:
     assert (killed.returncode, killed.stdout) == (0, f"kill store/{leader}\n")
     others = [n for n in (1, 2, 3) if n != leader]
     assert up.ask("chaos", "partition", f"master/{others[0]}").returncode == 0
-    for _ in range(100):
-        silent = up.ask("status")
-        if silent.returncode == 3:
-            break
+    silent = status_with_code(up, 3)
     assert silent.returncode == 3
     assert "READ-ONLY: " in silent.stdout
     assert up.ask("chaos", "heal").returncode == 0
-    for _ in range(100):
-        healed = up.ask("status")
-        if healed.returncode == 0:
-            break
+    healed = status_with_code(up, 0)
     assert healed.returncode == 0
     wrong = up.ask("chaos", "kill", "nobody")
     assert wrong.returncode == 2
@@ -354,7 +380,7 @@ def test_status_and_chaos_work_through_faults(ups: Any, tmp_path: Path) -> None:
 
 
 def test_without_a_cluster_status_says_what_to_do(tmp_path: Path) -> None:
-    done = kube_actors("status", cwd=tmp_path)
+    done = invoke("status", cwd=tmp_path)
     assert done.returncode == 3
     assert done.stderr == (
         "error: no kubeconfig at .kube-actors/kubeconfig: start `kube-actors up` first, "

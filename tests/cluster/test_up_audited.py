@@ -6,7 +6,7 @@ from pathlib import Path
 import orjson
 import pytest
 
-from tests.cluster.test_up import Up, kube_actors
+from tests.cluster.test_up import Up, invoke
 
 pytestmark = pytest.mark.real_time
 
@@ -44,6 +44,7 @@ def up(tmp_path: Path) -> Iterator[Up]:
     started.process.stdout.close()
 
 
+@pytest.mark.system
 def test_what_was_applied_is_on_record_without_its_secret(up: Up, tmp_path: Path) -> None:
     up.until("applied secret/kept")
     assert up.end() == 0, up.log
@@ -81,7 +82,7 @@ def test_what_is_wrong_is_said_in_one_line(
     (tmp_path / "good.yaml").write_text(POLICY)
     head = "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
     (tmp_path / "bad.yaml").write_text(head + "rules: [{level: All}]")
-    done = kube_actors("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
+    done = invoke("up", "--listen", "127.0.0.1:0", *arguments, cwd=tmp_path)
     assert done.returncode != 0
     assert said in done.stderr
     assert done.stderr.count("\n") == 1

@@ -10,7 +10,7 @@ from kube_actors.actor import ActorError, Clock
 from kube_actors.api import StatusError
 from kube_actors.cluster import Timings
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.system]
 
 EPOCH_S = 1_767_225_600.0
 

@@ -9,6 +9,7 @@ import pytest
 from kube_actors import Cluster, Image, InvalidConfig, NodeSpec
 from kube_actors.actor import ActorEnded
 from kube_actors.api import StatusError
+from tests.cluster.few_controllers import only
 
 MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"a": "b"}}
 
@@ -90,7 +91,7 @@ ASKED: list[tuple[Ask, type[Exception], str]] = [
 
 @pytest.mark.anyio
 async def test_a_question_that_makes_no_sense_changes_nothing() -> None:
-    async with Cluster(1, 0, listen=None, seed=1) as cluster:
+    async with Cluster(1, 0, listen=None, seed=1, controllers=only()) as cluster:
         await cluster.client.apply(MAP)
         for ask, kind, said in ASKED:
             with pytest.raises(kind, match=said):
@@ -107,7 +108,7 @@ async def test_a_question_that_makes_no_sense_changes_nothing() -> None:
 
 @pytest.mark.anyio
 async def test_fields_that_nobody_knows_are_refused_or_left_out_by_choice() -> None:
-    async with Cluster(1, 0, listen=None, seed=1) as cluster:
+    async with Cluster(1, 0, listen=None, seed=1, controllers=only()) as cluster:
         client = cluster.client
         wrong = {**MAP, "dta": {"a": "b"}}
         nameless = {**wrong, "metadata": {"generateName": "a"}}
@@ -129,7 +130,7 @@ async def test_fields_that_nobody_knows_are_refused_or_left_out_by_choice() -> N
 
 @pytest.mark.anyio
 async def test_after_the_end_nothing_waits() -> None:
-    async with Cluster(1, 0, listen=None, seed=1) as cluster:
+    async with Cluster(1, 0, listen=None, seed=1, controllers=only()) as cluster:
         pass
     began_s = anyio.current_time()
     for ask in (

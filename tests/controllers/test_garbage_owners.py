@@ -4,12 +4,20 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
+from tests.cluster.few_controllers import only
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("kind", ["ConfigMap", "Secret", "Event"])
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "ConfigMap",
+        pytest.param("Secret", marks=pytest.mark.system),
+        pytest.param("Event", marks=pytest.mark.system),
+    ],
+)
 async def test_an_owner_is_not_polled_and_its_deletion_is_seen_at_once(kind: str) -> None:
-    async with Cluster(1, 0, listen=None) as cluster:
+    async with Cluster(1, 0, listen=None, controllers=only("garbage-collector")) as cluster:
         await anyio.sleep(5)
         client, type_meta = cluster.client, {"apiVersion": "v1", "kind": kind}
         fields = {"involvedObject": {"namespace": "default"}} if kind == "Event" else {}

@@ -10,7 +10,8 @@ from kube_actors import Cluster
 from kube_actors.api import Object, StatusError
 from kube_actors.controllers.definitions import migration
 from kube_actors.store.messages import Range
-from tests.node.whole import cluster_of, condition
+from tests.cluster.few_controllers import small_cluster
+from tests.node.whole import condition
 
 pytestmark = pytest.mark.anyio
 MIGRATION = """{apiVersion: storagemigration.k8s.io/v1beta1, kind: StorageVersionMigration,
@@ -41,12 +42,12 @@ async def stored(cluster: Cluster) -> Counter[str]:
     return Counter(orjson.loads(each.value)["apiVersion"][-2:] for each in found.kvs)
 
 
-@pytest.mark.parametrize("last", ["v2", "v3"])
+@pytest.mark.parametrize("last", ["v2", pytest.param("v3", marks=pytest.mark.system)])
 async def test_all_are_moved_though_a_page_fails_and_the_definition_changes(
     last: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(migration, "PAGE", 2)
-    async with cluster_of(0) as cluster:
+    async with small_cluster(0, "storage-version-migrator") as cluster:
         client = cluster.client
         await client.apply(definition("v1"))
         await cluster.wait_for("crd/cups.a.io", "Established")
@@ -64,7 +65,7 @@ async def test_all_are_moved_though_a_page_fails_and_the_definition_changes(
 
 
 async def test_a_built_in_kind_is_not_written_and_an_end_stays() -> None:
-    async with cluster_of(0) as cluster:
+    async with small_cluster(0, "storage-version-migrator") as cluster:
         client, kind = cluster.client, "storageversionmigrations"
         before = await client.get("namespaces", "default")
         await client.apply(MIGRATION.replace("a.io", "''").replace("cups", "namespaces"))
@@ -77,7 +78,7 @@ async def test_a_built_in_kind_is_not_written_and_an_end_stays() -> None:
 
 
 async def test_one_of_no_resource_fails() -> None:
-    async with cluster_of(0) as cluster:
+    async with small_cluster(0, "storage-version-migrator") as cluster:
         await cluster.client.apply(MIGRATION)
         ended = await cluster.wait_for("storageversionmigration/m", "Failed", timeout_s=70)
         assert "does not exist" in condition(ended, "Failed")["message"]

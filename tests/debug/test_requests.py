@@ -4,7 +4,7 @@ from typing import Any
 
 import orjson
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.cluster.store_administration import StoreAdministration
@@ -23,6 +23,7 @@ from kube_actors.debug import (
 from kube_actors.serialization import Malformed
 from tests.cluster.test_faults import works
 from tests.cluster.test_store_administration import simulated
+from tests.property_examples import examples
 
 KINDS = (
     AddedMember,
@@ -80,12 +81,14 @@ BAD: list[tuple[str, Any, str]] = [
 ]
 
 
+@settings(max_examples=examples(25))
 @given(EVERY)
 def test_what_was_written_is_read(value: Any) -> None:
     text = orjson.dumps(REQUESTS.write(value))
     assert REQUESTS.read_json(type(value), text) == value
 
 
+@settings(max_examples=examples(25))
 @given(st.sampled_from(KINDS), st.recursive(st.none() | st.integers() | st.text(), st.lists))
 def test_what_is_no_object_is_refused_in_one_line(kind: type[Any], value: object) -> None:
     with pytest.raises(Malformed, match="expected an object") as refused:

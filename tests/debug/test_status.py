@@ -5,11 +5,12 @@ from collections.abc import Mapping
 from typing import get_args
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.debug import ClusterStatus, MemberState, StoreState
 from kube_actors.serialization import Malformed
+from tests.property_examples import examples
 
 SILENT = {"members": {"1": {"answers": False}}, "leader": 0, "readOnly": True, "engine": False}
 
@@ -18,6 +19,7 @@ SILENT = {"members": {"1": {"answers": False}}, "leader": 0, "readOnly": True, "
 st.register_type_strategy(Mapping, lambda kind: st.dictionaries(*map(st.from_type, get_args(kind))))
 
 
+@settings(max_examples=examples(10))
 @given(st.from_type(ClusterStatus))
 def test_what_was_written_is_read(status: ClusterStatus) -> None:
     assert ClusterStatus.read(json.loads(json.dumps(status.plain()))) == status

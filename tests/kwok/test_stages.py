@@ -15,6 +15,7 @@ from kube_actors.api import Object
 from kube_actors.kwok import read_stages
 from kube_actors.kwok.stage import Stage, choose
 from kube_actors.kwok.template_functions import TemplateFunctions
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.node.whole import events, pod, run
 
 pytestmark = pytest.mark.anyio
@@ -30,7 +31,15 @@ def stage(fields: str, name: str = "s", kind: str = "ConfigMap") -> Object:
 
 
 def staged(*stages: Any) -> Cluster:
-    return Cluster(1, 1, runtime="simulated", listen=None, seed=1, stages=stages)
+    return Cluster(
+        1,
+        1,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        stages=stages,
+        controllers=only(*DEPLOYMENTS),
+    )
 
 
 async def test_a_fake_node_and_its_pods_live_by_stages() -> None:

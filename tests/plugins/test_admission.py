@@ -6,12 +6,21 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.api import StatusError
 from kube_actors.plugins import Mutating, Validating
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 
 
 def cluster_of(*admission, nodes=0):
-    return Cluster(1, nodes, runtime="simulated", listen=None, dns=False, admission=admission)
+    return Cluster(
+        1,
+        nodes,
+        runtime="simulated",
+        listen=None,
+        dns=False,
+        admission=admission,
+        controllers=only(),
+    )
 
 
 def secret(name):

@@ -12,6 +12,7 @@ import kube_actors
 from kube_actors import Cluster
 from kube_actors.controllers.custom.hot_loops import Reconciled, caused
 from kube_actors.plugins import CustomController, Result, Validating, crd_of, generation_changed
+from tests.cluster.few_controllers import only
 from tests.plugins.test_controllers import (
     SHELVES,
     Shelf,
@@ -129,9 +130,11 @@ def test_a_blocking_function_runs_on_virtual_time(backend):
     ("resource", "operation", "reason"),
     [
         ("configmaps", "CREATE", "FailedApply"),
-        ("configmaps", "DELETE", "FailedDelete"),
-        ("shelves.example.com/status", "UPDATE", "FailedStatus"),
-        ("shelves.example.com", "UPDATE", "FailedFinalizer"),
+        pytest.param("configmaps", "DELETE", "FailedDelete", marks=pytest.mark.system),
+        pytest.param(
+            "shelves.example.com/status", "UPDATE", "FailedStatus", marks=pytest.mark.system
+        ),
+        pytest.param("shelves.example.com", "UPDATE", "FailedFinalizer", marks=pytest.mark.system),
     ],
 )
 async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reason):
@@ -145,7 +148,12 @@ async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reas
     controller = attrs.evolve(SHELVES, reconcile=create_then_prune, finalize=lambda *_: None)
     admission = [Validating(resource, reject, operations=operation)]
     async with Cluster(
-        1, 0, listen=None, dns=False, controllers=[controller], admission=admission
+        1,
+        0,
+        listen=None,
+        dns=False,
+        controllers=[*only("garbage-collector"), controller],
+        admission=admission,
     ) as cluster:
         await cluster.client.apply([crd_of(Shelf), shelf()])
         await anyio.sleep(3)
@@ -159,9 +167,17 @@ async def test_a_rejected_write_is_logged_once(caplog, resource, operation, reas
     ("result", "cause"),
     [
         (lambda n, _: Result(status={"items": n}), "the object changes"),
-        (lambda n, _: Result(children=[config_map("a", n=str(n))]), "a child changes"),
-        (lambda n, _: Result(requeue_after_s=0), "requeue_after_s=0"),
-        (lambda n, client: relabel(client, n), "the object changes"),
+        pytest.param(
+            lambda n, _: Result(children=[config_map("a", n=str(n))]),
+            "a child changes",
+            marks=pytest.mark.system,
+        ),
+        pytest.param(
+            lambda n, _: Result(requeue_after_s=0), "requeue_after_s=0", marks=pytest.mark.system
+        ),
+        pytest.param(
+            lambda n, client: relabel(client, n), "the object changes", marks=pytest.mark.system
+        ),
     ],
 )
 async def test_a_hot_loop_gives_one_warning_with_its_cause(caplog, result, cause):

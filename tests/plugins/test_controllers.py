@@ -10,6 +10,7 @@ import pytest
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import StatusError
 from kube_actors.plugins import CustomController, Result, crd_of, custom_resource
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 
 pytestmark = pytest.mark.anyio
 
@@ -54,7 +55,13 @@ SHELVES = CustomController("shelves", Shelf, stock, owns=["configmaps"])
 
 @asynccontextmanager
 async def running(*controllers, masters=1):
-    async with Cluster(masters, 0, listen=None, dns=False, controllers=controllers) as cluster:
+    async with Cluster(
+        masters,
+        0,
+        listen=None,
+        dns=False,
+        controllers=[*only("garbage-collector", "crd-finalizer", *DEPLOYMENTS), *controllers],
+    ) as cluster:
         await cluster.client.apply(crd_of(Shelf))
         yield cluster
 
@@ -209,8 +216,16 @@ def test_a_type_without_a_schema_is_named_with_its_field():
         custom_resource("example.com/v1")(odd)
 
 
+@pytest.mark.system
 async def test_an_object_is_applied_while_its_crd_waits_for_another_leader():
-    async with Cluster(3, 0, listen=None, dns=False, seed=1) as cluster:
+    async with Cluster(
+        3,
+        0,
+        listen=None,
+        dns=False,
+        seed=1,
+        controllers=only("garbage-collector", "crd-finalizer", *DEPLOYMENTS),
+    ) as cluster:
         await anyio.sleep(2)
         (leader,) = (each for each in cluster.system.ports if "crd-naming" in each)
         with cluster.faults.kill(f"controllers/{leader.rpartition('/')[2]}"):

@@ -14,12 +14,21 @@ import kube_actors
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import StatusError
 from kube_actors.machine.files import Files, FileSystem, Mount, Volume
+from tests.cluster.few_controllers import DEPLOYMENTS, SERVICES, VOLUMES, only
 
 pytestmark = pytest.mark.anyio
 
 
 def cluster_of(nodes=1, **images):
-    return Cluster(1, nodes, runtime="simulated", listen=None, seed=1, images=images)
+    return Cluster(
+        1,
+        nodes,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        images=images,
+        controllers=only(*DEPLOYMENTS, *SERVICES, *VOLUMES, "statefulset"),
+    )
 
 
 def obj(kind, name, api="v1", **rest):
@@ -256,7 +265,9 @@ async def rollout_under_a_partition():
             except OSError as error:
                 outcomes.append(type(error).__name__)
 
-    async with Cluster(1, 2, images={"web": APP, "caller": caller}) as cluster:
+    async with Cluster(
+        1, 2, images={"web": APP, "caller": caller}, controllers=only(*DEPLOYMENTS, *SERVICES)
+    ) as cluster:
         await cluster.client.apply(workload("web", "web:1"))
         await anyio.sleep(5)
         await cluster.client.apply(pod("caller", "caller", nodeName="node-1"))
@@ -273,6 +284,7 @@ async def rollout_under_a_partition():
     return outcomes[:calm], outcomes[calm:]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_a_rollout_under_a_partition_fails_the_same_requests_for_the_same_seed(backend):
     first, second = (
@@ -309,6 +321,7 @@ def test_the_deepest_mount_has_a_path_and_sub_paths_narrow_it(tmp_path):
     assert (inner.directory / "x/c").read_bytes() == b"5"
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("backend", ["asyncio", "trio"])
 def test_httpx_and_its_cookies_work_on_virtual_time(backend):
     async def visit(request):
@@ -318,7 +331,9 @@ def test_httpx_and_its_cookies_work_on_virtual_time(backend):
 
     async def main():
         app = Starlette(routes=[Route("/", visit, methods=["POST"]), Route("/ready", name)])
-        async with Cluster(1, 1, images={"web": app}) as cluster:
+        async with Cluster(
+            1, 1, images={"web": app}, controllers=only(*DEPLOYMENTS, *SERVICES)
+        ) as cluster:
             await cluster.client.apply(workload("web", "web", 1))
             cookies = []
             async with httpx.AsyncClient(transport=cluster.http.transport()) as client:

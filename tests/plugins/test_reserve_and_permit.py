@@ -9,6 +9,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.plugins import SchedulerPlugin, Validating
 from kube_actors.scheduler import read_scheduler
+from tests.cluster.few_controllers import VOLUMES, only
 
 pytestmark = pytest.mark.anyio
 
@@ -18,7 +19,14 @@ ONE_PER_NODE = [{"name": "c", "image": "app", "ports": [{"containerPort": 80, "h
 
 def cluster_with(*plugins, nodes=1, **options):
     return Cluster(
-        1, nodes, runtime="simulated", listen=None, dns=False, scheduler_plugins=plugins, **options
+        1,
+        nodes,
+        runtime="simulated",
+        listen=None,
+        dns=False,
+        scheduler_plugins=plugins,
+        controllers=only(*VOLUMES),
+        **options,
     )
 
 
@@ -61,6 +69,7 @@ async def hold(pod, node):
         await anyio.sleep_forever()
 
 
+@pytest.mark.system
 async def test_a_gang_with_more_pods_than_binders_is_bound_together_after_a_timeout():
     members = [pod(f"p{index}", {"gang": "g", "gang-size": "66"}) for index in range(66)]
     async with cluster_with(runpy.run_path(str(GANG))["gang"]) as cluster:

@@ -15,6 +15,7 @@ from pydantic.alias_generators import to_camel
 from kube_actors import Cluster, StatusError
 from kube_actors.api.resource_classes import from_invalid_object, from_object, to_object
 from kube_actors.plugins import CustomController, ObjectMeta, Result, crd_of, custom_resource
+from tests.cluster.few_controllers import only
 
 NOON = datetime(2030, 1, 1, 12, tzinfo=UTC)
 Tier = enum.Enum("Tier", {"HOT": "Hot", "COLD": "Cold"})
@@ -132,6 +133,7 @@ def test_the_time_of_the_import_does_not_become_a_default():
     }
 
 
+@pytest.mark.system
 def test_pydantic_is_not_imported_for_a_dataclass():
     program = """if True:
         import dataclasses, sys
@@ -143,7 +145,14 @@ def test_pydantic_is_not_imported_for_a_dataclass():
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("style", ["attrs", "dataclass", "pydantic"])
+@pytest.mark.parametrize(
+    "style",
+    [
+        "attrs",
+        pytest.param("dataclass", marks=pytest.mark.system),
+        pytest.param("pydantic", marks=pytest.mark.system),
+    ],
+)
 async def test_clients_get_instances_and_an_invalid_object_is_finalized(style):
     cls, spec_class = declare(style)
     finalized = []
@@ -154,7 +163,9 @@ async def test_clients_get_instances_and_an_invalid_object_is_finalized(style):
     controller = CustomController(
         "backups", cls, lambda obj, _: Result(status=obj.spec), finalize=finalize
     )
-    async with Cluster(1, 0, listen=None, dns=False, controllers=[controller]) as cluster:
+    async with Cluster(
+        1, 0, listen=None, dns=False, controllers=[*only("garbage-collector"), controller]
+    ) as cluster:
         client, spec = cluster.client, spec_class(bucket_name="x", run_at=[NOON])
         await client.apply([crd_of(cls), cls(metadata=ObjectMeta("b"), spec=spec)])
         await anyio.sleep(3)

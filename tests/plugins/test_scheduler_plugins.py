@@ -6,6 +6,7 @@ import pytest
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.plugins import SchedulerPlugin
 from kube_actors.scheduler import read_scheduler
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 
@@ -21,7 +22,9 @@ profiles:
 
 
 def cluster_of(nodes, **options):
-    return Cluster(1, nodes, runtime="simulated", listen=None, dns=False, **options)
+    return Cluster(
+        1, nodes, runtime="simulated", listen=None, dns=False, controllers=only(), **options
+    )
 
 
 async def placed(cluster, name, **spec):

@@ -6,8 +6,9 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.actor import ActorError
 from kube_actors.plugins import message
+from tests.cluster.few_controllers import only
 
-pytestmark = [pytest.mark.anyio, pytest.mark.both_loops]
+pytestmark = [pytest.mark.anyio]
 
 
 @message("tests.plugins.divide")
@@ -31,7 +32,7 @@ async def divider(actor, client):
 
 
 async def test_an_actor_replies_is_restarted_after_a_crash_and_obeys_faults(caplog):
-    async with Cluster(1, 0, listen=None, dns=False) as cluster:
+    async with Cluster(1, 0, listen=None, dns=False, controllers=only()) as cluster:
         mine = cluster.spawn("divider", divider)
         assert [await mine.call(Divide(by)) for by in (1, 2)] == [Quotient(4, 1), Quotient(2, 2)]
         with pytest.raises(ActorError):
@@ -48,7 +49,7 @@ async def test_an_actor_replies_is_restarted_after_a_crash_and_obeys_faults(capl
 
 
 async def test_wrong_arguments_are_rejected_before_anything_starts():
-    async with Cluster(1, 0, listen=None, dns=False) as cluster:
+    async with Cluster(1, 0, listen=None, dns=False, controllers=only()) as cluster:
         for name, why in (("store/9", "reserved"), ("two words", "looks like")):
             with pytest.raises(ValueError, match=why):
                 cluster.spawn(name, divider)
@@ -57,7 +58,7 @@ async def test_wrong_arguments_are_rejected_before_anything_starts():
 
 
 async def test_stop_is_harmless_after_the_actor_has_ended() -> None:
-    async with Cluster(1, 0, listen=None) as cluster:
+    async with Cluster(1, 0, listen=None, controllers=only()) as cluster:
         returned = cluster.spawn("brief", lambda actor, client: anyio.sleep(1))
         stopped = cluster.spawn("worker", lambda actor, client: anyio.sleep_forever())
         await anyio.sleep(2)

@@ -8,6 +8,7 @@ import pytest
 from kube_actors import Cluster, StatusError
 from kube_actors.actor import Child
 from kube_actors.plugins import CustomController, Mutating, Result, SchedulerPlugin
+from tests.cluster.few_controllers import only
 
 
 def one(obj): ...
@@ -56,7 +57,7 @@ async def test_sys_exit_in_a_users_function_fails_only_that_function(caplog):
         1,
         runtime="simulated",
         listen=None,
-        controllers=[CustomController("mine", "pods", exits_for("reconcile"))],
+        controllers=[*only(), CustomController("mine", "pods", exits_for("reconcile"))],
         scheduler_plugins=[SchedulerPlugin("Mine", filter=exits_for("filter"))],
         admission=[Mutating("pods", exits_for("admission"))],
     ) as cluster:
@@ -74,7 +75,9 @@ async def test_sys_exit_in_a_users_function_fails_only_that_function(caplog):
 @pytest.mark.anyio
 async def test_a_function_that_must_be_async_or_an_app_is_told_so(caplog):
     images = {"sync": one, "swapped": lambda container: container.serve(80, awaiting)}
-    async with Cluster(1, 1, runtime="simulated", listen=None, images=images) as cluster:
+    async with Cluster(
+        1, 1, runtime="simulated", listen=None, images=images, controllers=only()
+    ) as cluster:
         cluster.spawn("mine", two, restart="temporary")
         for name, message in (("sync", "is not async"), ("swapped", "send), not 80")):
             await cluster.client.create(pod(name, name))

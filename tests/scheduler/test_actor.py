@@ -203,6 +203,7 @@ async def test_a_standby_takes_over_and_nothing_is_bound_twice() -> None:
         assert await cpus(stage) == {"n0": 4, "n1": 4, "n2": 4}
 
 
+@pytest.mark.system
 async def test_a_leader_that_is_cut_off_stops_before_another_starts() -> None:
     async with plane() as made:
         stage = Stage(made)
@@ -223,6 +224,7 @@ async def test_a_leader_that_is_cut_off_stops_before_another_starts() -> None:
         assert lease["spec"]["holderIdentity"] == "master-2"
 
 
+@pytest.mark.system
 async def test_schedulers_that_crash_again_and_again_never_give_the_same_room_twice() -> None:
     async with plane(seed=5) as made:
         stage = Stage(made)

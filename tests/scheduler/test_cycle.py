@@ -285,3 +285,13 @@ def test_equals_are_never_preempted() -> None:
     assert refused == NoPreemption(
         "0/1 nodes are available: 1 No preemption victims found for incoming pod."
     )
+
+
+@pytest.mark.xfail(raises=AssertionError, strict=True, reason="the freed slot is still evaluated")
+def test_a_pod_is_placed_after_a_node_that_was_evaluated_for_its_like_is_removed() -> None:
+    snapshot = cluster(node("a"), node("b"), node("c"))
+    schedule(pod("first"), snapshot, start=0, random=Random(1))
+    snapshot.remove_node("a")
+    decision = schedule(pod("second"), snapshot, start=0, random=Random(1))
+    assert isinstance(decision, Placement)
+    assert decision.node_name in ("b", "c")

@@ -5,7 +5,7 @@ from typing import Any
 
 import anyio
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors import Cluster
@@ -18,7 +18,9 @@ from kube_actors.scheduler.devices import (
     project_slice,
 )
 from tests.api.objects import stored
-from tests.node.whole import cluster_of, events, pod, run, until
+from tests.cluster.few_controllers import CLAIMS, small_cluster
+from tests.node.whole import events, pod, run, until
+from tests.property_examples import examples
 
 DRIVER = "gpu.example.com"
 OWN = f"device.attributes['{DRIVER}']"
@@ -77,6 +79,7 @@ def granted(inventory: Inventory, asked: Object) -> list[str] | None:
     return [f"{each['request']}={each['device']}" for each in found[0]["devices"]["results"]]
 
 
+@settings(max_examples=examples(50))
 @given(
     buses=st.lists(st.integers(0, 1), min_size=5, max_size=5),
     wishes=st.lists(
@@ -155,7 +158,7 @@ async def offer(cluster: Cluster, *more: Object) -> None:
 @pytest.mark.anyio
 async def test_pods_take_turns_with_one_device_and_leave_no_claim() -> None:
     claims = [{"name": "gpu", "resourceClaimTemplateName": "one"}]
-    async with cluster_of(3) as cluster:
+    async with small_cluster(3, *CLAIMS) as cluster:
         for name in "abc":
             await cluster.client.create(
                 pod(name, script={"run-s": "10"}, restartPolicy="Never", resourceClaims=claims)
@@ -180,7 +183,7 @@ async def test_pods_take_turns_with_one_device_and_leave_no_claim() -> None:
 @pytest.mark.anyio
 async def test_pods_that_share_a_claim_meet_and_keep_it_until_the_last_is_gone() -> None:
     claims = [{"name": "gpu", "resourceClaimName": "ours"}]
-    async with cluster_of(2) as cluster:
+    async with small_cluster(2, *CLAIMS) as cluster:
         await offer(
             cluster,
             a_slice("node-1", 0),

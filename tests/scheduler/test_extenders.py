@@ -11,6 +11,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.scheduler import read_scheduler
+from tests.cluster.few_controllers import only
 from tests.node.whole import condition, container, pod, run
 from tests.polling import until
 
@@ -39,7 +40,7 @@ async def extended(verbs: dict[str, Callable[[Any], Any]], **more: Any) -> Async
         try:
             scheduler = read_scheduler(orjson.dumps({**kind, "extenders": [extender]}))
             async with Cluster(
-                1, 4, runtime="simulated", listen=None, scheduler=scheduler
+                1, 4, runtime="simulated", listen=None, scheduler=scheduler, controllers=only()
             ) as cluster:
                 yield cluster
         finally:

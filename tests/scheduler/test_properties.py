@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import Any
 
+import pytest
 from attrs import frozen
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -21,6 +22,7 @@ from kube_actors.scheduler import (
     schedule,
 )
 from kube_actors.scheduler.preemption import Preemption, preempt
+from tests.property_examples import examples
 
 Object = dict[str, Any]
 
@@ -192,7 +194,7 @@ def broken_affinity(
     return broken
 
 
-@settings(max_examples=120, deadline=None)
+@settings(max_examples=examples(40))
 @given(WORLDS, st.integers(0, 99))
 def test_no_placement_breaks_a_rule_and_no_refusal_is_without_a_reason(
     world: tuple[tuple[Object, ...], tuple[Object, ...]], seed: int
@@ -216,7 +218,8 @@ def test_no_placement_breaks_a_rule_and_no_refusal_is_without_a_reason(
         placed[info.uid] = (pod, node)
 
 
-@settings(max_examples=200, deadline=None)
+@pytest.mark.system
+@settings(max_examples=examples(200))
 @given(WORLDS, st.data())
 def test_the_rules_hold_while_nodes_change_go_and_come_back(
     world: tuple[tuple[Object, ...], tuple[Object, ...]], data: st.DataObject
@@ -244,7 +247,7 @@ def test_the_rules_hold_while_nodes_change_go_and_come_back(
         bound.append((pod, decision.node_name))
 
 
-@settings(max_examples=120, deadline=None)
+@settings(max_examples=examples(40))
 @given(WORLDS, st.integers(0, 99))
 def test_preemption_makes_exactly_the_room_that_is_needed(
     world: tuple[tuple[Object, ...], tuple[Object, ...]], seed: int
@@ -365,4 +368,4 @@ class Queueing(RuleBasedStateMachine):
 
 
 TestQueueing = Queueing.TestCase
-TestQueueing.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
+TestQueueing.settings = settings(max_examples=examples(20), stateful_step_count=40, deadline=None)

@@ -1,7 +1,7 @@
 """Sets of fields are sets: their operations are those of sets of paths."""
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api.apply.fields import (
@@ -19,6 +19,7 @@ from kube_actors.api.apply.fields import (
     union,
     without,
 )
+from tests.property_examples import examples
 
 steps = st.sampled_from(["f:a", "f:b", 'k:{"name":"x"}', 'v:"y"', "i:0"])
 some_paths = st.frozensets(st.lists(steps, min_size=1, max_size=4).map(tuple), max_size=8)
@@ -31,6 +32,7 @@ def made(of: frozenset[Path]) -> Fields:
     return fields
 
 
+@settings(max_examples=examples(40))
 @given(some_paths, some_paths)
 def test_operations_on_trees_are_those_on_sets(
     left: frozenset[Path], right: frozenset[Path]
@@ -45,6 +47,7 @@ def test_operations_on_trees_are_those_on_sets(
     assert all(has(one, path) == (path in left) for path in left | right)
 
 
+@settings(max_examples=examples(30))
 @given(some_paths)
 def test_a_set_is_read_back_as_it_was_written(of: frozenset[Path]) -> None:
     assert read(made(of)) == made(of)

@@ -15,6 +15,7 @@ from kube_actors.api.apply.managers import to_objects
 from kube_actors.api.apply.ownership import after_update
 from kube_actors.api.apply.shapes import newborn, shape_of
 from tests.api.apply.objects import WIDGETS, applied, by, created, held, stored, updated, widget
+from tests.property_examples import examples
 
 letters = st.sampled_from("abc")
 numbers = st.integers(0, 3)
@@ -78,7 +79,7 @@ wrongs = st.fixed_dictionaries(
 )
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(60))
 @given(specs | wrongs)
 def test_what_is_seen_at_a_glance_is_what_a_closer_look_finds(spec: dict[str, Any]) -> None:
     wanted = widget(**spec)

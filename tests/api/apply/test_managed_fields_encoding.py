@@ -4,10 +4,11 @@ from typing import Any
 
 import orjson
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api.apply import packed, unpacked
+from tests.property_examples import examples
 
 text = st.text(min_size=1, max_size=12)
 trees = st.recursive(st.just({}), lambda below: st.dictionaries(text, below, max_size=3))
@@ -33,6 +34,7 @@ def stored(managed: Any, spec: Any, name: str = "a") -> bytes:
     return orjson.dumps(obj, option=orjson.OPT_APPEND_NEWLINE)
 
 
+@settings(max_examples=examples(25))
 @given(managed=st.lists(entries, min_size=1, max_size=3), name=text)
 def test_what_is_packed_comes_back(managed: Any, name: str) -> None:
     spec = {"managedFields": [["x", "."]], "more": '"managedFields":[["'}

@@ -18,6 +18,7 @@ from kube_actors.api.manifest import (
     decode_yaml,
 )
 from tests.calls import grows_as_its_size
+from tests.property_examples import examples
 
 
 def doubled(count: int) -> bytes:
@@ -67,6 +68,7 @@ DOCUMENTS = st.recursive(
 )
 
 
+@settings(max_examples=examples(40))
 @given(DOCUMENTS)
 def test_duplicates_are_those_that_a_comparison_of_all_keys_finds(document: Any) -> None:
     text = written(document)

@@ -2,7 +2,7 @@ from typing import Any
 
 import pytest
 import yaml
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api.manifest import (
@@ -13,6 +13,7 @@ from kube_actors.api.manifest import (
     parse_manifest,
     parse_yaml,
 )
+from tests.property_examples import examples
 
 
 @pytest.mark.parametrize(
@@ -194,6 +195,7 @@ _VALUES = st.recursive(
 )
 
 
+@settings(max_examples=examples(30))
 @given(_VALUES)
 def test_what_is_dumped_is_read_back(value: Any) -> None:
     try:

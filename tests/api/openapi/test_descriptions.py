@@ -50,6 +50,7 @@ print(schemas["io.k8s.api.apps.v1.DeploymentSpec"]["properties"]["replicas"])
 """
 
 
+@pytest.mark.system
 def test_without_the_extra_the_structure_is_served():
     shown = subprocess.check_output(
         [sys.executable, "-c", WITHOUT_THE_EXTRA], text=True, timeout=300

@@ -71,6 +71,7 @@ def test_the_old_paths_of_watches_are_there_by_their_names() -> None:
     assert len(set(found.values())) == len(found)
 
 
+@pytest.mark.system
 def test_every_definition_has_the_fields_of_the_official_clients_model() -> None:
     definitions = document()["definitions"]
     for kind in BUILTIN.all():

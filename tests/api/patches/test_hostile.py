@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api import BUILTIN, Object
@@ -14,6 +14,7 @@ from kube_actors.api.patches import json_patch, strategic_merge_patch
 from kube_actors.api.patches.equality import identity, same
 from kube_actors.api.patches.keyed_lists import Positions, position
 from tests.calls import calls_of, grows_as_its_size
+from tests.property_examples import examples
 
 
 def told(work: Callable[[], Any]) -> Any:
@@ -39,6 +40,7 @@ def test_two_values_have_one_identity_exactly_if_they_are_the_same(left: Any, ri
     assert identity(copy.deepcopy(left)) == identity(left)
 
 
+@settings(max_examples=examples(40))
 @given(st.lists(VALUES, max_size=6), VALUES, st.sampled_from(["", "n"]))
 def test_positions_answer_as_a_search_does(elements: list[Any], key: Any, merge_key: str) -> None:
     found = told(lambda: Positions(elements, merge_key).of(key))
@@ -67,6 +69,7 @@ def one_by_one(doc: Any, operations: list[Any]) -> Any:
     return doc
 
 
+@settings(max_examples=examples(40))
 @given(VALUES, OPERATIONS)
 def test_a_patch_is_its_operations_one_by_one_and_changes_none_of_its_arguments(
     doc: Any, operations: list[Any]

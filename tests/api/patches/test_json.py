@@ -3,11 +3,12 @@ from typing import Any
 
 import jsonpatch
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.api import StatusError
 from kube_actors.api.patches import json_patch, merge_patch
+from tests.property_examples import examples
 
 
 @pytest.mark.parametrize(
@@ -119,6 +120,7 @@ _OPERATIONS = st.lists(
 )
 
 
+@settings(max_examples=examples(50))
 @given(_VALUES, _OPERATIONS)
 def test_it_does_all_that_another_implementation_does(doc: Any, operations: Any) -> None:
     root_gone = any(each["op"] in {"remove", "move"} and "" in each.values() for each in operations)

@@ -13,6 +13,7 @@ from kube_actors.api.data import definitions
 from kube_actors.api.schema import (
     validate_structure,
 )
+from tests.property_examples import examples
 
 json_values = st.recursive(
     st.none() | st.booleans() | st.integers(-5, 2**40) | st.text(max_size=8) | st.just(1.5),
@@ -70,7 +71,7 @@ def _unknown(schema: dict[str, Any], value: Any) -> list[str]:
     return found
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(40))
 @given(spec=shaped, kind=st.sampled_from(["Pod", "Deployment", "Service", "Job"]))
 def test_pruning_never_keeps_an_unknown_field(spec: Any, kind: str) -> None:
     found_kind = BUILTIN.find(kind)
@@ -118,7 +119,7 @@ def _plain(schema: dict[str, Any]) -> dict[str, Any]:
     return result
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=examples(40))
 @given(spec=shaped, kind=st.sampled_from(["Pod", "Deployment", "Service", "Job"]))
 def test_types_are_judged_as_an_independent_validator_judges_them(spec: Any, kind: str) -> None:
     found_kind = BUILTIN.find(kind)

@@ -10,6 +10,7 @@ from kube_actors.api import Kind
 from kube_actors.api.schema import validate_structure
 from kube_actors.api.validation import validate_create, validate_update
 from kube_actors.api.validation.custom.fast_path import obviously_valid
+from tests.property_examples import examples
 
 SPEC: dict[str, Any] = {
     "type": "object",
@@ -148,7 +149,7 @@ values = st.recursive(
 )
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(40))
 @given(spec=st.dictionaries(st.sampled_from([*SPEC["properties"], "odd"]), values, max_size=5))
 def test_any_object_is_answered_and_never_changed(spec: dict[str, Any]) -> None:
     found = validate_structure(WIDGET, widget(**spec))

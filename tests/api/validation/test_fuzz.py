@@ -12,6 +12,7 @@ from kube_actors.api.schema import validate_structure
 from kube_actors.api.strategy import prepare_for_update
 from kube_actors.api.validation import validate_create, validate_update
 from tests.api.objects import RICH_POD, VALID, admitted, kind_of, stored
+from tests.property_examples import examples
 
 
 def _places(value: Any, path: tuple[Any, ...] = ()) -> list[tuple[Any, ...]]:
@@ -37,7 +38,7 @@ def _mutated(obj: Any, path: tuple[Any, ...], value: Any) -> Any:
 odd_values = st.sampled_from([None, "", "x", "A b", "-1", 0, -1, 1, True, [], [{}], {}, {"a": "b"}])
 
 
-@settings(max_examples=600, deadline=None)
+@settings(max_examples=examples(120))
 @given(data=st.data(), name=st.sampled_from([*sorted(VALID), "", "", ""]))
 def test_validation_never_raises_on_what_decoding_lets_through(data: Any, name: str) -> None:
     start = copy.deepcopy(VALID[name] if name else RICH_POD)

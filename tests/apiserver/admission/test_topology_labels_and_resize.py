@@ -3,8 +3,9 @@
 import pytest
 
 from kube_actors.api import StatusError
+from tests.cluster.few_controllers import small_cluster
 from tests.node.pods.test_capacity import resize
-from tests.node.whole import asking, cluster_of, pod, run
+from tests.node.whole import asking, pod, run
 
 pytestmark = pytest.mark.anyio
 
@@ -15,7 +16,7 @@ ZONE, REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 async def test_a_pod_is_labelled_with_the_zone_and_region_of_its_node(
     place: dict[str, str],
 ) -> None:
-    async with cluster_of() as cluster:
+    async with small_cluster(1) as cluster:
         labels = {ZONE: "a", REGION: "north", "disk": "ssd"}
         await cluster.client.patch("nodes", "node-1", {"metadata": {"labels": labels}})
         wanted = pod("a", **place)
@@ -26,7 +27,7 @@ async def test_a_pod_is_labelled_with_the_zone_and_region_of_its_node(
 
 
 async def test_a_resize_beyond_all_that_the_node_has_is_refused() -> None:
-    async with cluster_of(memory="8Gi") as cluster:
+    async with small_cluster(1, memory="8Gi") as cluster:
         await run(cluster, pod("a", asking(cpu="1", memory="1Gi")))
         with pytest.raises(StatusError) as refused:
             await resize(cluster, "a", cpu="5", memory="9Gi")
@@ -40,7 +41,7 @@ async def test_a_resize_beyond_all_that_the_node_has_is_refused() -> None:
 
 
 async def test_a_resize_needs_a_node_of_linux_or_none_yet() -> None:
-    async with cluster_of() as cluster:
+    async with small_cluster(1) as cluster:
         await cluster.client.create(pod("waits", asking(cpu="50")))
         await resize(cluster, "waits", cpu="100")
         await cluster.client.create(pod("a", asking(cpu="1"), nodeName="other"))

@@ -8,7 +8,7 @@ import pytest
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.api.validation import validate_create
 from kube_actors.apiserver.auth import create_authority, issue_client
-from tests.node.whole import cluster_of
+from tests.cluster.few_controllers import small_cluster
 
 AUTHORITY = create_authority("a", now_s=1.8e9, entropy=Random(1).randbytes)
 ROOT = AUTHORITY.certificate_pem.decode()
@@ -52,7 +52,7 @@ def test_what_is_no_bundle(obj: Object, said: str) -> None:
 
 @pytest.mark.anyio
 async def test_only_who_may_attest_speaks_for_a_signer() -> None:
-    async with cluster_of(0) as cluster:
+    async with small_cluster(0) as cluster:
         await cluster.client.apply(RIGHTS)
         ann, kind = cluster.client.acting_as("ann", ()), "clustertrustbundles"
         [own] = (await ann.list(kind))["items"]

@@ -281,6 +281,7 @@ async def test_a_webhook_that_calls_back_again_and_again_harms_nobody_else() -> 
         assert len((await h.w.ok("GET", MAPS))["items"]) == depth
 
 
+@pytest.mark.system
 async def test_a_program_of_its_own_labels_what_is_made(tmp_path: Path) -> None:
     entropy, now_s = random.Random(1).randbytes, time.time()
     authority = create_authority("hooks", now_s=now_s, entropy=entropy)

@@ -93,6 +93,7 @@ def options() -> dict[str, bytes]:
     return {"authority_pem": authority.certificate_pem, "service_account_key_pem": key}
 
 
+@pytest.mark.system("kubectl")
 async def test_another_api_server_is_part_of_the_api(tmp_path: Path) -> None:
     async with site(tmp_path, **options()) as s, flavors(s) as other:
         assert "mint" in await s.kubectl("get", "fl")
@@ -108,6 +109,7 @@ async def test_another_api_server_is_part_of_the_api(tmp_path: Path) -> None:
         assert other.proxies == {"front-proxy-client"}
 
 
+@pytest.mark.system("kubectl")
 async def test_a_group_of_subresources_alone_is_discovered(tmp_path: Path) -> None:
     metric = {"name": "pods/rps", "namespaced": True, "kind": "MetricValueList", "verbs": ["get"]}
     async with site(tmp_path, **options()) as s, flavors(s, resource=metric):
@@ -151,6 +153,7 @@ async def test_a_websocket_leads_there(tmp_path: Path) -> None:
         assert headers["x-remote-user"] == ["admin"]
 
 
+@pytest.mark.system("kubectl")
 async def test_its_kinds_are_in_openapi_v2_and_its_rubbish_is_not(tmp_path: Path) -> None:
     async with site(tmp_path, **options()) as s, flavors(s) as other:
         old = ("--output", "plaintext-openapiv2")
@@ -169,6 +172,7 @@ async def test_its_kinds_are_in_openapi_v2_and_its_rubbish_is_not(tmp_path: Path
         assert "KIND:" in await s.kubectl("explain", "pods", *old)
 
 
+@pytest.mark.system
 async def test_its_openapi_v2_is_asked_for_once_a_minute_however_many_want_ours(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -196,6 +200,7 @@ async def test_who_may_not_is_refused_before_it_gets_there(tmp_path: Path) -> No
         assert [each for each, _ in other.asked[before:] if each == path] == []
 
 
+@pytest.mark.system("kubectl")
 async def test_one_that_is_away_is_a_503_and_says_why(tmp_path: Path) -> None:
     async with site(tmp_path, **options()) as s:
         async with flavors(s):

@@ -3,11 +3,12 @@
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kube_actors.apiserver.auth.authorization import Attributes, Rule
 from kube_actors.apiserver.auth.covering import atoms, described, uncovered
+from tests.property_examples import examples
 
 VERBS = ("get", "list")
 GROUPS = ("", "apps")
@@ -65,6 +66,7 @@ def allowed(rules: list[dict[str, Any]]) -> set[Attributes]:
     return {asked for asked in QUESTIONS if any(rule.allows(asked) for rule in compiled)}
 
 
+@settings(max_examples=examples(40))
 @given(RULES, RULES)
 def test_rules_are_covered_when_everything_they_allow_is_allowed(
     held: list[dict[str, Any]], wanted: list[dict[str, Any]]
@@ -72,6 +74,7 @@ def test_rules_are_covered_when_everything_they_allow_is_allowed(
     assert (uncovered(held, wanted) == []) == (allowed(wanted) <= allowed(held))
 
 
+@settings(max_examples=examples(40))
 @given(RULES, RULES)
 def test_what_is_missing_is_all_that_is_missing(
     held: list[dict[str, Any]], wanted: list[dict[str, Any]]
@@ -81,6 +84,7 @@ def test_what_is_missing_is_all_that_is_missing(
     assert all(uncovered(held, [atom]) == [atom] for atom in missing)
 
 
+@settings(max_examples=examples(30))
 @given(RULES)
 def test_atoms_allow_what_their_rules_allow(rules: list[dict[str, Any]]) -> None:
     assert allowed([atom for rule in rules for atom in atoms(rule)]) == allowed(rules)

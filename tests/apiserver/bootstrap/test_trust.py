@@ -5,6 +5,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import Object
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 CONFIG_MAP = ("configmaps", "extension-apiserver-authentication")
@@ -16,9 +17,9 @@ async def published(cluster: Cluster) -> Object:
 
 
 async def test_a_restore_replaces_the_former_cas() -> None:
-    async with Cluster(1, 0, listen=None, seed=1) as first:
+    async with Cluster(1, 0, listen=None, seed=1, controllers=only()) as first:
         former, snapshot = await published(first), await first.snapshot()
-    async with Cluster(1, 0, listen=None, seed=2, snapshot=snapshot) as second:
+    async with Cluster(1, 0, listen=None, seed=2, snapshot=snapshot, controllers=only()) as second:
         current, authority = await published(second), second.keys.authority.certificate_pem.decode()
         bundles = await second.client.items("clustertrustbundles")
     assert current["client-ca-file"] == authority != former["client-ca-file"]
@@ -27,7 +28,7 @@ async def test_a_restore_replaces_the_former_cas() -> None:
 
 
 async def test_a_deleted_or_overwritten_ca_is_published_again() -> None:
-    async with Cluster(1, 0, listen=None) as cluster:
+    async with Cluster(1, 0, listen=None, controllers=only()) as cluster:
         original = await published(cluster)
         await cluster.client.delete(*CONFIG_MAP, "kube-system")
         assert await published(cluster) == original

@@ -86,6 +86,7 @@ async def test_a_long_list_in_yaml_is_one_document() -> None:
         assert decode_yaml(b"".join(unchunked(found))).value == await s.world.ok("GET", MAPS)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("accept", ["Accept: application/json", TABLE, BINARY, YAML])
 async def test_readers_who_stall_have_no_list_of_their_own_in_any_syntax(
     accept: str, monkeypatch: pytest.MonkeyPatch
@@ -134,6 +135,7 @@ async def test_a_short_list_says_its_length() -> None:
         await stream.aclose()
 
 
+@pytest.mark.system
 async def test_a_list_as_it_was_when_it_was_asked_for() -> None:
     async with site() as s:
         await fill(s, 120, 60_000)
@@ -171,6 +173,7 @@ async def test_who_does_not_read_is_dropped_in_time() -> None:
         await stream.aclose()
 
 
+@pytest.mark.system
 async def test_answers_that_nobody_reads_are_bounded_together() -> None:
     options: dict[str, Any] = {"answers_bytes_max": 200_000}
     async with site(**options) as s:
@@ -194,6 +197,7 @@ async def test_answers_that_nobody_reads_are_bounded_together() -> None:
         await second.aclose()
 
 
+@pytest.mark.system
 async def test_the_first_events_of_a_watch_are_made_as_they_are_read() -> None:
     async with site() as s:
         await fill(s, 120, 60_000)

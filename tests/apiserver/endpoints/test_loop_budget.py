@@ -37,6 +37,7 @@ async def answered(app: Any, **connections: int) -> Counter[str]:
     return Counter(order[2 * first : 2 * first + 400])
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("modest", [2, 10, 40])
 async def test_a_greedy_user_leaves_another_his_share(modest: int) -> None:
     async with world() as w:

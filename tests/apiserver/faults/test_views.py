@@ -16,6 +16,7 @@ from kube_actors.debug import FaultRule, Traced
 from kube_actors.store.messages import Watched
 from tests.apiserver.faults.test_faults import name_in, site
 from tests.apiserver.world import MAPS, fill, names
+from tests.cluster.few_controllers import only
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
@@ -92,7 +93,7 @@ def test_events_are_thinned(rule: FaultRule, left: list[int]) -> None:
 
 async def test_a_clock_that_is_ahead_ages_leases_and_ends_tokens() -> None:
     async with (
-        Cluster(1, 0, listen=None) as cluster,
+        Cluster(1, 0, listen=None, controllers=only()) as cluster,
         httpx.AsyncClient(transport=httpx.ASGITransport(cluster.app), base_url="http://x") as http,
     ):
         http.headers["authorization"] = f"Bearer {cluster.keys.admin_token}"

@@ -105,6 +105,7 @@ async def test_custom_objects_have_no_protobuf_but_their_metadata_has() -> None:
         assert orjson.dumps(shown["metadata"]).count(b"managedFields") == 1
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("accept", [f"{BINARY}, */*", "application/yaml"])
 async def test_every_page_is_there_in_every_syntax(accept: str) -> None:
     async with world() as w:

@@ -39,6 +39,7 @@ async def everywhere(w: World, valid: Object, text: str) -> None:
         holder[key] = own
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("text", ["9" * 5000, "9" * 5000 + "%", "²"], ids=len)
 async def test_digits_that_int_refuses_fail_nobody(text: str) -> None:
     async with world() as w:
@@ -46,6 +47,7 @@ async def test_digits_that_int_refuses_fail_nobody(text: str) -> None:
             await everywhere(w, valid, text)
 
 
+@pytest.mark.system
 async def test_what_was_not_stored_is_not_kept() -> None:
     pod = next(each for each in objects().values() if each["kind"] == "Pod")
     async with world() as w:

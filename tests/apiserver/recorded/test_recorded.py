@@ -21,6 +21,8 @@ from tests.apiserver.recorded.histories import CHOICES, HISTORIES, define_shapes
 from tests.apiserver.recorded.questions import FOLDER, answers, objects, recorded, spelled
 from tests.apiserver.world import world
 
+pytestmark = pytest.mark.system
+
 OBJECTS = objects()
 SUBJECTS = subjects()
 

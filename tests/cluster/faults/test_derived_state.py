@@ -32,7 +32,7 @@ from kube_actors.faults import (
 from kube_actors.store import DiskError, GetStatus, MemoryDisk
 from tests.cluster.test_faults import simulated, state, works
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, pytest.mark.system]
 
 PARTS = {f"master/{n}": f"scheduler/{n}" for n in (1, 2, 3)} | {"node/node-1": "proxy/node-1"}
 MACHINES = list(PARTS)
@@ -144,9 +144,7 @@ def change(cluster: Cluster, handles: list[FaultHandle], random: Random) -> None
         handles[:] = [each for each in handles if each.fault != Kill(machine)]
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(n, marks=pytest.mark.system) for n in (1, 2, 3))]
-)
+@pytest.mark.parametrize("seed", range(4))
 async def test_links_disks_clocks_and_processes_follow_the_active_faults(seed: int) -> None:
     random, handles = Random(seed), []
     async with simulated() as cluster, AsyncExitStack() as stack:

@@ -13,6 +13,7 @@ from kube_actors.cluster import Timings
 from kube_actors.faults import UnsupportedFault
 from kube_actors.raft import Entry, HardState
 from kube_actors.store import CorruptLog, FileDisk, MemoryDisk
+from tests.cluster.few_controllers import only
 from tests.cluster.test_faults import simulated, works
 from tests.polling import NotYet, eventually, until
 
@@ -45,7 +46,14 @@ async def break_and_heal(cluster: Cluster, name: str, caplog: pytest.LogCaptureF
 
 
 @pytest.mark.parametrize(
-    "name", ["disk-full", "disk-failure", "torn-write", "bit-rot", "disk-loss"]
+    "name",
+    [
+        "disk-full",
+        pytest.param("disk-failure", marks=pytest.mark.system),
+        pytest.param("torn-write", marks=pytest.mark.system),
+        pytest.param("bit-rot", marks=pytest.mark.system),
+        pytest.param("disk-loss", marks=pytest.mark.system),
+    ],
 )
 async def test_a_disk_fault_stops_its_member_until_it_is_healed(
     name: str, caplog: pytest.LogCaptureFixture
@@ -54,6 +62,7 @@ async def test_a_disk_fault_stops_its_member_until_it_is_healed(
         await break_and_heal(cluster, name, caplog)
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 @pytest.mark.parametrize(
     "name", ["torn-write", "bit-rot", pytest.param("disk-loss", marks=pytest.mark.system)]
@@ -62,28 +71,30 @@ async def test_disk_faults_work_on_a_data_directory(
     name: str, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     options = {"data_dir": tmp_path, "listen": None, "dns": False, "timings": Timings.quick()}
-    async with Cluster(3, 0, **options) as cluster:
+    async with Cluster(3, 0, controllers=only(), **options) as cluster:
         await break_and_heal(cluster, name, caplog)
     assert (tmp_path / "store/2/damaged-1").exists() == (name != "torn-write")
 
 
+@pytest.mark.system
 async def test_a_rebuilt_member_can_lose_its_disk_again(caplog: pytest.LogCaptureFixture) -> None:
     async with simulated(0) as cluster:
         await break_and_heal(cluster, "bit-rot", caplog)
         await break_and_heal(cluster, "disk-loss", caplog)
 
 
+@pytest.mark.system
 @pytest.mark.real_time
-@pytest.mark.parametrize("name", [pytest.param("bit-rot", marks=pytest.mark.system), "disk-loss"])
+@pytest.mark.parametrize("name", ["bit-rot", "disk-loss"])
 async def test_damage_outlasts_the_cluster_and_still_counts_against_the_majority(
     name: str, tmp_path: Path
 ) -> None:
     options = {"data_dir": tmp_path, "listen": None, "dns": False, "timings": Timings.quick()}
-    async with Cluster(3, 0, **options) as cluster:
+    async with Cluster(3, 0, controllers=only(), **options) as cluster:
         await works(cluster, "before")
         getattr(cluster.faults, name.replace("-", "_"))("store/2")
         await until(lambda: cluster.disk_errors)
-    async with Cluster(3, 0, **options) as cluster:
+    async with Cluster(3, 0, controllers=only(), **options) as cluster:
         await until(lambda: FOUND_BY_THE_STORE[name] in str(cluster.disk_errors))
         with pytest.raises(UnsupportedFault, match="majority"):
             cluster.faults.disk_loss("store/1")

@@ -6,7 +6,7 @@ import pytest
 from kube_actors import FaultRule
 from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.faults import UnknownTarget, fault_from_data
-from tests.cluster.programs.harness import fetch, pod, running, service
+from tests.cluster.programs.harness import fetch, pod, running_pods, service
 
 WIDGETS = {"spec": {"group": "example.com", "names": {"plural": "widgets", "kind": "Widget"}}}
 
@@ -64,7 +64,7 @@ def test_impossible_fields_are_rejected(fault, fields, problem):
 
 @pytest.mark.anyio
 async def test_each_handle_counts_its_own_effects_and_warns_if_there_were_none(caplog):
-    async with running(pod("a"), pod("b"), pod("idle"), service("b")) as (cluster, pods):
+    async with running_pods(pod("a"), pod("b"), pod("idle"), service("b")) as (cluster, pods):
         faults = cluster.faults
         with pytest.raises(UnknownTarget, match="no volume of pod/default/a is at /data"):
             faults.io_error("pod/a", volume="/data")
@@ -78,10 +78,11 @@ async def test_each_handle_counts_its_own_effects_and_warns_if_there_were_none(c
     assert "did you mean 'configmaps'" in caplog.text
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_faults_follow_their_selectors_to_later_pods():
     probed = {"readinessProbe": {"tcpSocket": {"port": 80}, "periodSeconds": 1}}
-    async with running(pod("a", app="web"), service("web")) as (cluster, pods):
+    async with running_pods(pod("a", app="web"), service("web")) as (cluster, pods):
         skew = cluster.faults.clock_skew("pod[app=web]", -60)
         cluster.faults.partition("pod[app=web]")
         later = pod("b", app="web"), pod("scripted", app="web", image="other", container=probed)

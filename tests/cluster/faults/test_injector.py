@@ -25,6 +25,7 @@ from kube_actors.faults import (
     UnsupportedFault,
 )
 from kube_actors.store import GetStatus
+from tests.cluster.few_controllers import DEPLOYMENTS, EVICTION, only
 from tests.cluster.test_faults import simulated, state, works
 
 pytestmark = pytest.mark.anyio
@@ -52,7 +53,14 @@ async def test_overlapping_faults_heal_one_by_one_and_are_logged(
 
 async def test_selectors_find_roles_zones_and_samples() -> None:
     nodes = [NodeSpec("simulated", name, labels={"zone": name[0]}) for name in ("a1", "a2", "b1")]
-    async with Cluster(3, nodes, listen=None, seed=1, clock=Clock(1.8e9)) as cluster:
+    async with Cluster(
+        3,
+        nodes,
+        listen=None,
+        seed=1,
+        clock=Clock(1.8e9),
+        controllers=only(*DEPLOYMENTS, *EVICTION, "daemonset", "disruption"),
+    ) as cluster:
         leader, hit = cluster.health.leader, partial(cluster.faults.loss, probability=0.0)
         assert hit("master/leader").targets == (f"master/{leader}",)
         assert {*hit("follower").targets} == {f"store/{n}" for n in (1, 2, 3) if n != leader}
@@ -104,6 +112,7 @@ async def test_every_fault_of_the_catalogue_has_a_method() -> None:
                 assert callable(getattr(cluster.faults, spec.name.replace("-", "_")))
 
 
+@pytest.mark.system
 async def test_a_partition_includes_a_machine_that_was_down() -> None:
     async with simulated(0) as cluster:
         cluster.faults.kill("master/3")
@@ -116,6 +125,7 @@ async def test_a_partition_includes_a_machine_that_was_down() -> None:
         await works(cluster, "a")
 
 
+@pytest.mark.system
 async def test_lose_and_delay_replace_their_own_setting_and_keep_the_other() -> None:
     async with simulated(2) as cluster:
         faults = cluster.faults
@@ -127,6 +137,7 @@ async def test_lose_and_delay_replace_their_own_setting_and_keep_the_other() -> 
         assert [str(each) for each in faults.active] == ["loss node/node-1 probability=0.25"]
 
 
+@pytest.mark.system
 async def test_resuming_one_actor_of_a_paused_machine_leaves_the_others_paused() -> None:
     async with simulated() as cluster:
         cluster.faults.pause("node/node-1")
@@ -138,6 +149,7 @@ async def test_resuming_one_actor_of_a_paused_machine_leaves_the_others_paused()
         assert not cluster.faults.active
 
 
+@pytest.mark.system
 async def test_a_node_boots_again_when_its_shutdown_is_healed_early_or_late() -> None:
     async with simulated() as cluster:
         for for_s in (1e-6, 5):
@@ -155,7 +167,13 @@ async def test_a_users_actor_is_a_target() -> None:
             delivery.reply(delivery.message)
 
     async with (
-        Cluster(1, 0, listen=None, timings=Timings.quick()) as cluster,
+        Cluster(
+            1,
+            0,
+            listen=None,
+            timings=Timings.quick(),
+            controllers=only(*DEPLOYMENTS, *EVICTION, "daemonset", "disruption"),
+        ) as cluster,
         Supervisor(cluster.system, name="mine") as supervisor,
     ):
         supervisor.start(Child("mine/1", echo))
@@ -201,7 +219,14 @@ async def test_a_cri_node_rejects_the_pause_fault_but_accepts_the_pause_verb(
 
 @pytest.mark.parametrize("fault", ["kill", "crash"])
 async def test_a_write_in_the_step_in_which_its_master_dies_goes_to_another(fault: str) -> None:
-    async with Cluster(3, 0, listen=None, dns=False, seed=1) as cluster:
+    async with Cluster(
+        3,
+        0,
+        listen=None,
+        dns=False,
+        seed=1,
+        controllers=only(*DEPLOYMENTS, *EVICTION, "daemonset", "disruption"),
+    ) as cluster:
         await anyio.sleep(2)
         number = cluster.client.transport.apiserver.partition("/")[2]
         getattr(cluster.faults, fault)(f"master/{number}")

@@ -10,8 +10,9 @@ from kube_actors.actor import MemoryNetwork
 from kube_actors.cluster import FaultHandle
 from kube_actors.cluster.faults import Faults
 from kube_actors.store.messages import Range
+from tests.cluster.few_controllers import only
 
-pytestmark = pytest.mark.virtual_time(backend=["asyncio", "trio"])
+pytestmark = pytest.mark.virtual_time
 
 COUNT, GAP_S = 100, 0.005
 ALL = list(range(COUNT))
@@ -46,7 +47,7 @@ async def test_reorder_corrupt_and_jitter_do_what_they_say_until_healed() -> Non
         with inject(cluster.faults):
             return await arrivals(cluster)
 
-    async with Cluster(1, 1, network=(network := MemoryNetwork(0))) as cluster:
+    async with Cluster(1, 1, network=(network := MemoryNetwork(0)), controllers=only()) as cluster:
         numbers, latencies = await under(lambda faults: faults.reorder("node/node-1", 0.5))
         assert sorted(numbers) == ALL != numbers
         assert 0.04 < max(latencies) < 0.052

@@ -11,12 +11,22 @@ from kube_actors.cluster import Timings, UnknownTarget
 from kube_actors.faults import UnsupportedFault
 from kube_actors.node import ProcessRuntime
 from tests import polling
+from tests.cluster.few_controllers import only
 
 pytestmark = pytest.mark.anyio
 
 
 def one_node(runtime: str = "simulated") -> Cluster:
-    return Cluster(1, 1, runtime=runtime, listen=None, dns=False, seed=1, timings=Timings.quick())
+    return Cluster(
+        1,
+        1,
+        runtime=runtime,
+        listen=None,
+        dns=False,
+        seed=1,
+        timings=Timings.quick(),
+        controllers=only(),
+    )
 
 
 async def create(cluster: Cluster, name: str = "web", **container: Any) -> None:
@@ -36,7 +46,8 @@ async def until(cluster: Cluster, path: str, value: object) -> Any:
 
 
 @pytest.mark.parametrize(
-    "runtime", ["simulated", pytest.param("process", marks=pytest.mark.real_time)]
+    "runtime",
+    ["simulated", pytest.param("process", marks=[pytest.mark.real_time, pytest.mark.system])],
 )
 async def test_containers_exit_and_become_unready_and_pods_are_deleted(runtime: str) -> None:
     async with one_node(runtime) as cluster:
@@ -106,6 +117,7 @@ async def test_a_paused_node_restarts_no_container() -> None:
         await until(cluster, "restartCount", 1)
 
 
+@pytest.mark.system
 @pytest.mark.real_time
 async def test_pausing_a_node_stops_its_real_processes() -> None:
     async def until_state(wanted: str) -> None:

@@ -74,6 +74,7 @@ def test_alarms_are_told_once(caplog: pytest.LogCaptureFixture) -> None:
     ]
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_a_cluster_tells_what_becomes_of_it_and_else_nothing(
     caplog: pytest.LogCaptureFixture,

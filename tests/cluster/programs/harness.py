@@ -1,10 +1,12 @@
 """Coroutine pods whose containers a test can use directly, to see the network from inside."""
 
 from contextlib import asynccontextmanager
+from functools import partial
 
 import anyio
 
 from kube_actors import Cluster
+from tests.cluster.few_controllers import SERVICES, only
 
 TCP, UDP = 7, 9
 
@@ -71,6 +73,10 @@ async def running(*objects, masters=1, nodes=2, app=pod_name, images=(), seed=1,
         await cluster.client.apply(list(objects))
         await anyio.sleep(2)
         yield cluster, containers
+
+
+running_pods = partial(running, controllers=only(*SERVICES))
+"""``running`` for tests that make only pods and services."""
 
 
 async def fetch(client, host):

@@ -5,7 +5,7 @@ import socket
 import anyio
 import pytest
 
-from tests.cluster.programs.harness import TCP, fetch, pod, running, service
+from tests.cluster.programs.harness import TCP, fetch, pod, running_pods, service
 from tests.faults.effects.world import SUBJECT, simulated_world
 from tests.node.runtimes.programs.pods import needs_linux
 
@@ -27,7 +27,7 @@ async def mirror(scope, receive, send):
 
 
 async def test_http_faults_hit_only_what_their_filters_match():
-    async with running(*PODS) as (cluster, pods):
+    async with running_pods(*PODS) as (cluster, pods):
         routes = {"ab": pods["a"], "cb": pods["c"], "ba": pods["b"], "-b": cluster}
         for filters, expected in [
             ({}, "ab cb -b"),
@@ -47,7 +47,7 @@ async def test_http_faults_hit_only_what_their_filters_match():
 
 
 async def test_http_faults_rewrite_messages_and_keep_their_framing():
-    async with running(*PODS, app=mirror) as (cluster, pods):
+    async with running_pods(*PODS, app=mirror) as (cluster, pods):
         faults = cluster.faults
 
         async def post(body=b'{"a": 1}'):
@@ -69,7 +69,7 @@ async def test_http_faults_rewrite_messages_and_keep_their_framing():
 
 
 async def test_http_fault_reaches_an_open_connection_and_spares_other_protocols():
-    async with running(*PODS) as (cluster, pods):
+    async with running_pods(*PODS) as (cluster, pods):
         web, echo = await pods["a"].connect_tcp("b", 80), await pods["a"].connect_tcp("b", TCP)
 
         async def status():
@@ -86,7 +86,7 @@ async def test_http_fault_reaches_an_open_connection_and_spares_other_protocols(
 
 
 async def test_connections_share_a_bandwidth_limit():
-    async with running(*PODS, app=mirror) as (cluster, pods):
+    async with running_pods(*PODS, app=mirror) as (cluster, pods):
 
         async def upload(name):
             await pods[name].http.request("POST", "http://b", body=bytes(400_000), timeout_s=9)
@@ -100,7 +100,7 @@ async def test_connections_share_a_bandwidth_limit():
 
 
 async def test_lookups_fail_by_pattern_and_time_out_on_an_isolated_node():
-    async with running(*PODS) as (cluster, pods):
+    async with running_pods(*PODS) as (cluster, pods):
         with cluster.faults.dns_error("pod/c", "b.default.svc.*"):
             seen = [await fetch(pods[name], host) for name, host in ("cb", "ca", "ab")]
             assert seen == ["gaierror", "a", "b"]
@@ -114,7 +114,9 @@ async def test_lookups_fail_by_pattern_and_time_out_on_an_isolated_node():
             assert pods["b"].resolve("a")
 
 
-@pytest.mark.parametrize("kind", ["coroutine", pytest.param("python", marks=needs_linux)])
+@pytest.mark.parametrize(
+    "kind", ["coroutine", pytest.param("python", marks=[needs_linux, pytest.mark.system])]
+)
 async def test_file_faults_follow_their_filters_and_release_at_healing(kind):
     async with simulated_world(kind) as world:
         faults = world.cluster.faults

@@ -10,7 +10,7 @@ import sniffio
 
 from kube_actors import PythonImage, run
 from kube_actors.faults import Corrupt, Delay, Loss, Partition, Pause
-from tests.cluster.programs.harness import TCP, fetch, ping, pod, running, service
+from tests.cluster.programs.harness import TCP, fetch, ping, pod, running_pods, service
 
 pytestmark = pytest.mark.anyio
 
@@ -57,7 +57,7 @@ EFFECTS = [
 
 async def test_each_fault_cuts_exactly_its_paths_until_it_is_healed():
     objects = pod("a"), pod("near"), pod("far", 2), service("near"), service("far")
-    async with running(*objects) as (cluster, pods):
+    async with running_pods(*objects) as (cluster, pods):
         ips = {name: pods["a"].resolve(name)[0] for name in ("near", "far")}
         assert await unreachable_from(pods["a"], ips) == ""
         for fault, expected in EFFECTS:
@@ -83,11 +83,12 @@ while True:
 """
 
 
+@pytest.mark.system
 def test_a_python_image_sees_the_same_faults(tmp_path):
     async def main():
         prober = pod("a", image="python", container={"command": ["python", "-c", PROBER]})
         objects = prober, pod("near"), pod("far", 2), service("near"), service("far")
-        async with running(*objects, images={"python": PythonImage(tmp_path)}) as (cluster, _):
+        async with running_pods(*objects, images={"python": PythonImage(tmp_path)}) as (cluster, _):
 
             async def unreachable():
                 await anyio.sleep(4.2)
@@ -105,8 +106,9 @@ def test_a_python_image_sees_the_same_faults(tmp_path):
     run(main, virtual_time=True, seed=1)
 
 
+@pytest.mark.system
 async def test_a_pod_uses_a_master_on_its_side_of_a_partition():
-    async with running(pod("a"), masters=3, nodes=1) as (cluster, pods):
+    async with running_pods(pod("a"), masters=3, nodes=1) as (cluster, pods):
         url = "https://kubernetes/api/v1/namespaces/default/services/web?resourceVersion=0"
         token = {"authorization": f"Bearer {cluster.keys.admin_token}"}
         with cluster.faults.partition(f"pod/a,master/{cluster.app.masters()[-1]}"):
@@ -115,9 +117,10 @@ async def test_a_pod_uses_a_master_on_its_side_of_a_partition():
             assert (await pods["a"].http.get(url, headers=token, timeout_s=60)).status != 200
 
 
+@pytest.mark.system
 async def test_a_partition_follows_its_selector_to_new_pods_and_fails_their_probes():
     probed = {"readinessProbe": {"tcpSocket": {"port": TCP}, "periodSeconds": 1}}
-    async with running(pod("a"), pod("db")) as (cluster, pods):
+    async with running_pods(pod("a"), pod("db")) as (cluster, pods):
         with cluster.faults.partition("pod[app=db]") as handle:
             await cluster.client.apply(pod("new", app="db", container=probed))
             with pytest.raises(TimeoutError):
@@ -134,7 +137,7 @@ async def test_a_partition_follows_its_selector_to_new_pods_and_fails_their_prob
 
 
 async def test_loss_delays_a_stream_and_never_damages_it():
-    async with running(pod("a"), pod("b")) as (cluster, pods):
+    async with running_pods(pod("a"), pod("b")) as (cluster, pods):
         stream, began_s = await pods["a"].connect_tcp(pods["b"].ip, TCP), anyio.current_time()
         cluster.faults.loss("pod/b", 0.15)
         for number in range(20):
@@ -145,7 +148,7 @@ async def test_loss_delays_a_stream_and_never_damages_it():
 
 @pytest.mark.parametrize("verb", ["kill", "crash"])
 async def test_a_dead_process_resets_and_a_dead_node_is_silent(verb):
-    async with running(pod("a"), pod("b", 2), pod("c", 2)) as (cluster, pods):
+    async with running_pods(pod("a"), pod("b", 2), pod("c", 2)) as (cluster, pods):
         to_b, to_c = [await pods["a"].connect_tcp(pods[name].ip, TCP) for name in "bc"]
         cluster.faults.oom_kill("pod/b")
         with anyio.fail_after(0.1), pytest.raises(anyio.BrokenResourceError):
@@ -184,7 +187,7 @@ async def test_a_pause_stops_every_task_of_a_pod_and_no_other(target):
         return "".join(sorted(name for name, _ in ticks))
 
     objects = pod("a", image="tick"), pod("b", 2, image="tick")
-    async with running(*objects, images={"tick": program}) as (cluster, _):
+    async with running_pods(*objects, images={"tick": program}) as (cluster, _):
         assert await ticking() == "aaabbb"
         cluster.faults.pause(target)
         assert await ticking() == "bbb"
@@ -200,7 +203,7 @@ async def test_a_pause_stops_every_task_of_a_pod_and_no_other(target):
 
 async def test_a_paused_pod_can_be_deleted():
     objects = (pod("a", terminationGracePeriodSeconds=2),)
-    async with running(*objects) as (cluster, _):
+    async with running_pods(*objects) as (cluster, _):
         assert not cluster.faults.active
         cluster.faults.pause("pod/a")
         await cluster.client.delete("pods", "a")

@@ -11,7 +11,7 @@ from starlette.routing import Route, WebSocketRoute
 from wsproto import ConnectionType, WSConnection, events
 
 from kube_actors.apiserver.auth import server_context
-from tests.cluster.programs.harness import pod, running, service
+from tests.cluster.programs.harness import pod, running_pods, service
 
 pytestmark = pytest.mark.anyio
 
@@ -40,7 +40,7 @@ async def test_responses_stream_and_the_app_notices_a_client_that_leaves():
         return PlainTextResponse("")
 
     app = Starlette(routes=[Route("/count", count), Route("/poll", poll)])
-    async with running(*PODS, app=app) as (cluster, pods):
+    async with running_pods(*PODS, app=app) as (cluster, pods):
         async with httpx.AsyncClient(transport=pods["a"].http.transport()) as client:
             async with client.stream("GET", "http://web/count") as response:
                 assert await anext(response.stream._stream) == b"tick"
@@ -65,7 +65,7 @@ async def test_large_bodies_pass_whether_the_app_echoes_or_ignores_them():
         yield b"b"
 
     body = bytes(range(256)) * 8192
-    async with running(*PODS, app=app) as (_, pods):
+    async with running_pods(*PODS, app=app) as (_, pods):
         http = pods["a"].http
         assert (await http.post("http://web/echo", body=body)).body == body + b"http"
         assert (await http.post("https://web:80/", body=body)).text == "https"
@@ -82,7 +82,7 @@ async def test_a_kept_connection_is_free_during_background_tasks_and_closes_at_s
         await anyio.sleep(0.5)
         return PlainTextResponse(request.client.host, background=BackgroundTask(anyio.sleep, 5))
 
-    async with running(*PODS, app=Starlette(routes=[Route("/", page)])) as (cluster, pods):
+    async with running_pods(*PODS, app=Starlette(routes=[Route("/", page)])) as (cluster, pods):
         stream = await pods["a"].connect_tcp("web", 80)
         with anyio.fail_after(2):
             for is_last in (False, True):
@@ -114,7 +114,7 @@ async def test_websockets_carry_messages_and_close_with_the_reason():
         assert isinstance(await exchange(events.Request("web", "/")), events.AcceptConnection)
         return exchange
 
-    async with running(*PODS, app=Starlette(routes=[WebSocketRoute("/", divide)])) as (
+    async with running_pods(*PODS, app=Starlette(routes=[WebSocketRoute("/", divide)])) as (
         cluster,
         pods,
     ):
@@ -135,7 +135,7 @@ async def test_clients_and_probes_use_real_tls_with_a_server_that_has_it():
 
     images = {"tls": lambda container: container.serve_tcp(respond, 80)}
     probed = {"readinessProbe": {"httpGet": {"port": 80, "scheme": "HTTPS"}, "periodSeconds": 1}}
-    async with running(service("web"), images=images) as (cluster, _):
+    async with running_pods(service("web"), images=images) as (cluster, _):
         await cluster.client.apply(pod("web", image="tls", container=probed))
         await anyio.sleep(2)
         assert (await cluster.http.get("https://web:80")).text == "secret"

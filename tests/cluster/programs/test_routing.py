@@ -8,7 +8,7 @@ import pytest
 from kube_actors import InvalidConfig, Timings
 from kube_actors.api import with_port
 from kube_actors.plugins import HttpClient
-from tests.cluster.programs.harness import UDP, fetch, ping, pod, running, service
+from tests.cluster.programs.harness import UDP, fetch, ping, pod, running_pods, service
 
 pytestmark = pytest.mark.anyio
 
@@ -20,7 +20,7 @@ async def test_names_resolve_by_search_path_aliases_and_stand_ins():
         return service(name, type="ExternalName", externalName=target)
 
     aliases = [{"ip": "10.0.0.77", "hostnames": ["legacy.test"]}]
-    async with running(
+    async with running_pods(
         service(
             "web", {"simulate.kube-actors.dev/hosts": "pay.test, *.s3.test"}, clusterIP="10.0.0.77"
         ),
@@ -53,9 +53,16 @@ async def test_names_resolve_by_search_path_aliases_and_stand_ins():
                 await pods["b"].http.get(f"http://{host}")
 
 
-@pytest.mark.parametrize("family", ["ipv4", "ipv6", "dual"])
+@pytest.mark.parametrize(
+    "family",
+    [
+        "ipv4",
+        pytest.param("ipv6", marks=pytest.mark.system),
+        pytest.param("dual", marks=pytest.mark.system),
+    ],
+)
 async def test_services_node_ports_host_ports_and_the_api_are_reachable(family):
-    async with running(
+    async with running_pods(
         service("web", type="NodePort", ipFamilyPolicy="PreferDualStack"),
         service("agent"),
         service("scripted"),
@@ -84,9 +91,10 @@ async def test_services_node_ports_host_ports_and_the_api_are_reachable(family):
         assert (await HttpClient(cluster.actor, resolve).get("http://any")).text == "web"
 
 
+@pytest.mark.system
 async def test_endpoints_reach_each_node_after_its_own_lag_and_not_across_a_partition():
     objects = service("web"), pod("web"), pod("next"), pod("a", 1), pod("b", 2)
-    async with running(*objects, timings=Timings(endpoint_lag_s=4)) as (cluster, pods):
+    async with running_pods(*objects, timings=Timings(endpoint_lag_s=4)) as (cluster, pods):
         await anyio.sleep(4)
         await cluster.client.apply(service("web", selector={"app": "next"}))
         began_s, lags = anyio.current_time(), {}
@@ -104,7 +112,7 @@ async def test_endpoints_reach_each_node_after_its_own_lag_and_not_across_a_part
 
 async def test_a_new_pod_and_a_single_request_of_the_test_see_a_ready_service_at_once():
     timings = Timings(endpoint_lag_s=60)
-    async with running(service("web"), pod("web"), timings=timings) as (cluster, pods):
+    async with running_pods(service("web"), pod("web"), timings=timings) as (cluster, pods):
         await cluster.client.apply(pod("a", 2))
         await anyio.sleep(1)
         assert await fetch(pods["a"], "web") == await fetch(cluster, "web") == "web"
@@ -113,12 +121,13 @@ async def test_a_new_pod_and_a_single_request_of_the_test_see_a_ready_service_at
         assert await fetch(cluster, "web") == "a"
 
 
+@pytest.mark.system
 async def test_a_deleted_pod_refuses_requests_unless_its_pre_stop_hook_sleeps():
     commands = {"none": ["true"], "direct": ["/bin/sleep", "1"], "shell": ["sh", "-c", "sleep 1s"]}
     hooks = {name: {"preStop": {"exec": {"command": argv}}} for name, argv in commands.items()}
     leaving = [pod(name, app="web", container={"lifecycle": hooks[name]}) for name in hooks]
     refused = set()
-    async with running(service("web"), pod("web"), pod("a"), *leaving) as (cluster, pods):
+    async with running_pods(service("web"), pod("web"), pod("a"), *leaving) as (cluster, pods):
         for name in hooks:
             for step in range(50):
                 if step == 10:
@@ -131,7 +140,7 @@ async def test_a_deleted_pod_refuses_requests_unless_its_pre_stop_hook_sleeps():
 
 
 async def test_a_udp_flow_moves_on_when_its_pod_is_replaced():
-    async with running(service("web"), pod("web"), pod("a")) as (cluster, pods):
+    async with running_pods(service("web"), pod("web"), pod("a")) as (cluster, pods):
         await cluster.client.delete("pods", "web")
         await cluster.client.apply(pod("next", 2, app="web"))
         await anyio.sleep(0.1)
@@ -164,7 +173,7 @@ async def test_network_policies_decide_new_flows_and_spare_probes():
         "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1},
     }
     objects = SHOP, service("web"), pod("web", container=web), pod("a"), pod("b", namespace="shop")
-    async with running(*objects) as (cluster, pods):
+    async with running_pods(*objects) as (cluster, pods):
         shop = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "shop"}}}
         not_a = {"ipBlock": {"cidr": "10.0.0.0/8", "except": [f"{pods['a'].ip}/32"]}}
         dns, neighbours = {"ports": [{"protocol": "UDP", "port": 53}]}, [{"podSelector": {}}]

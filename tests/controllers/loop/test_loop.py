@@ -10,6 +10,8 @@ from tests.controllers.plane import Kubelet, plane
 
 pytestmark = pytest.mark.anyio
 
+DEPLOYING = ("serviceaccount", "deployment", "replicaset")
+
 
 async def default_account(p):
     await p.until(lambda: p.client.get("sa", "default", "default"))
@@ -31,7 +33,7 @@ async def pods(p):
 
 async def test_a_deployment_becomes_available_and_rolls_and_rolls_back():
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=DEPLOYING)
         p.actor.spawn(Kubelet(p.client).run)
         await default_account(p)
         await p.client.create(deployment(replicas=3))
@@ -54,7 +56,7 @@ async def test_a_deployment_becomes_available_and_rolls_and_rolls_back():
 
 async def test_no_pod_is_ever_made_twice():
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=DEPLOYING)
         await default_account(p)
         await p.client.create(deployment(replicas=40))
 
@@ -79,7 +81,7 @@ async def test_a_deleted_pod_is_replaced_and_leaves_its_service_at_once():
         "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]},
     }
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=(*DEPLOYING, "endpointslice", "endpoints"))
         p.actor.spawn(Kubelet(p.client).run)
         await default_account(p)
         await p.client.create(service)
@@ -118,7 +120,7 @@ async def test_a_deleted_pod_is_replaced_and_leaves_its_service_at_once():
 @pytest.mark.parametrize("propagation", ["Background", "Foreground", "Orphan"])
 async def test_the_three_cascades(propagation):
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=(*DEPLOYING, "garbage-collector"))
         p.actor.spawn(Kubelet(p.client).run)
         await default_account(p)
         await p.client.create(deployment(replicas=2))
@@ -258,7 +260,7 @@ async def test_only_the_leader_runs_controllers_and_the_next_takes_over():
 
 async def test_a_controller_that_crashes_goes_on_where_it_was():
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=DEPLOYING)
         p.actor.spawn(Kubelet(p.client).run)
         await default_account(p)
         await p.client.create(deployment(replicas=3))
@@ -270,9 +272,10 @@ async def test_a_controller_that_crashes_goes_on_where_it_was():
         assert {one["spec"]["containers"][0]["image"] for one in await pods(p)} == {"v2"}
 
 
+@pytest.mark.system
 async def test_an_apiserver_that_dies_in_the_middle_makes_no_doubles():
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=DEPLOYING)
         p.actor.spawn(Kubelet(p.client).run)
         await default_account(p)
         await p.client.create(deployment(replicas=30))
@@ -292,7 +295,7 @@ async def test_an_apiserver_that_dies_in_the_middle_makes_no_doubles():
 
 async def test_an_owner_of_any_kind_takes_its_dependents_along():
     async with plane() as p:
-        p.start_controllers()
+        p.start_controllers(only=(*DEPLOYING, "garbage-collector"))
         await default_account(p)
         owner = await p.client.create(config_map("owner"))
         await p.client.create(config_map("child", ownerReferences=[owned_by(owner)]))
@@ -349,6 +352,7 @@ async def test_workloads_of_every_kind_are_served_on_a_real_plane():
         await p.until(complete)
 
 
+@pytest.mark.system
 async def test_a_leader_that_cannot_renew_stops_its_controllers_before_another_leads():
     async with plane() as p:
         p.start_controllers(1)

@@ -4,13 +4,13 @@ import anyio
 import pytest
 
 from kube_actors.controllers.nodes.ttl import ANNOTATION
+from tests.cluster.few_controllers import small_cluster
 from tests.controllers.nodes.test_ipam import node
-from tests.node.whole import cluster_of
 
 
 @pytest.mark.anyio
 async def test_it_rises_above_a_hundred_nodes_and_falls_below_ninety() -> None:
-    async with cluster_of() as cluster:
+    async with small_cluster(1, "ttl") as cluster:
         client = cluster.client
 
         async def said() -> set[str]:

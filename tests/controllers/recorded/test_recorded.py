@@ -12,6 +12,8 @@ from tests.controllers.recorded.facts import facts
 from tests.controllers.recorded.histories import NODES, SUBJECTS, histories
 from tests.controllers.recorded.telling import FOLDER, STORIES, tell
 
+pytestmark = pytest.mark.system
+
 _NO_HELP = "preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling."
 _SLIPS = {"no new claims to deallocate, ": "", ". not found": f". {_NO_HELP}"}
 """What the recorded scheduler lets slip of its plugins into a message."""

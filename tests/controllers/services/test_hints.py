@@ -9,6 +9,7 @@ import yaml
 from kube_actors import Cluster, NodeSpec
 from kube_actors.api import StatusError
 from kube_actors.controllers.services.hints import AUTO, NodeZone, give_hints
+from tests.cluster.few_controllers import SERVICES, only
 from tests.node.whole import pod, run
 
 ZONE = "topology.kubernetes.io/zone"
@@ -50,7 +51,9 @@ async def test_slices_follow_the_zone_of_a_node_and_the_families_of_a_service() 
         ]
 
     nodes = [NodeSpec("simulated", labels={ZONE: "a"})]
-    async with Cluster(1, nodes, listen=None, ip_family="dual") as cluster:
+    async with Cluster(
+        1, nodes, listen=None, ip_family="dual", controllers=only(*SERVICES)
+    ) as cluster:
         client = cluster.client
         await run(cluster, pod("p") | {"metadata": {"name": "p", "labels": {"a": "b"}}})
         await client.apply(SERVICE)

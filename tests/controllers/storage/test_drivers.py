@@ -7,7 +7,8 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.api import StatusError
-from tests.node.whole import cluster_of, events, pod, run
+from tests.cluster.few_controllers import PROTECTION, VOLUMES, small_cluster
+from tests.node.whole import events, pod, run
 
 pytestmark = pytest.mark.anyio
 
@@ -50,7 +51,7 @@ async def attached(cluster: Cluster) -> dict[str, str]:
 
 
 async def test_a_volume_goes_to_the_next_node_when_its_attacher_has_let_go_of_the_last() -> None:
-    async with cluster_of(2) as cluster:
+    async with small_cluster(2, *VOLUMES, *PROTECTION) as cluster:
         await bound_to_a_driver(cluster)
         await run(cluster, pod("a", volumes=MOUNTED, nodeName="node-1"))
         name = (await attached(cluster))["node-1"]
@@ -66,7 +67,7 @@ async def test_a_volume_goes_to_the_next_node_when_its_attacher_has_let_go_of_th
 
 
 async def test_a_volume_and_its_attributes_that_were_deleted_go_behind_their_claim() -> None:
-    async with cluster_of(0) as cluster:
+    async with small_cluster(0, *VOLUMES, *PROTECTION) as cluster:
         await create(
             cluster,
             "VolumeAttributesClass",
@@ -84,7 +85,7 @@ async def test_a_volume_and_its_attributes_that_were_deleted_go_behind_their_cla
 
 
 async def test_another_provisioner_is_asked_by_the_annotation_that_it_waits_for() -> None:
-    async with cluster_of(0) as cluster:
+    async with small_cluster(0, *VOLUMES, *PROTECTION) as cluster:
         await create(cluster, "StorageClass", "theirs", provisioner="example.com/disk")
         await claim(cluster, storageClassName="theirs")
         await anyio.sleep(1)
@@ -94,7 +95,7 @@ async def test_another_provisioner_is_asked_by_the_annotation_that_it_waits_for(
 
 async def test_a_claim_grows_if_its_class_allows_it() -> None:
     more = {"spec": {"resources": {"requests": {"storage": "2Gi"}}}}
-    async with cluster_of() as cluster:
+    async with small_cluster(1, *VOLUMES, *PROTECTION) as cluster:
         await claim(cluster)
         await run(cluster, pod("a", volumes=MOUNTED))
         with pytest.raises(StatusError, match="must support resize"):
@@ -106,7 +107,7 @@ async def test_a_claim_grows_if_its_class_allows_it() -> None:
 
 
 async def test_who_wants_a_copy_is_not_given_an_empty_directory() -> None:
-    async with cluster_of() as cluster:
+    async with small_cluster(1, *VOLUMES, *PROTECTION) as cluster:
         await claim(cluster, dataSource={"kind": "PersistentVolumeClaim", "name": "other"})
         await cluster.client.create(pod("a", volumes=MOUNTED))
         await anyio.sleep(5)

@@ -10,6 +10,7 @@ from kube_actors.controllers.workloads.deployment import DEPLOYMENT
 from kube_actors.controllers.workloads.deployment.rollout import strategy_of
 from tests.controllers.objects import condition, deployment, replicaset, template
 from tests.controllers.world import World
+from tests.property_examples import examples
 
 REVISION = "deployment.kubernetes.io/revision"
 
@@ -277,7 +278,7 @@ def test_min_ready_seconds_holds_the_rollout_back():
     assert sizes(world) == {"v1": 0, "v2": 2}
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=examples(8))
 @given(
     replicas=st.integers(1, 12),
     surge=st.one_of(st.integers(0, 5), st.sampled_from(["10%", "25%", "100%"])),

@@ -4,6 +4,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.controllers.workloads import DISRUPTION
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.controllers.objects import condition, deployment, owned_by, pod, replicaset
 from tests.controllers.world import World, timestamp
 
@@ -110,7 +111,9 @@ async def test_custom_controllers_are_asked_for_their_scale():
             "versions": [{**version, "subresources": {"scale": paths}}],
         },
     }
-    async with Cluster(1, 1, runtime="simulated", listen=None) as cluster:
+    async with Cluster(
+        1, 1, runtime="simulated", listen=None, controllers=only(*DEPLOYMENTS, "disruption")
+    ) as cluster:
         await cluster.client.create(definition)
         await cluster.wait_for("crd/herds.example.com", "Established")
         for number in range(12):

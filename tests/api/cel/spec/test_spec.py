@@ -41,7 +41,10 @@ DIFFERS = re.compile(
     "map_value_repeat_key|value_errors/indexof_out_of_range|null_assignable_to_abstract_parameter"
     "|string_ext/format.*(scientific|infinity|NaN|list support|map support|lists|maps)"
 )
-pytestmark = pytest.mark.skipif(not PLACE.is_dir(), reason="no test files: run .ci/cel-spec")
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.skipif(not PLACE.is_dir(), reason="no test files: run .ci/cel-spec"),
+]
 
 
 def wrong(case: Case) -> str:

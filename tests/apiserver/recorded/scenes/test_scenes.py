@@ -11,6 +11,8 @@ from tests.apiserver.recorded.scenes.comparing import differences, known_differe
 from tests.apiserver.recorded.scenes.playing import SUBJECTS, outcomes_of, play
 from tests.apiserver.recorded.test_recorded import asker
 
+pytestmark = pytest.mark.system
+
 
 @pytest.mark.anyio
 @pytest.mark.parametrize("subject", SUBJECTS)
