@@ -61,6 +61,7 @@ async def test_a_restart_neither_extends_nor_shortens_the_ttl() -> None:
         assert await names_after(cluster, 5) == []
 
 
+@pytest.mark.system
 async def test_events_that_were_stored_without_a_ttl_expire() -> None:
     async with Cluster(1, 0, listen=None, event_ttl_s=0, controllers=only()) as cluster:
         await cluster.client.create(event("old"))

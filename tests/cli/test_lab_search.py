@@ -59,6 +59,7 @@ def test_a_counterexample_opens_with_the_printed_command(
     assert (code, "step 7 violates consistent" in output) == (1, True)
 
 
+@pytest.mark.system
 def test_seeded_finding_is_saved_with_few_steps(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(
         "from kube_actors.lab import Node\n"

@@ -107,6 +107,7 @@ async def test_an_informer_follows_through_the_deaths_of_api_servers() -> None:
         assert [each for each in names if each.startswith("m")] == [f"m{n}" for n in range(6)]
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_a_minority_reads_refuses_writes_and_heals() -> None:
     async with masters() as world, world.system.client("client/a") as actor:
@@ -125,6 +126,7 @@ async def test_a_minority_reads_refuses_writes_and_heals() -> None:
         assert (await client.patch("configmaps", "a", {"data": {"x": "1"}}))["data"] == {"x": "1"}
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 async def test_leadership_and_events_work_on_the_real_thing() -> None:
     async with masters() as world, world.system.client("client/a") as actor:

@@ -33,7 +33,7 @@ def test_only_watches_and_followed_logs_may_be_cut_short(target: str, endless: b
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("host", ["127.0.0.1", "0.0.0.0"])
+@pytest.mark.parametrize("host", ["127.0.0.1", pytest.param("0.0.0.0", marks=pytest.mark.system)])
 async def test_a_watch_ends_cleanly_when_the_host_closes_its_listener(host: str) -> None:
     sent: list[dict[str, Any]] = []
     requests = [{"type": "http.request"}]

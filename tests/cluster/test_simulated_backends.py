@@ -129,7 +129,10 @@ async def annotate(cluster: Cluster, kind: str, script: dict[str, Any]) -> None:
     await cluster.client.patch(kind, "op", patch, "op" if kind in ("pods", "services") else None)
 
 
-@pytest.mark.parametrize(("sort", "family"), [("Validating", "ipv4"), ("Mutating", "ipv6")])
+@pytest.mark.parametrize(
+    ("sort", "family"),
+    [("Validating", "ipv4"), pytest.param("Mutating", "ipv6", marks=pytest.mark.system)],
+)
 async def test_a_webhook_admits_with_a_warning_unless_annotations_script_otherwise(
     sort: str, family: str, dialled: list[str]
 ) -> None:
@@ -304,6 +307,7 @@ async def test_the_service_proxy_routes_to_no_simulated_pod() -> None:
         tasks.cancel_scope.cancel()
 
 
+@pytest.mark.system
 async def test_an_api_service_is_not_stale_while_its_pod_is_unready() -> None:
     slow = BACKEND.replace("labels:", f"annotations: {{{SCRIPT}start-s: '60'}}, labels:")
     async with Cluster(
@@ -324,6 +328,7 @@ async def test_an_api_service_is_not_stale_while_its_pod_is_unready() -> None:
         assert b"Stale" not in groups.body
 
 
+@pytest.mark.system
 async def test_an_api_service_blocks_neither_discovery_nor_deletion(dialled: list[str]) -> None:
     name, path = "v1.op.example.com", "/apis/op.example.com/v1"
     async with with_backend() as cluster:
@@ -343,6 +348,7 @@ async def test_an_api_service_blocks_neither_discovery_nor_deletion(dialled: lis
     assert dialled == []
 
 
+@pytest.mark.system
 async def test_metrics_are_served_before_during_and_after_a_simulated_metrics_server() -> None:
     async def measured() -> Any:
         status, body, _ = await request(cluster, "/apis/metrics.k8s.io/v1beta1/pods")
@@ -360,6 +366,7 @@ async def test_metrics_are_served_before_during_and_after_a_simulated_metrics_se
         assert await measured() == ["op"]
 
 
+@pytest.mark.system
 async def test_the_metrics_api_service_of_earlier_releases_goes_unless_it_was_taken_over() -> None:
     taken_over = api_service(METRICS)
     taken_over["metadata"]["labels"] = {"kube-aggregator.kubernetes.io/automanaged": "onstart"}

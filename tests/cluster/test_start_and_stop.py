@@ -36,6 +36,7 @@ async def test_each_step_may_be_a_task_of_its_own() -> None:
     assert cluster.system.ports == {}
 
 
+@pytest.mark.system
 async def test_twice_is_refused_and_again_is_not() -> None:
     cluster = small()
     with pytest.raises(NotRunning, match=r"nothing to stop: start\(\) it first"):

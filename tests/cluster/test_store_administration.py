@@ -71,6 +71,7 @@ async def test_a_member_is_rebuilt_while_the_cluster_works() -> None:
             await administration.answer("unheard", {})
 
 
+@pytest.mark.system
 async def test_a_cluster_goes_on_from_the_saved_store_of_another() -> None:
     data = b""
     async with simulated() as cluster:

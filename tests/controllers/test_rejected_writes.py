@@ -204,6 +204,7 @@ async def test_a_statefulset_reports_a_pod_that_it_cannot_delete() -> None:
         ]
 
 
+@pytest.mark.system
 async def test_a_cronjob_keeps_its_schedule_while_its_history_cannot_be_deleted() -> None:
     async with plane() as p:
         p.start_controllers(only=("cronjob", "job", "serviceaccount"))

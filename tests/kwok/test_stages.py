@@ -84,7 +84,11 @@ async def test_steps_are_taken_once_and_in_order() -> None:
     ("patch", "said"),
     [
         ("template: '{{ fail `no way` }}'", "no way"),
-        ("template: 'data: {a: b}', impersonation: {username: ann}", 'User "ann" cannot patch'),
+        pytest.param(
+            "template: 'data: {a: b}', impersonation: {username: ann}",
+            'User "ann" cannot patch',
+            marks=pytest.mark.system,
+        ),
     ],
 )
 async def test_a_stage_that_fails_says_so_on_its_object(patch: str, said: str) -> None:

@@ -73,11 +73,15 @@ async def test_only_the_named_operations_and_subresources_are_seen():
     ("function", "message"),
     [
         (lambda obj, _: obj["missing"], "KeyError"),
-        (lambda obj, _: obj, "change the object in place"),
-        (lambda obj, _: anyio.sleep_forever(), "TimeoutError"),
+        pytest.param(lambda obj, _: obj, "change the object in place", marks=pytest.mark.system),
+        pytest.param(
+            lambda obj, _: anyio.sleep_forever(), "TimeoutError", marks=pytest.mark.system
+        ),
         (lambda obj, _: obj.update(kind="Pod"), "may not change apiVersion or kind"),
         (lambda obj, _: obj.update(data=7), "invalid object"),
-        (lambda obj, _: obj.update(data={1, 2}), "invalid object"),
+        pytest.param(
+            lambda obj, _: obj.update(data={1, 2}), "invalid object", marks=pytest.mark.system
+        ),
     ],
 )
 async def test_a_failing_function_fails_the_request(function, message):

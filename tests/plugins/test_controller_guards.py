@@ -30,6 +30,7 @@ async def warnings(client):
     return {event["reason"] for event in await client.items("events") if event["type"] == "Warning"}
 
 
+@pytest.mark.system
 async def test_owners_that_race_for_a_child_never_take_it_until_it_is_free(caplog):
     async with running() as cluster:
         client = cluster.client

@@ -112,8 +112,12 @@ async def test_a_finalizer_holds_the_object_until_finalize_is_done():
     ("result", "message"),
     [
         (lambda: 1 / 0, "ZeroDivisionError"),
-        (lambda: "done", "returns a Result or None"),
-        (lambda: Result(children=[{**config_map("a"), "kind": "Secret"}]), "add that kind"),
+        pytest.param(lambda: "done", "returns a Result or None", marks=pytest.mark.system),
+        pytest.param(
+            lambda: Result(children=[{**config_map("a"), "kind": "Secret"}]),
+            "add that kind",
+            marks=pytest.mark.system,
+        ),
     ],
 )
 async def test_a_failure_is_reported_once_and_retried_with_backoff(caplog, result, message):

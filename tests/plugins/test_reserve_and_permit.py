@@ -84,11 +84,17 @@ async def test_a_gang_with_more_pods_than_binders_is_bound_together_after_a_time
     ("functions", "message"),
     [
         ({"reserve": lambda *_: "no licence"}, '"B" reserve plugin: no licence'),
-        ({"reserve": lambda *_: 1 / 0}, '"B" reserve plugin: ZeroDivisionError'),
+        pytest.param(
+            {"reserve": lambda *_: 1 / 0},
+            '"B" reserve plugin: ZeroDivisionError',
+            marks=pytest.mark.system,
+        ),
         ({"permit": lambda *_: "not today"}, '"B" permit plugin: not today'),
-        ({"permit": lambda *_: False}, '"B" permit plugin: TypeError'),
+        pytest.param(
+            {"permit": lambda *_: False}, '"B" permit plugin: TypeError', marks=pytest.mark.system
+        ),
         ({"permit": hold, "permit_timeout_s": 0.1}, "timed out after 0.1s"),
-        ({}, "no bindings"),
+        pytest.param({}, "no bindings", marks=pytest.mark.system),
     ],
 )
 async def test_a_pod_that_is_not_bound_is_unreserved_in_reverse_and_retried(functions, message):
@@ -104,7 +110,14 @@ async def test_a_pod_that_is_not_bound_is_unreserved_in_reverse_and_retried(func
         assert message in status["conditions"][0]["message"]
 
 
-@pytest.mark.parametrize("end", ["deleted", "preempted", "stopped"])
+@pytest.mark.parametrize(
+    "end",
+    [
+        "deleted",
+        pytest.param("preempted", marks=pytest.mark.system),
+        pytest.param("stopped", marks=pytest.mark.system),
+    ],
+)
 async def test_a_waiting_pod_holds_its_room_until_it_is_unreserved(end):
     calls = []
     async with cluster_with(recording("A", calls, permit=hold)) as cluster:
@@ -148,7 +161,9 @@ async def test_an_absent_resource_is_zero():
     assert seen == [(0, 0, 0), (0, 0, 1)]
 
 
-@pytest.mark.parametrize(("claims", "nodes_used"), [("abcde", 5), ("aaaaa", 1)])
+@pytest.mark.parametrize(
+    ("claims", "nodes_used"), [("abcde", 5), pytest.param("aaaaa", 1, marks=pytest.mark.system)]
+)
 async def test_pods_that_wait_for_volumes_spread_unless_they_share_a_claim(claims, nodes_used):
     async with cluster_with(nodes=5, seed=1) as cluster:
         client = cluster.client

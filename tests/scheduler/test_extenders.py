@@ -67,8 +67,13 @@ async def test_the_best_of_the_nodes_that_it_leaves_is_taken() -> None:
     ("answer", "reason", "said"),
     [
         ({"NodeNames": [], "FailedNodes": {"node-1": "too warm"}}, "Unschedulable", "1 too warm"),
-        ({"Error": "my database is away"}, "SchedulerError", "my database is away"),
-        ([1], "SchedulerError", "invalid response from"),
+        pytest.param(
+            {"Error": "my database is away"},
+            "SchedulerError",
+            "my database is away",
+            marks=pytest.mark.system,
+        ),
+        pytest.param([1], "SchedulerError", "invalid response from", marks=pytest.mark.system),
     ],
 )
 async def test_a_pod_is_told_why_not_and_is_asked_about_again(
@@ -106,7 +111,7 @@ async def test_it_binds_the_pods_that_want_a_resource_of_its_own() -> None:
         await cluster.wait_for("pod/a", "Ready")
 
 
-@pytest.mark.parametrize("spared", [True, False])
+@pytest.mark.parametrize("spared", [True, pytest.param(False, marks=pytest.mark.system)])
 async def test_it_says_on_which_node_room_may_be_made(spared: bool) -> None:
     def choose(asked: Any) -> Any:
         left = {} if spared else {"node-3": asked["NodeNameToMetaVictims"]["node-3"]}
@@ -131,6 +136,7 @@ async def test_a_binding_that_fails_is_the_schedulers_error_in_the_extenders_wor
         assert (told["reason"], told["message"]) == ("SchedulerError", "not today")
 
 
+@pytest.mark.system
 async def test_room_is_made_on_a_full_node_when_it_refuses_the_free_ones() -> None:
     def keep(asked: Any) -> Any:
         return {

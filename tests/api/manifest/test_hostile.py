@@ -144,6 +144,7 @@ def test_numbers_may_be_long_where_a_float_can_hold_them() -> None:
         assert decode_yaml(text).value == text.decode()
 
 
+@pytest.mark.system
 def test_yaml_of_too_many_values_is_refused() -> None:
     for text in ("- x\n" * (NODES_MAX + 1), "- &a x\n" * NODES_MAX):
         with pytest.raises(StatusError, match="limit is"):

@@ -144,6 +144,7 @@ async def test_a_default_of_a_version_that_is_only_served_is_given_to_its_writes
         assert (await w.ok("GET", f"{CRONTABS}/b"))["spec"] == {"a": "two"}
 
 
+@pytest.mark.system
 async def test_a_webhook_that_asks_for_what_it_converts_keeps_only_that_waiting() -> None:
     rounds = []
 

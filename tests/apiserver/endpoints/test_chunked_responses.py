@@ -162,6 +162,7 @@ async def stalled(s: Site, request: bytes) -> SocketStream:
     return stream
 
 
+@pytest.mark.system
 async def test_who_does_not_read_is_dropped_in_time() -> None:
     drain = Drain()
     async with site(limits={"send_timeout_s": 0.1, "drain": drain}) as s:

@@ -102,6 +102,7 @@ async def test_every_status_has_its_reason() -> None:
         assert found == reasons
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("code", [403, 404, 409, 410, 429, 500, 503])
 async def test_a_status_keeps_nothing_of_the_cluster_that_it_struck(code: int) -> None:
     def kept() -> int:

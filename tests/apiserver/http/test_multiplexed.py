@@ -105,7 +105,7 @@ async def connected(room: int = 1000, **limits: Any) -> AsyncIterator[Peer]:
 
 
 @pytest.mark.real_time
-@pytest.mark.parametrize("version", ["HTTP/1.1", "HTTP/2"])
+@pytest.mark.parametrize("version", ["HTTP/1.1", pytest.param("HTTP/2", marks=pytest.mark.system)])
 async def test_a_client_gets_what_it_negotiates_and_large_bodies_cross_whole(version: str) -> None:
     entropy, now_s = random.Random(1).randbytes, time.time()
     authority = create_authority("test", now_s=now_s, entropy=entropy)

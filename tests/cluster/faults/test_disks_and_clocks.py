@@ -139,6 +139,7 @@ async def test_a_slow_disk_delays_writes_until_it_is_healed() -> None:
         await works(cluster, "b")
 
 
+@pytest.mark.system
 async def test_no_fault_erases_the_logs_of_a_majority() -> None:
     async with simulated(0) as cluster:
         with pytest.raises(UnsupportedFault, match="majority"):

@@ -217,6 +217,7 @@ async def test_a_cri_node_rejects_the_pause_fault_but_accepts_the_pause_verb(
         assert [str(each) for each in faults.active] == ["pause node/node-1"]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("fault", ["kill", "crash"])
 async def test_a_write_in_the_step_in_which_its_master_dies_goes_to_another(fault: str) -> None:
     async with Cluster(

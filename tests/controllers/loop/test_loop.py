@@ -173,6 +173,7 @@ async def test_a_kind_that_went_since_it_was_discovered_is_a_failure_and_no_cras
         assert outcome.failure.reason == "UnknownKind"
 
 
+@pytest.mark.system
 async def test_a_silent_node_loses_its_pods_to_another():
     async with plane() as p:
         p.start_controllers(
@@ -258,6 +259,7 @@ async def test_only_the_leader_runs_controllers_and_the_next_takes_over():
         assert lease["spec"]["holderIdentity"] == "master-2"
 
 
+@pytest.mark.system
 async def test_a_controller_that_crashes_goes_on_where_it_was():
     async with plane() as p:
         p.start_controllers(only=DEPLOYING)

@@ -15,6 +15,7 @@ from tests.controllers.plane import plane
 ENOUGH = 400
 
 
+@pytest.mark.system
 @pytest.mark.anyio
 @pytest.mark.parametrize("failing", [False, True])
 async def test_a_key_that_wakes_itself_slows_down_and_holds_up_no_other(failing):
