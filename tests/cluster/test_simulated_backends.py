@@ -20,6 +20,7 @@ from kube_actors.api import CNI_LABEL, Object, StatusError
 from kube_actors.client import ApiRequest
 from kube_actors.network import SimulatedAddress, connect_tcp, connect_udp
 from kube_actors.proxy.table import RoutingTable
+from tests.cluster.few_controllers import DEPLOYMENTS, SERVICES, only
 
 pytestmark = pytest.mark.anyio
 
@@ -65,7 +66,17 @@ def dialled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 @asynccontextmanager
 async def with_backend(**options: Any) -> AsyncIterator[Cluster]:
-    async with Cluster(1, 1, runtime="simulated", listen=None, seed=1, **options) as cluster:
+    async with Cluster(
+        1,
+        1,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        controllers=only(
+            *DEPLOYMENTS, *SERVICES, "namespace", "garbage-collector", "resourcequota", "job"
+        ),
+        **options,
+    ) as cluster:
         await apply(cluster, BACKEND)
         yield cluster
 
@@ -118,7 +129,10 @@ async def annotate(cluster: Cluster, kind: str, script: dict[str, Any]) -> None:
     await cluster.client.patch(kind, "op", patch, "op" if kind in ("pods", "services") else None)
 
 
-@pytest.mark.parametrize(("sort", "family"), [("Validating", "ipv4"), ("Mutating", "ipv6")])
+@pytest.mark.parametrize(
+    ("sort", "family"),
+    [("Validating", "ipv4"), pytest.param("Mutating", "ipv6", marks=pytest.mark.system)],
+)
 async def test_a_webhook_admits_with_a_warning_unless_annotations_script_otherwise(
     sort: str, family: str, dialled: list[str]
 ) -> None:
@@ -253,7 +267,16 @@ async def test_the_node_of_a_pod_decides_whether_it_is_real(dialled: list[str]) 
     node = named("v1", "Node", "f", spec={"podCIDR": "172.20.0.0/24"})
     node["metadata"]["annotations"] = {"kwok.x-k8s.io/node": "fake"}
     stages = Path(__file__).parents[2] / "examples" / "stages.yaml"
-    async with Cluster(1, 0, listen=None, seed=1, stages=stages) as cluster:
+    async with Cluster(
+        1,
+        0,
+        listen=None,
+        seed=1,
+        stages=stages,
+        controllers=only(
+            *DEPLOYMENTS, *SERVICES, "namespace", "garbage-collector", "resourcequota", "job"
+        ),
+    ) as cluster:
         await apply(cluster, node)
         await apply(cluster, BACKEND.replace("spec: {containers", "spec: {nodeName: f, containers"))
         await cluster.wait_for("pod/op", "Ready", namespace="op")
@@ -284,9 +307,19 @@ async def test_the_service_proxy_routes_to_no_simulated_pod() -> None:
         tasks.cancel_scope.cancel()
 
 
+@pytest.mark.system
 async def test_an_api_service_is_not_stale_while_its_pod_is_unready() -> None:
     slow = BACKEND.replace("labels:", f"annotations: {{{SCRIPT}start-s: '60'}}, labels:")
-    async with Cluster(1, 1, runtime="simulated", listen=None, seed=1) as cluster:
+    async with Cluster(
+        1,
+        1,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        controllers=only(
+            *DEPLOYMENTS, *SERVICES, "namespace", "garbage-collector", "resourcequota", "job"
+        ),
+    ) as cluster:
         await apply(cluster, slow)
         await apply(cluster, api_service(METRICS))
         await cluster.wait_for(f"apiservice/{METRICS}", "Available=False", timeout_s=1)
@@ -295,6 +328,7 @@ async def test_an_api_service_is_not_stale_while_its_pod_is_unready() -> None:
         assert b"Stale" not in groups.body
 
 
+@pytest.mark.system
 async def test_an_api_service_blocks_neither_discovery_nor_deletion(dialled: list[str]) -> None:
     name, path = "v1.op.example.com", "/apis/op.example.com/v1"
     async with with_backend() as cluster:
@@ -314,6 +348,7 @@ async def test_an_api_service_blocks_neither_discovery_nor_deletion(dialled: lis
     assert dialled == []
 
 
+@pytest.mark.system
 async def test_metrics_are_served_before_during_and_after_a_simulated_metrics_server() -> None:
     async def measured() -> Any:
         status, body, _ = await request(cluster, "/apis/metrics.k8s.io/v1beta1/pods")
@@ -331,6 +366,7 @@ async def test_metrics_are_served_before_during_and_after_a_simulated_metrics_se
         assert await measured() == ["op"]
 
 
+@pytest.mark.system
 async def test_the_metrics_api_service_of_earlier_releases_goes_unless_it_was_taken_over() -> None:
     taken_over = api_service(METRICS)
     taken_over["metadata"]["labels"] = {"kube-aggregator.kubernetes.io/automanaged": "onstart"}

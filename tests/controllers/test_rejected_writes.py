@@ -204,6 +204,7 @@ async def test_a_statefulset_reports_a_pod_that_it_cannot_delete() -> None:
         ]
 
 
+@pytest.mark.system
 async def test_a_cronjob_keeps_its_schedule_while_its_history_cannot_be_deleted() -> None:
     async with plane() as p:
         p.start_controllers(only=("cronjob", "job", "serviceaccount"))
@@ -232,6 +233,7 @@ async def test_a_statefulset_reports_every_claim_that_keeps_a_pod_from_starting(
         assert await names(p, "pods") == []
 
 
+@pytest.mark.system
 async def test_a_cronjob_follows_its_jobs_while_it_cannot_create_the_next() -> None:
     async with plane() as p:
         p.start_controllers(only=("cronjob",))

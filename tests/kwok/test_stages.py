@@ -15,6 +15,7 @@ from kube_actors.api import Object
 from kube_actors.kwok import read_stages
 from kube_actors.kwok.stage import Stage, choose
 from kube_actors.kwok.template_functions import TemplateFunctions
+from tests.cluster.few_controllers import DEPLOYMENTS, only
 from tests.node.whole import events, pod, run
 
 pytestmark = pytest.mark.anyio
@@ -30,7 +31,15 @@ def stage(fields: str, name: str = "s", kind: str = "ConfigMap") -> Object:
 
 
 def staged(*stages: Any) -> Cluster:
-    return Cluster(1, 1, runtime="simulated", listen=None, seed=1, stages=stages)
+    return Cluster(
+        1,
+        1,
+        runtime="simulated",
+        listen=None,
+        seed=1,
+        stages=stages,
+        controllers=only(*DEPLOYMENTS),
+    )
 
 
 async def test_a_fake_node_and_its_pods_live_by_stages() -> None:
@@ -75,7 +84,11 @@ async def test_steps_are_taken_once_and_in_order() -> None:
     ("patch", "said"),
     [
         ("template: '{{ fail `no way` }}'", "no way"),
-        ("template: 'data: {a: b}', impersonation: {username: ann}", 'User "ann" cannot patch'),
+        pytest.param(
+            "template: 'data: {a: b}', impersonation: {username: ann}",
+            'User "ann" cannot patch',
+            marks=pytest.mark.system,
+        ),
     ],
 )
 async def test_a_stage_that_fails_says_so_on_its_object(patch: str, said: str) -> None:

@@ -11,6 +11,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.scheduler import read_scheduler
+from tests.cluster.few_controllers import only
 from tests.node.whole import condition, container, pod, run
 from tests.polling import until
 
@@ -39,7 +40,7 @@ async def extended(verbs: dict[str, Callable[[Any], Any]], **more: Any) -> Async
         try:
             scheduler = read_scheduler(orjson.dumps({**kind, "extenders": [extender]}))
             async with Cluster(
-                1, 4, runtime="simulated", listen=None, scheduler=scheduler
+                1, 4, runtime="simulated", listen=None, scheduler=scheduler, controllers=only()
             ) as cluster:
                 yield cluster
         finally:
@@ -66,8 +67,13 @@ async def test_the_best_of_the_nodes_that_it_leaves_is_taken() -> None:
     ("answer", "reason", "said"),
     [
         ({"NodeNames": [], "FailedNodes": {"node-1": "too warm"}}, "Unschedulable", "1 too warm"),
-        ({"Error": "my database is away"}, "SchedulerError", "my database is away"),
-        ([1], "SchedulerError", "invalid response from"),
+        pytest.param(
+            {"Error": "my database is away"},
+            "SchedulerError",
+            "my database is away",
+            marks=pytest.mark.system,
+        ),
+        pytest.param([1], "SchedulerError", "invalid response from", marks=pytest.mark.system),
     ],
 )
 async def test_a_pod_is_told_why_not_and_is_asked_about_again(
@@ -105,7 +111,7 @@ async def test_it_binds_the_pods_that_want_a_resource_of_its_own() -> None:
         await cluster.wait_for("pod/a", "Ready")
 
 
-@pytest.mark.parametrize("spared", [True, False])
+@pytest.mark.parametrize("spared", [True, pytest.param(False, marks=pytest.mark.system)])
 async def test_it_says_on_which_node_room_may_be_made(spared: bool) -> None:
     def choose(asked: Any) -> Any:
         left = {} if spared else {"node-3": asked["NodeNameToMetaVictims"]["node-3"]}
@@ -130,6 +136,7 @@ async def test_a_binding_that_fails_is_the_schedulers_error_in_the_extenders_wor
         assert (told["reason"], told["message"]) == ("SchedulerError", "not today")
 
 
+@pytest.mark.system
 async def test_room_is_made_on_a_full_node_when_it_refuses_the_free_ones() -> None:
     def keep(asked: Any) -> Any:
         return {
